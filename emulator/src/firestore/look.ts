@@ -44,8 +44,12 @@ export function firestoreLook(databases: ReadonlyMap<string, Database>): Firesto
       return firstOf(behind(docs, after), limit, (one, other) => idOf(one) < idOf(other)).map(lookOf);
     },
     document(database, path, id) {
-      const docs = databases.get(database)?.committed.collection(path) ?? [];
-      const doc = Iterator.from(docs).find((each) => idOf(each) === id);
+      const name = {
+        full: `${database}/documents/${path}/${id}`,
+        segments: [...path.split('/'), id],
+        collection: path,
+      };
+      const doc = databases.get(database)?.committed.get(name);
       return doc && lookOf(doc);
     },
   };

@@ -93,7 +93,14 @@ export const readQuery = <T>(query: Query, resultOf: (found: QueryResult) => T):
   range: rangeOf(query),
   look(view) {
     const found = runQuery(view, query);
-    const documents = found.docs.map(({ name }) => name.full);
-    return { documents, range: found.range, result: resultOf(found) };
+    let names: readonly string[] | undefined;
+    return {
+      // Only a transaction asks for the names, and a count may have very many.
+      get documents() {
+        return (names ??= found.docs.map(({ name }) => name.full));
+      },
+      range: found.range,
+      result: resultOf(found),
+    };
   },
 });

@@ -27,7 +27,7 @@ export type CostLine = Readonly<{
  * Copies of the lists, read on 30 November 2026 (that of logs: as Google names it, not looked up again); the copies are
  * older. Free quotas are left out.
  */
-const PRICES = {
+export const PRICES = {
   /** A document read, write and delete. https://cloud.google.com/firestore/pricing */
   firestore: {
     'us-west1': { read: 0.3e-6, write: 0.9e-6, remove: 0.1e-6 },

@@ -2,6 +2,9 @@
  * A group has no record of its own, so the desk finds groups by a skip scan: a query reads the first dead letter of a range
  * of group IDs, and the rest of that range is split in two. All ranges of a round are queried at once. IDs are hashes, so
  * the number of rounds grows with the logarithm of a consumer's groups, and by one for each further consumer.
+ *
+ * Among very many groups most of those queries find one that lies beyond the page. So splitting has a budget, after which
+ * the scan goes from each group to the next.
  */
 import { LAST } from '../../shards.ts';
 import type { Records } from '../core/records.ts';
@@ -15,6 +18,9 @@ type Asked = Readonly<{
   after: string | undefined;
 }>;
 
+/** Enough to find 25 groups, and with the rest of a page within 300 reads. */
+const MOST_SPLIT_QUERIES = 56;
+
 const behind = (group: string): string => `${group}/${LAST}`;
 
 /** The oldest dead letter of each of the first `limit` groups, in the order of their IDs. */
@@ -24,22 +30,35 @@ export async function findGroups(
   limit: number,
 ): Promise<readonly DeadLetter[]> {
   const prefix = consumer === undefined ? '' : groupPrefixOf(consumer);
-  const firsts: DeadLetter[] = [];
-  const scan = async ({ from, to }: Span): Promise<readonly Span[]> => {
+  const end = prefix + LAST;
+  const firstIn = async ({ from, to }: Span): Promise<DeadLetter | undefined> => {
     const query = { index: 'byGroup', from: `${state}/${from}`, to: `${state}/${to}`, limit: 1 } as const;
-    const [first] = (await records.list<DeadLetter>('dead-letters', query)).items;
-    if (first === undefined) return [];
-    firsts.push(first.value);
-    return splitRest(first.value, to);
+    return (await records.list<DeadLetter>('dead-letters', query)).items[0]?.value;
   };
-  let spans: readonly Span[] = [{ from: after > prefix ? behind(after) : prefix, to: prefix + LAST }];
-  while (spans.length > 0) {
+  const firsts: DeadLetter[] = [];
+  const scan = async (span: Span): Promise<readonly Span[]> => {
+    const first = await firstIn(span);
+    if (first === undefined) return [];
+    firsts.push(first);
+    return splitRest(first, span.to);
+  };
+  let spans: readonly Span[] = [{ from: after > prefix ? behind(after) : prefix, to: end }];
+  for (let queries = 1; spans.length > 0 && queries <= MOST_SPLIT_QUERIES; queries += spans.length) {
     const rests = (await Promise.all(spans.map(scan))).flat();
     firsts.sort((one, other) => (one.group < other.group ? -1 : 1));
-    const end = firsts[limit - 1]?.group ?? LAST;
-    spans = rests.filter(({ from }) => from < end);
+    const last = firsts[limit - 1]?.group ?? LAST;
+    spans = rests.filter(({ from }) => from < last);
   }
-  return firsts.slice(0, limit);
+
+  let from = spans[0]?.from ?? end;
+  const page = firsts.filter(({ group }) => group < from).slice(0, limit);
+  while (from < end && page.length < limit) {
+    const next = await firstIn({ from, to: end });
+    if (next === undefined) break;
+    page.push(next);
+    from = behind(next.group);
+  }
+  return page;
 }
 
 /** Splits at the end of the consumer's groups where the range reaches beyond them, and otherwise in the middle. */

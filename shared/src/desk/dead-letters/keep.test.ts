@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { PRICES } from '../../cli/cost.ts';
 import { sleep } from '../../clock.ts';
 import { encodeMessage } from '../../stored-message.ts';
 import { aMessage } from '../../testing/deliveries.ts';
@@ -46,6 +48,23 @@ test('4,000 dead letters of three causes are three groups, at one write each and
   );
 });
 
+test('a dead letter is one write and one record to delete, at the price that the docs state', async (t) => {
+  const world = deskWorld();
+  const { mock } = t.mock.method(world.desk.records, 'commit');
+  const writes = () =>
+    mock.calls
+      .flatMap(({ arguments: [all] }) => all)
+      .filter(({ collection }) => collection === 'dead-letters');
+  await world.publish('dead', 'a');
+  const atArrival = writes().length;
+  await world.run('dead-letters relaunch', { consumer: 'shop' });
+  const records = new Set(writes().map(({ id }) => id)).size;
+  assert.deepEqual([atArrival, writes().length, records], [1, 3, 1]);
+  const { write, remove } = PRICES.firestore['us-west1'];
+  const docs = readFileSync(new URL('../../../../docs/plans.md', import.meta.url), 'utf8');
+  assert.ok(docs.includes(`$${((write + remove) * 1e6).toFixed(2)} a million in us-west1`));
+});
+
 test('pages through the groups of all consumers, or of one, and shows each once', async () => {
   const world = deskWorld();
   for (let index = 0; index < 180; index += 1)
@@ -79,6 +98,22 @@ test('a full page of groups waits for at most ten round trips to the store', asy
   const beganMs = clock.now();
   assert.equal((await ask<Groups>('dead-letters groups')).groups.length, 20);
   assert.ok(clock.now() - beganMs <= 10, `${clock.now() - beganMs} round trips`);
+});
+
+test('a page of groups costs at most 300 reads, however many and large they are', async (t) => {
+  const { desk, ask, contextOf } = deskWorld();
+  for (let index = 0; index < 600; index += 1)
+    await keepDeadLetters(desk)(
+      aMessage(String(index), { attributes: { deadLetterReason: `R${index}` } }),
+      contextOf('shop'),
+    );
+  const [queries, counts] = [t.mock.method(desk.records, 'list'), t.mock.method(desk.records, 'count')];
+  assert.equal((await ask<Groups>('dead-letters groups')).groups.length, 20);
+  const mostReads = [
+    ...queries.mock.calls.map(({ arguments: [, { limit }] }) => limit),
+    ...counts.mock.calls.map(({ arguments: [, , most] }) => Math.ceil(most / 1_000)),
+  ].reduce((sum, reads) => sum + reads);
+  assert.ok(mostReads <= 300, `${mostReads} reads`);
 });
 
 test('a redelivery is no attempt, and messages that share a dedupId are not merged', async () => {

@@ -23,7 +23,7 @@ import { FILTER, pageOf, select, SELECTION } from './selection.ts';
 const STATE = parameter.withDefault(parameter.choice('their state', STATES), 'open');
 const ID = parameter.required(parameter.text('the ID of the dead letter'));
 
-/** Firestore bills a read for each 1,000 that it counts, so the count of a group costs at most 11 reads. */
+/** Firestore bills a read for each 1,000 that it counts, so the count of a group costs at most 10 reads. */
 const MOST_COUNTED = 10_000;
 const GROUPS = 20;
 const GROWING_MS = 5 * 60_000;
@@ -32,9 +32,9 @@ export async function countOpen(records: Records, consumer?: string): Promise<nu
   const count = await records.count(
     'dead-letters',
     rangeOf('byGroup', `open/${consumer === undefined ? '' : groupPrefixOf(consumer)}`),
-    MOST_COUNTED + 1,
+    MOST_COUNTED,
   );
-  return count > MOST_COUNTED ? `${MOST_COUNTED}+` : count;
+  return count === MOST_COUNTED ? `${MOST_COUNTED}+` : count;
 }
 
 const groups = action({
@@ -61,7 +61,7 @@ const groups = action({
       columns: ['Group', 'Count', 'Consumer', 'Reason', 'Oldest', 'Newest', 'Growing', 'Error'],
       rows: found.map((one) => [
         link(one.group, 'dead-letters list', { group: one.group, state: input.state }),
-        one.count > MOST_COUNTED ? '10,000+' : one.count.toLocaleString('en'),
+        one.count === MOST_COUNTED ? '10,000+' : one.count.toLocaleString('en'),
         one.consumer,
         one.reason,
         new Date(one.oldestMs),
@@ -86,7 +86,7 @@ async function groupFrom(records: Records, first: DeadLetter, nowMs: number) {
   const { group, consumer, source, reason, lastSeenMs: oldestMs } = first;
   const range = rangeOf('byGroup', `${first.state}/${group}/`);
   const [count, { items }] = await Promise.all([
-    records.count('dead-letters', range, MOST_COUNTED + 1),
+    records.count('dead-letters', range, MOST_COUNTED),
     records.list<DeadLetter>('dead-letters', { ...range, limit: 1, isDescending: true }),
   ]);
   const newestMs = items[0]?.value.lastSeenMs ?? oldestMs;

@@ -1,0 +1,144 @@
+/**
+ * 1,000,000 dead letters, 100,000 streams and 1,000,000 schedules as a saved state of the local stack. The library's own
+ * encoders make the documents. A load spares each of them the client's checks and the wire.
+ */
+import { type DocumentData, Timestamp } from '@google-cloud/firestore';
+import { deadLetterWrites, groupOf } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
+import { fieldsOf as recordFields } from '../../../shared/src/desk/firestore-records.ts';
+import { hashOf } from '../../../shared/src/hash.ts';
+import { newStreamFields } from '../../../shared/src/order/firestore-documents.ts';
+import { shardOf } from '../../../shared/src/order/firestore-lists.ts';
+import { freshStream } from '../../../shared/src/order/stream-state.ts';
+import { entryId } from '../../../shared/src/schedules/entry.ts';
+import { fieldsOf as entryFields } from '../../../shared/src/schedules/firestore-entries.ts';
+import { LEDGER_TIMES } from '../../../shared/src/schedules/ledger.ts';
+import { SHARDS } from '../../../shared/src/shards.ts';
+import { encodeMessage } from '../../../shared/src/stored-message.ts';
+
+const PREFIX = 'pubsub-guarantees';
+const DATABASE = 'projects/demo-project/databases/(default)';
+const NOW = Date.now();
+const MESSAGE = { id: '1', data: Buffer.from('{"order":17}'), attributes: {}, publishTime: new Date(NOW) };
+const BYTES = encodeMessage(MESSAGE);
+const sourceOf = (consumer: string): string => `projects/demo-project/subscriptions/${consumer}-in-sub`;
+/** More than a page of groups, each beyond the count's limit. */
+const causeOf = (index: number) => ({
+  consumer: 'dedup',
+  source: sourceOf('dedup'),
+  reason: `R${index % 25}`,
+  error: 'it failed',
+});
+
+export const A_GROUP = groupOf(causeOf(7));
+
+const refOf = (consumer: string, index: number) => ({
+  consumer,
+  source: sourceOf(consumer),
+  key: `key-${index}`,
+});
+
+function deadLetter(index: number, id: string): DocumentData {
+  const cause = causeOf(index);
+  const seen = { firstSeenMs: NOW + index, lastSeenMs: NOW + index, attempts: 1, copies: [] };
+  const content = { key: `key-${index}`, dataBytes: MESSAGE.data.length, parts: [], edits: [] };
+  const [write] = deadLetterWrites(
+    { id, state: 'open', ...cause, group: groupOf(cause), ...seen, ...content },
+    'absent',
+    NOW,
+  );
+  return recordFields({ ...write, bytes: BYTES });
+}
+
+function stream(index: number, id: string): DocumentData {
+  const obstacles = [
+    { blocked: { code: 'BUG', text: 'it failed', atMs: NOW - index } },
+    { waitingSince: NOW - index },
+  ];
+  return newStreamFields(
+    refOf('fifo', index),
+    freshStream(1),
+    { commit: id, ...obstacles[index % 10] },
+    shardOf(id, SHARDS),
+  );
+}
+
+function schedule(index: number, id: string): DocumentData {
+  const [ref, generation, dueTimeMs] = [refOf('delay', index), `g${index}`, NOW + 86_400_000 + index];
+  const task = {
+    key: id,
+    topic: 'projects/demo-project/topics/delay-out',
+    scheduleTimeMs: dueTimeMs,
+    attempt: 0,
+    hop: 0,
+  };
+  const delayed = { ...task, dueTimeMs, entry: { id, generation }, message: MESSAGE };
+  const entry = {
+    ref,
+    version: { atMs: NOW, id: '1' },
+    generation,
+    attempt: 0,
+    dueTimeMs,
+    delayed,
+    atMs: NOW,
+  };
+  return entryFields(id, { ...entry, state: 'scheduled' }, LEDGER_TIMES, SHARDS);
+}
+
+const KINDS = [
+  {
+    count: 1_000_000,
+    collection: `${PREFIX}-dead-letters`,
+    idOf: (index: number) => `d${index}`,
+    make: deadLetter,
+  },
+  {
+    count: 100_000,
+    collection: `${PREFIX}-order/${hashOf('fifo')}/${PREFIX}-order-streams`,
+    idOf: (index: number) => hashOf(...Object.values(refOf('fifo', index))),
+    make: stream,
+  },
+  {
+    count: 1_000_000,
+    collection: `${PREFIX}-schedules`,
+    idOf: (index: number) => entryId(refOf('delay', index)),
+    make: schedule,
+  },
+];
+
+/** `size` is the share of the full numbers. */
+export function largeDatabase(size: number) {
+  const time = new Date(NOW).toISOString();
+  const documents = KINDS.flatMap(({ count, collection, idOf, make }) =>
+    Array.from({ length: count * size }, (_, index) => {
+      const id = idOf(index);
+      return {
+        name: `${DATABASE}/documents/${collection}/${id}`,
+        createTime: time,
+        updateTime: time,
+        // Made when the server reads them, so that the heap never holds all fields twice.
+        get fields() {
+          return jsonFields(make(index, id));
+        },
+      };
+    }),
+  );
+  return { name: DATABASE, documents };
+}
+
+function jsonFields(fields: DocumentData): object {
+  const json: Record<string, object> = {};
+  for (const name of Object.keys(fields)) json[name] = jsonValue(fields[name]);
+  return json;
+}
+
+/** In Google's JSON form. These documents have no fractions. */
+function jsonValue(value: unknown): object {
+  if (typeof value === 'string') return { stringValue: value };
+  if (typeof value === 'number') return { integerValue: String(value) };
+  if (typeof value === 'boolean') return { booleanValue: value };
+  if (value === null) return { nullValue: null };
+  if (value instanceof Timestamp) return { timestampValue: value.toDate().toISOString() };
+  if (value instanceof Uint8Array) return { bytesValue: Buffer.from(value).toString('base64') };
+  if (Array.isArray(value)) return { arrayValue: { values: value.map(jsonValue) } };
+  return { mapValue: { fields: jsonFields(value as DocumentData) } };
+}
