@@ -2,37 +2,15 @@
  * 4,000 dead letters of three causes within 40 s, stored by the function `dead-letters` in a process of its own. Its sweep
  * then relaunches the largest group at 50 a second, and the process is killed at 30 %.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { freePort, PROGRAM_PRELOAD, until } from 'pubsub-guarantees-emulator';
-import { type Rig, startRig } from './rig.ts';
+import { freePort, until } from 'pubsub-guarantees-emulator';
+import { type Rig, startFunction, startRig } from './rig.ts';
 
 type Groups = Readonly<{ groups: readonly Readonly<{ group: string; count: number }>[] }>;
 const CAUSES = ['no customer', 'no price for article', 'no customer', 'timeout of order'];
 const PER_SECOND = 100;
 const PATIENCE_SECONDS = 600;
-
-async function startFunction(port: number): Promise<ChildProcess> {
-  const framework = fileURLToPath(
-    new URL('main.js', import.meta.resolve('@google-cloud/functions-framework')),
-  );
-  const source = fileURLToPath(new URL('../../../functions', import.meta.url));
-  const flags = ['--target=dead-letters', `--source=${source}`, `--port=${port}`];
-  const child = spawn(
-    process.execPath,
-    ['--conditions=source', `--import=${PROGRAM_PRELOAD}`, framework, ...flags],
-    {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    },
-  );
-  await until(
-    () => fetch(`http://127.0.0.1:${port}`).then(Boolean, () => false),
-    () => 'the function listens',
-  );
-  return child;
-}
 
 async function flood({ publish, ask }: Rig, seconds: number) {
   for (let second = 0; second < seconds; second += 1) {

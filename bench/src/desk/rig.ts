@@ -1,8 +1,10 @@
 /** A toolkit that stores its dead letters, with a desk and clients of the benchmark's own. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
 import { PubSub } from '@google-cloud/pubsub';
 import { parseDescription, perform } from 'pubsub-guarantees/desk';
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
-import { startToolkit } from 'pubsub-guarantees-emulator';
+import { PROGRAM_PRELOAD, startToolkit, until } from 'pubsub-guarantees-emulator';
 
 export type Rig = Awaited<ReturnType<typeof startRig>>;
 export type PlanReport = Readonly<{
@@ -14,7 +16,8 @@ export type PlanReport = Readonly<{
 const ACTOR = { name: 'benchmark', how: 'script', role: 'operator' } as const;
 
 export async function startRig() {
-  const toolkit = await startToolkit({ keepDeadLetters: true });
+  // Only `dedup` gets messages.
+  const toolkit = await startToolkit({ keepDeadLetters: true, swept: [] });
   const { control, project, ...addresses } = toolkit.addresses;
   const described = await (await fetch(`${control}/guarantees.json`)).text();
   Object.assign(process.env, {
@@ -47,4 +50,25 @@ export async function startRig() {
       await toolkit.close();
     },
   };
+}
+
+/** The function `dead-letters`, which stores dead letters and drives plans, with the variables that `startRig` has set. */
+export async function startFunction(port: number): Promise<ChildProcess> {
+  const framework = fileURLToPath(
+    new URL('main.js', import.meta.resolve('@google-cloud/functions-framework')),
+  );
+  const source = fileURLToPath(new URL('../../../functions', import.meta.url));
+  const flags = ['--target=dead-letters', `--source=${source}`, `--port=${port}`];
+  const child = spawn(
+    process.execPath,
+    ['--conditions=source', `--import=${PROGRAM_PRELOAD}`, framework, ...flags],
+    {
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    },
+  );
+  await until(
+    () => fetch(`http://127.0.0.1:${port}`).then(Boolean, () => false),
+    () => 'the function listens',
+  );
+  return child;
 }

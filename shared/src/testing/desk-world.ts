@@ -57,8 +57,12 @@ const FILE = {
 
 export function deskWorld() {
   const clock = virtualClock();
-  /** What a test sets: the code with which the handler refuses a message, and the age of the oldest live one. */
-  const state = { refuse: (_message: Message): string | undefined => undefined, oldestSeconds: 0 };
+  /** What a test sets: the code with which the handler refuses a message, and how late the live ones are. */
+  const state = {
+    refuse: (_message: Message): string | undefined => undefined,
+    oldestSeconds: 0,
+    latenessSeconds: 0,
+  };
   const effects: string[] = [];
   const published: (Message & OutgoingMessage)[] = [];
   const subscribers = new Map<string, readonly [consumer: string, handler: Handler]>();
@@ -109,7 +113,11 @@ export function deskWorld() {
     publisher,
     records: memoryRecords(clock),
     storesOf: () => ({ streams, ledger, payloads, outbox, claim: async (key: string) => done.get(key) }),
-    cloud: { series: async () => [[clock.now(), state.oldestSeconds]] },
+    cloud: {
+      series: async (name: string) => [
+        [clock.now(), name === 'lateness' ? state.latenessSeconds : state.oldestSeconds],
+      ],
+    },
   } as unknown as Desk;
 
   const handle: Handler = async (message) => {

@@ -142,6 +142,23 @@ test('starts nothing while it is paused or live messages are late, and goes on a
   assert.equal(progressOf(await world.finish(id)), '30 done');
 });
 
+test('a running plan waits while delayed messages are later than it allows, and goes on by itself', async () => {
+  const world = await afterIncident(100);
+  const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 1, maxLateness: '8s' });
+  await world.ask('plans apply', { id, reason: 'mended' });
+  const driving = sweepPlans(world.desk, { ...world.contextOf('desk'), deadline: Infinity });
+  await world.clock.advance(5_000);
+  world.state.latenessSeconds = 8.1;
+  await world.clock.advance(11_000);
+  const sent = world.returned().length;
+  await world.clock.advance(60_000);
+  assert.equal(world.returned().length, sent);
+  assert.match((await world.ask('plans show', { id })).note!, /of shop are more than 8s late/);
+  world.state.latenessSeconds = 8;
+  await world.clock.until(driving);
+  assert.equal(progressOf(await world.finish(id)), '100 done');
+});
+
 test('an old sample of the live traffic does not hold a plan back, and its note says that it has none', async () => {
   const world = await afterIncident(30);
   Object.assign(world.desk.cloud, { series: async () => [[world.clock.now() - 6 * 60_000, 61]] });
@@ -238,14 +255,39 @@ for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refu
   });
 }
 
-/** The topic retains four messages without a dedupId, of which the function got the first alone. */
-async function afterMissedPeriod() {
+for (const how of ['dies before', 'dies after'] as const) {
+  test(`the dry run of a replay that ${how} any of its writes sends nothing, and its records expire`, async (t) => {
+    for (let at = 1; ; at += 1) {
+      const { world, period } = await afterMissedPeriod();
+      const { mock } = t.mock.method(world.desk.records, 'commit');
+      const { ports, wasReached } = faulty(world.desk, at, how);
+      void perform(ports, EDITOR, 'replay', period);
+      await world.sweep();
+      if (!wasReached()) return assert.ok(at > 6);
+      await world.clock.advance(90 * 86_400_000);
+      for (const { collection, id } of mock.calls.flatMap(({ arguments: [writes] }) => writes))
+        if (collection !== 'audit')
+          assert.equal(await world.desk.records.get(collection, id), undefined, `at ${at}`);
+      assert.deepEqual(world.returned(), [], `at ${at}`);
+    }
+  });
+}
+
+test('a replay sends a message that is larger than one record whole', async () => {
+  const large = 'x'.repeat(600_000);
+  const { world, period } = await afterMissedPeriod([large]);
+  await world.run('replay', period);
+  assert.ok(world.effects[1] === large);
+});
+
+/** The topic retains messages without a dedupId, of which the function got the first alone. */
+async function afterMissedPeriod(missed = ['0', '1', '2']) {
   const world = deskWorld();
   const now = () => new Date(world.clock.now()).toISOString();
   const from = now();
   await world.publish('shop', 'done');
   world.subscribers.delete(topicOf('shop'));
-  for (const data of ['0', '1', '2']) await world.publish('shop', data);
+  for (const data of missed) await world.publish('shop', data);
   Object.assign(world.desk, {
     async *retained() {
       yield [...world.published];

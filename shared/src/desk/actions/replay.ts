@@ -44,6 +44,9 @@ const CLASSES = {
 /** A plan that is paused for longer has lost its messages. */
 const COPIES_KEPT_MS = 7 * 86_400_000;
 
+/** A copy never changes, so the version of its item is free to say that no list of parts need be read. */
+const IN_ONE_RECORD = 'whole';
+
 const copyId = (plan: string, messageId: string): string => `${plan}-${hashOf(messageId)}`;
 
 function routeOf({ desk, input }: Replay) {
@@ -100,7 +103,8 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         const stored = await storeParts(desk.records, owner, message);
         await create(desk.records, { ...owner, value: stored.parts, bytes: stored.bytes });
         bytes += message.data.length;
-        candidates.push({ id, version: '', consumer, ...judged, ...placeOf(message) });
+        const version = stored.parts.length === 0 ? IN_ONE_RECORD : '';
+        candidates.push({ id, version, consumer, ...judged, ...placeOf(message) });
       });
       yield* candidates;
     }
@@ -115,10 +119,11 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
     const { desk, plan } = run;
     const route = routeOf(run);
     const id = copyId(plan, item.id);
-    const parts = (await desk.records.get<readonly string[]>('plans', id))?.value ?? [];
-    const message = await readMessage(desk.records, 'plans', [id, ...parts]);
+    const parts =
+      item.version === IN_ONE_RECORD ? undefined : await desk.records.get<readonly string[]>('plans', id);
+    const message = await readMessage(desk.records, 'plans', [id, ...(parts?.value ?? [])]);
     const now = await judge(run, route.receiver, message);
-    return now.isIncluded ? send(desk, route, message) : changed(`its class is now ${now.class}`);
+    return now.isIncluded ? send(desk, route, message, 0) : changed(`its class is now ${now.class}`);
   },
 
   confirm: ({ desk }, _, sent) => verdictOn(desk, sent),

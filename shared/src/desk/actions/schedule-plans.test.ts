@@ -45,10 +45,10 @@ function scheduling() {
   };
 }
 
-test('3,000 schedules are moved by a day while 100 fall due: each is delivered once, at the time that the plan says', async (t) => {
+test('3,000 schedules are moved by a day while 100 fire: each is delivered once, at the time that the plan says', async () => {
   const world = scheduling();
   const startMs = world.clock.now() + 600_000;
-  const dueOf = (key: number): number => startMs + (key < 100 ? key * 5 : 3_600_000);
+  const dueOf = (key: number): number => startMs + (key <= 100 ? key * 5 : 3_600_000);
   for (let key = 0; key < 3_000; key += 1) await world.schedule(String(key), dueOf(key));
   const draft = await world.ask('schedules move', {
     from: new Date(startMs).toISOString(),
@@ -67,8 +67,7 @@ test('3,000 schedules are moved by a day while 100 fall due: each is delivered o
     world.delivered.map(({ data, atMs }) => `${data} at ${Math.round(atMs)}`).toSorted(),
     said.toSorted(),
   );
-  assert.ok(said.length === 3_000 && plan.counts.changed > 0 && plan.counts.changed < 100);
-  t.diagnostic(progressOf(plan));
+  assert.equal(progressOf(plan), '2900 done, 100 changed');
 });
 
 test('a move whose reply is lost moves once, and a large message outlives its old expiry', async (t) => {
@@ -117,6 +116,23 @@ test('a cancel that was published before a move, and arrives after it, still can
   await world.publish('shop', '', { scheduleKey: 'k', cancel: 'true', originPublishTime });
   await world.sweepAndWait(2);
   assert.deepEqual(world.delivered, []);
+});
+
+test('a second move by a length warns, and shifts what the first has moved only on demand', async () => {
+  const world = scheduling();
+  const dueMs = world.clock.now() + DAY_MS;
+  for (const key of ['k1', 'k2', 'k3']) await world.schedule(key, dueMs);
+  const first = await world.run('schedules move', { keys: ['k1', 'k2'], by: '1d' });
+  await world.sweepAndWait(0);
+  const second = await world.run('schedules move', { prefix: 'k', by: '1d' });
+  assert.match(second.remarks.join(), /Earlier plans have moved.*leaves them out/);
+  assert.ok(second.items[1]!.note!.endsWith(`plan ${first.id} moved it`));
+  await world.run('schedules move', { keys: ['k2'], by: '1d', again: true });
+  await world.sweepAndWait(4);
+  assert.deepEqual(
+    Object.fromEntries(world.delivered.map(({ data, atMs }) => [data, (atMs - dueMs) / DAY_MS])),
+    { k1: 1, k2: 2, k3: 1 },
+  );
 });
 
 test('refuses a move without a selection or without one new time', async () => {

@@ -88,6 +88,9 @@ const OUTCOMES = {
   superseded: changed('it was replaced or cancelled since the dry run'),
 } as const;
 
+/** The plan that gave a schedule this generation; undefined where its publisher did. */
+const moverOf = (generation: string): string | undefined => /^plan-([0-9a-f]{12})-/.exec(generation)?.[1];
+
 async function moveTo(
   { desk, plan, input }: Selected,
   item: Item,
@@ -95,7 +98,7 @@ async function moveTo(
 ): Promise<Outcome> {
   const { ledger, payloads, id } = entryAt(desk, input, item.id);
   // The same in a repeat, which therefore does not move the schedule a second time.
-  const generation = hashOf(plan, id).slice(0, 36);
+  const generation = `plan-${plan}-${hashOf(id).slice(0, 18)}`;
   const { entry } = await ledger.read(id);
   const old = entry?.generation === item.version ? entry.delayed : undefined;
   const delayed = old && (await retime(old, dueTimeOf(old.dueTimeMs), { id, generation }, payloads));
@@ -147,15 +150,36 @@ const move = kind({
   name: 'schedules move',
   title: 'Move schedules',
   summary: 'Plans to give schedules another due time. Their messages stay as they are.',
-  parameters: { ...TARGET, ...SELECTION },
+  parameters: {
+    ...TARGET,
+    ...SELECTION,
+    again: parameter.flag('also shift those that a plan has moved before'),
+  },
   isRepeatable: false,
   classes: {
     moved: 'It is delivered at the new time; at the next sweep where that is over.',
+    'moved-before': 'An earlier plan has moved it, and this shift would add to that. "again" moves it.',
     ...NOT_PENDING,
   },
-  candidates(run) {
+  async *candidates(run, remark) {
     const dueTimeOf = targetOf(run);
-    return candidatesOf(run, 'moved', (dueMs) => `from ${iso(dueMs)} to ${iso(dueTimeOf(dueMs))}`);
+    const { to, again } = run.input;
+    const noteOf = (dueMs: number): string => `from ${iso(dueMs)} to ${iso(dueTimeOf(dueMs))}`;
+    for await (const candidate of candidatesOf(run, 'moved', noteOf)) {
+      const mover = to === undefined ? moverOf(candidate.version) : undefined;
+      if (mover === undefined) yield candidate;
+      else {
+        remark(
+          `Earlier plans have moved schedules of this selection. This plan ${again ? 'moves them again' : 'leaves them out'}.`,
+        );
+        yield {
+          ...candidate,
+          class: 'moved-before',
+          isIncluded: again,
+          note: `${candidate.note}; plan ${mover} moved it`,
+        };
+      }
+    }
   },
   act: (run, item) => moveTo(run, item, targetOf(run)),
 });

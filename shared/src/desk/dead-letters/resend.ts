@@ -209,9 +209,15 @@ export type Receipt = Readonly<{
 
 type Route = Readonly<{ topic: string; consumer: string; receiver: DescribedFunction | undefined }>;
 
-export async function send(desk: Desk, { topic, consumer, receiver }: Route, message: Message) {
+/** `knownAttempts` spares a read where the caller has just looked for the message among the dead letters. */
+export async function send(
+  desk: Desk,
+  { topic, consumer, receiver }: Route,
+  message: Message,
+  knownAttempts?: number,
+) {
   const deadLetter = deadLetterId(consumer, message);
-  const attempts = (await findDeadLetter(desk.records, deadLetter))?.value.attempts ?? 0;
+  const attempts = knownAttempts ?? (await findDeadLetter(desk.records, deadLetter))?.value.attempts ?? 0;
   await desk.publisher.publish(outgoing(topic, message, message.attributes));
   const trace = receiver && traceOf(receiver, message);
   // A message that waits in a task is claimed when it is due, and a plan does not wait for that.

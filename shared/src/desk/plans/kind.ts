@@ -77,6 +77,10 @@ export const WAITS = {
     parameter.duration('the plan waits while the oldest live message of the function is older'),
     '60s',
   ),
+  maxLateness: parameter.withDefault(
+    parameter.duration('the plan waits while delayed messages of the function are later (p95)'),
+    '5s',
+  ),
 } as const;
 
 export const kind = <Declared extends parameter.Parameters, Receipt>(

@@ -11,13 +11,16 @@ const ASK_EVERY_MS = 10_000;
 /** Where the traffic cannot be read the plan goes on, bounded by its rate, and its note says so. */
 type Verdict = Readonly<{ mustWait: boolean; note?: string }>;
 
+const waits = (why: string): Verdict => ({ mustWait: true, note: `it waits: ${why}` });
+
 const unseen = (why: string): Verdict => ({
   mustWait: false,
   note: `it cannot see the live traffic: ${why}`,
 });
 
 export function liveGuard(desk: Desk, { consumers, input }: Plan): () => Promise<Verdict> {
-  const limit = WAITS.maxLiveAge.parse('maxLiveAge', input['maxLiveAge']);
+  const maxLiveAge = WAITS.maxLiveAge.parse('maxLiveAge', input['maxLiveAge']);
+  const maxLateness = WAITS.maxLateness.parse('maxLateness', input['maxLateness']);
   // Only the kinds that give a function work have the parameter.
   const watched = desk.description.functions.filter(
     ({ consumer }) => 'maxLiveAge' in input && consumers.includes(consumer),
@@ -25,13 +28,15 @@ export function liveGuard(desk: Desk, { consumers, input }: Plan): () => Promise
   const ask = async (): Promise<Verdict> => {
     let verdict: Verdict = { mustWait: false };
     for (const described of watched) {
-      const seconds = await presentValue(desk, described, 'oldest');
-      if (seconds === undefined) verdict = unseen(`${described.consumer} has no recent sample`);
-      else if (seconds * 1_000 > toMilliseconds(limit))
-        return {
-          mustWait: true,
-          note: `it waits: the oldest live message of ${described.consumer} is older than ${limit}`,
-        };
+      const { consumer } = described;
+      const oldest = await presentValue(desk, described, 'oldest');
+      if (oldest === undefined) verdict = unseen(`${consumer} has no recent sample`);
+      else if (oldest * 1_000 > toMilliseconds(maxLiveAge))
+        return waits(`the oldest live message of ${consumer} is older than ${maxLiveAge}`);
+      // A queue has no sample while none of its tasks is due.
+      const lateness = (await presentValue(desk, described, 'lateness')) ?? 0;
+      if (lateness * 1_000 > toMilliseconds(maxLateness))
+        return waits(`delayed messages of ${consumer} are more than ${maxLateness} late (p95)`);
     }
     return verdict;
   };
