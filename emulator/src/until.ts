@@ -4,12 +4,12 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
-const LOOK_EVERY_MS = 5;
-const LOOKS = 24_000;
+const PATIENCE_MS = 120_000;
 
 /**
  * Looks until it finds something that counts as true, and resolves with it. Rejects after two minutes of looks with
- * `what`, by default the text of `look`. What `look` itself throws or rejects with is passed on at once.
+ * `what`, by default the text of `look`. What `look` itself throws or rejects with is passed on at once. `pauseMs`
+ * lies between two looks; a look that makes a server work wants a longer one, or the wait keeps a processor busy.
  *
  * @example
  * ```ts
@@ -20,11 +20,12 @@ const LOOKS = 24_000;
 export async function until<Found>(
   look: () => Found | Promise<Found>,
   what: string | (() => string) = () => String(look),
+  pauseMs = 5,
 ): Promise<Exclude<Found, false | undefined | null | 0 | ''>> {
-  for (let looks = 0; looks < LOOKS; looks += 1) {
+  for (let looks = 0; looks < PATIENCE_MS / Math.max(pauseMs, 1); looks += 1) {
     const found = await look();
     if (found) return found as Exclude<Found, false | undefined | null | 0 | ''>;
-    await pause(LOOK_EVERY_MS);
+    await pause(pauseMs);
   }
   throw new Error(`not within two minutes: ${typeof what === 'string' ? what : what()}`);
 }

@@ -31,6 +31,7 @@ async function shows(path: string, what: RegExp): Promise<string> {
       return what.test(text);
     },
     () => `${path} shows ${what}; it is ${text}`,
+    50,
   );
   return text;
 }

@@ -32,7 +32,7 @@ let pubsub: PubSub;
 let desk: OpenedDesk;
 
 before(async () => {
-  toolkit = await startToolkit({ keepDeadLetters: true });
+  toolkit = await startToolkit({ keepDeadLetters: true, swept: ['pipeline'] });
   const { pubsub: PUBSUB_EMULATOR_HOST, firestore: FIRESTORE_EMULATOR_HOST } = toolkit.addresses;
   Object.assign(process.env, {
     PUBSUB_EMULATOR_HOST,
@@ -78,6 +78,7 @@ async function shows(path: string, what: RegExp): Promise<void> {
   await until(
     async () => what.test((seen = await text(`/desk/api/v1/${path}`))),
     () => `${path} shows ${what}; it is ${seen}`,
+    200,
   );
 }
 
@@ -182,43 +183,6 @@ test('a stream is repaired, filled, skipped and resumed by page and by command, 
   assert.deepEqual(knownBy('local stack'), knownBy('command line'));
 });
 
-test('hostile content is text on every page, and 10 MB come back byte for byte as an attachment', async () => {
-  const hostile = '<script>alert(1)</script>"\'\u001b[2J';
-  const filler = Object.fromEntries(
-    Array.from({ length: 96 }, (_, index) => [`${hostile}${index}`, hostile]),
-  );
-  const attributes = {
-    ...filler,
-    dedupId: hostile,
-    deadLetterReason: hostile,
-    deadLetterError: hostile,
-    deadLetterConsumer: 'fifo',
-  };
-  const large = randomBytes(9_990_000);
-  await Promise.all([hostile, large].map((data) => publish('dead-letters', data, attributes)));
-  await shows('dead-letters/groups?consumer=fifo', /"count":2/);
-  const { deadLetters } = await api<{ deadLetters: DeadLetter[] }>('dead-letters/list?consumer=fifo');
-  for (const page of [
-    'groups',
-    'list',
-    `edit?set=${encodeURIComponent(hostile)}`,
-    ...deadLetters.map(({ id }) => `show?id=${id}`),
-  ]) {
-    const html = await text(`/desk/dead-letters/${page}`);
-    assert.deepEqual(
-      ['&lt;script&gt;alert', '<script>', '\u001b'].map((one) => html.includes(one)),
-      [true, false, false],
-      page,
-    );
-  }
-  const file = await request(
-    `/desk/dead-letters/data?id=${deadLetters.find(({ dataBytes }) => dataBytes === large.length)!.id}`,
-  );
-  assert.match(file.headers.get('content-disposition')!, /^attachment/);
-  assert.ok(large.equals(await file.bytes()));
-  await take('dead-letters-sub');
-});
-
 test('the API answers wrong requests with a status and a code', async () => {
   const post = (body: string, type = 'application/json') => ({
     method: 'POST',
@@ -245,7 +209,9 @@ test('the API answers wrong requests with a status and a code', async () => {
 test('following every link of every page changes no message, lease, document or clock', async (t) => {
   await publish('delay-in', 'remind', { scheduleKey: 'reminder', delay: '999999' });
   await publish('dedup-out', 'waits for its subscriber');
+  await publish('dead-letters', 'open', { deadLetterConsumer: 'delay' });
   await shows('schedules/list', /reminder/);
+  await shows('dead-letters/groups?consumer=delay', /"count":1/);
   toolkit.clock.freeze();
   await toolkit.clock.advance(0);
   const state = () => JSON.stringify(toolkit.save());
@@ -312,4 +278,41 @@ test('a replay sends what the dry run found missing, repeats nothing, and leaves
   assert.match(await subscriptions(), /replay-died/);
   await toolkit.clock.advance(25 * 3_600_000);
   assert.doesNotMatch(await subscriptions(), /replay-/);
+});
+
+// Last, so that no other test has to save or read the 10 MB.
+test('hostile content is text on every page, and 10 MB come back byte for byte as an attachment', async () => {
+  const hostile = '<script>alert(1)</script>"\'\u001b[2J';
+  const filler = Object.fromEntries(
+    Array.from({ length: 96 }, (_, index) => [`${hostile}${index}`, hostile]),
+  );
+  const attributes = {
+    ...filler,
+    dedupId: hostile,
+    deadLetterReason: hostile,
+    deadLetterError: hostile,
+    deadLetterConsumer: 'fifo',
+  };
+  const large = randomBytes(9_990_000);
+  await Promise.all([hostile, large].map((data) => publish('dead-letters', data, attributes)));
+  await shows('dead-letters/groups?consumer=fifo', /"count":2/);
+  const { deadLetters } = await api<{ deadLetters: DeadLetter[] }>('dead-letters/list?consumer=fifo');
+  for (const page of [
+    'groups',
+    'list',
+    `edit?set=${encodeURIComponent(hostile)}`,
+    ...deadLetters.map(({ id }) => `show?id=${id}`),
+  ]) {
+    const html = await text(`/desk/dead-letters/${page}`);
+    assert.deepEqual(
+      ['&lt;script&gt;alert', '<script>', '\u001b'].map((one) => html.includes(one)),
+      [true, false, false],
+      page,
+    );
+  }
+  const file = await request(
+    `/desk/dead-letters/data?id=${deadLetters.find(({ dataBytes }) => dataBytes === large.length)!.id}`,
+  );
+  assert.match(file.headers.get('content-disposition')!, /^attachment/);
+  assert.ok(large.equals(await file.bytes()));
 });
