@@ -44,6 +44,12 @@ async function keepLooking() {
 setTimeout(keepLooking, EVERY_MS);
 document.addEventListener('visibilitychange', () => void look());
 
+// The server does not know the reader's time zone.
+document.addEventListener('pointerover', ({ target }) => {
+  const time = target.closest('time');
+  if (time !== null) time.title = new Date(time.dateTime).toLocaleString([], { timeZoneName: 'short' });
+});
+
 // A move of the clock takes as long as what follows from it: the button says so, and is not pressed twice.
 document.addEventListener('submit', ({ target, submitter }) => {
   if (target.method !== 'post') return;

@@ -117,6 +117,12 @@ ${STEPS.map(([by, name]) => html`<button name="by" value="${by}">${name}</button
 </section>`;
 }
 
+/** A line may break between the day and the time, and nowhere else. */
+export function timeHtml(ms: number): Html {
+  const [day, ...time] = utc(ms).split(' ');
+  return html`<time datetime="${new Date(ms).toISOString()}"><span class="whole">${day}</span> <span class="whole">${time.join(' ')}</span></time>`;
+}
+
 /** A part that is renewed while the page is looked at. `name` is its own on the page. */
 export const live = (name: string, content: Html | readonly Html[]): Html =>
   html`<div data-live="${name}">${content}</div>`;

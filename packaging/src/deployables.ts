@@ -46,8 +46,8 @@ export type Deployable = Readonly<{
   start: string;
   /** Files that are there as they stand here. */
   files: Readonly<Record<string, string>>;
-  /** A folder of the workspace whose files are copied under the same path. */
-  assets?: string;
+  /** Folders whose files are copied: by their path in the package, their path in the repository. */
+  assets?: Readonly<Record<string, string>>;
 }>;
 
 export const DEPLOYABLES: readonly Deployable[] = [
@@ -87,5 +87,5 @@ export const DESK: Deployable = {
   engines: ENGINES,
   start: 'node index.js',
   files: { '.gcloudignore': GCLOUD_IGNORE },
-  assets: 'assets',
+  assets: { assets: 'desk/assets', 'docs/incidents': 'docs/incidents' },
 };

@@ -9,14 +9,14 @@ import { promisify } from 'node:util';
 import { unzipSync } from 'fflate';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const COPIED = ['package.json', 'package-lock.json', 'tsconfig.base.json'];
+const COPIED = ['docs/incidents', 'package.json', 'package-lock.json', 'tsconfig.base.json'];
 
 /** What packaging reads, without what it makes; third-party packages are shared. */
 async function copyOf(root: string, to: string): Promise<string> {
   const { workspaces } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as {
     workspaces: string[];
   };
-  for (const file of COPIED) await cp(join(root, file), join(to, file));
+  for (const file of COPIED) await cp(join(root, file), join(to, file), { recursive: true });
   for (const workspace of workspaces) {
     for (const part of ['package.json', 'tsconfig.json', 'src', 'assets']) {
       await cp(join(root, workspace, part), join(to, workspace, part), { recursive: true }).catch(

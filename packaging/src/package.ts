@@ -59,14 +59,13 @@ export async function deployedFiles(
   ]);
 }
 
-async function assetsOf(root: string, { workspace, assets }: Deployable): Promise<Files> {
-  if (assets === undefined) return new Map();
-  const paths = (await readdir(join(root, workspace, assets))).toSorted().map((name) => `${assets}/${name}`);
-  return new Map(
-    await Promise.all(
-      paths.map(async (path) => [path, await readFile(join(root, workspace, path))] as const),
-    ),
-  );
+async function assetsOf(root: string, { assets = {} }: Deployable): Promise<Files> {
+  const files = new Map<string, Uint8Array>();
+  for (const [to, from] of Object.entries(assets)) {
+    for (const name of (await readdir(join(root, from))).toSorted())
+      files.set(`${to}/${name}`, await readFile(join(root, from, name)));
+  }
+  return files;
 }
 
 /**

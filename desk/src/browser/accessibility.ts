@@ -31,6 +31,7 @@ const INSPECT = `(async () => {
   for (const stop of document.querySelectorAll('a, button, input, select, textarea, summary, [tabindex="0"]')) {
     const [box] = stop.getClientRects();
     if (box === undefined) continue;
+    if (box.width === 0) problems.push('no width: ' + stop.outerHTML);
     if (before !== undefined && box.top <= before.top && box.left <= before.left) problems.push('focus order: ' + stop.outerHTML);
     before = box;
   }

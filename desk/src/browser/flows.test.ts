@@ -18,7 +18,7 @@ let screens: ReadonlyMap<string, string>;
 
 before(async () => {
   if (executable === undefined) return;
-  toolkit = await startToolkit({ outcomes: true, keepDeadLetters: true });
+  toolkit = await startToolkit({ outcomes: true, keepDeadLetters: true, swept: ['fifo'] });
   browser = await openChromium(executable);
   screens = await setScene(toolkit);
 });
@@ -76,6 +76,7 @@ const comesToHave = (path: string, what: RegExp) =>
   until(
     async () => what.test(await (await fetch(urlOf(`/desk/api/v1/${path}`))).text()),
     `${path} has ${what}`,
+    200,
   );
 
 // The displays take turns here; `npm run screens` checks every screen and every form on all four.
@@ -96,11 +97,17 @@ test('each screen has names, roles, contrast and focus order, and fits', {
   }
 });
 
-flow('those checks find a page that is pale, too wide and out of order', 'faults', async (page) => {
-  await page.evaluate(`document.querySelector('h1').style.color = 'silver';
-    Object.assign(document.querySelector('nav ul').style, { flexDirection: 'row-reverse', width: '200vw' })`);
-  assert.match((await problemsOf(page)).join(), /color-contrast.*pixels wide.*focus order/s);
-});
+flow(
+  'those checks find a page that is pale, too wide and out of order, and hides a field',
+  'faults',
+  async (page) => {
+    await page.evaluate(`document.querySelector('h1').style.color = 'silver';
+    Object.assign(document.querySelector('nav ul').style, { display: 'flex', flexDirection: 'row-reverse' });
+    document.querySelector('h1').style.minWidth = '200vw';
+    document.querySelector('[type=checkbox]').style.width = 0`);
+    assert.match((await problemsOf(page)).join(), /color-contrast.*pixels wide.*focus order.*no width/s);
+  },
+);
 
 flow('the overview names a paused queue, and leads to the doctor', 'overview', async (page) => {
   await reads(page, 'The queue wake-queue is paused');
@@ -171,6 +178,25 @@ flow('an operator cancels a schedule', 'schedules/list?consumer=delay', async (p
   await draftAndApply(page);
   await comesToHave('lookup?scheduleKey=call-7', /cancelled/);
 });
+
+test(
+  'the overview renews itself within 30 s, and asks nothing while it is hidden',
+  { skip: needsChromium },
+  () =>
+    seen({}, async (page) => {
+      await page.clock.install();
+      await page.clock.pauseAt(Date.now() + 3_600_000);
+      await page.goto(urlOf('/desk/overview'));
+      await page.evaluate(`globalThis.looks = 0;
+      globalThis.fetch = () => new Promise(() => (looks += 1));
+      void Object.defineProperty(document, 'hidden', { value: true, configurable: true })`);
+      await page.clock.runFor(600_000);
+      assert.equal(await page.evaluate('looks'), 0);
+      await page.evaluate('delete document.hidden');
+      await page.clock.runFor(30_000);
+      assert.equal(await page.evaluate('looks'), 1);
+    }),
+);
 
 test('a form on another site changes nothing', { skip: needsChromium }, async (t) => {
   const page = await browser!.newPage();

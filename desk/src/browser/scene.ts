@@ -3,10 +3,8 @@ import { ACTIONS } from 'pubsub-guarantees/desk';
 import { type Toolkit, until } from 'pubsub-guarantees-emulator';
 import { pathOf } from '../page.ts';
 
-/** Answers the path of every screen by its name. The names of the forms of changes begin with `form-`. */
-export async function setScene({
-  addresses: { control, project },
-}: Toolkit): Promise<ReadonlyMap<string, string>> {
+/** Calls to the control address of a toolkit. */
+export function callsTo({ addresses: { control, project } }: Toolkit) {
   const call = async (path: string, body?: object): Promise<string> => {
     const post = {
       method: 'POST',
@@ -24,9 +22,17 @@ export async function setScene({
     await until(
       async () => what.test((text = await call(`/desk/api/v1/${path}`))),
       () => `${path} has ${what}; it is ${text}`,
+      200,
     );
     return text;
   };
+  return { call, publish, awaited };
+}
+
+/** Answers the path of every screen by its name. The names of the forms of changes begin with `form-`. */
+export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, string>> {
+  const { call, publish, awaited } = callsTo(toolkit);
+  const { project } = toolkit.addresses;
   const idIn = (text: string): string => /"id":"([^"]+)"/.exec(text)?.[1] ?? '';
 
   await publish(
@@ -63,6 +69,7 @@ export async function setScene({
     ...['topics', 'waiting', 'streams', 'documents', 'faults', 'log'].map(
       (name) => [`stack-${name}`, `/desk/${name}`] as const,
     ),
+    ['incident', '/desk/docs/incidents/firestore-restored.md'],
     ...ACTIONS.map((action) => {
       const { name } = action;
       const isForm = 'outcome' in action || action.role === 'reader';

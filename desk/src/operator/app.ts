@@ -17,9 +17,10 @@ import {
   ROLES,
   type Values,
 } from 'pubsub-guarantees/desk';
+import { readIncident } from '../incidents.ts';
 import { type Frame, type Html, live, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
-import { actionOf, addressOf, formOf, inputOf, type Reader, valuesOf } from './forms.ts';
+import { actionOf, addressOf, formOf, inputOf, labelOf, type Reader, valuesOf } from './forms.ts';
 
 export type OperatorPorts = Readonly<{
   desk(): Promise<Desk>;
@@ -37,6 +38,14 @@ export function operatorApp(ports: OperatorPorts): Hono {
       answerPage(ports, action, context),
     );
   }
+  app.get('/desk/docs/incidents/:name', async (context) => {
+    const actor = await ports.identify(context.req.raw);
+    const incident = await readIncident(context.req.param('name'));
+    if (incident === undefined) return context.notFound();
+    return context.html(
+      page({ ...ports.frame(actor), title: incident.title, path: pathOf('doctor') }, incident.content),
+    );
+  });
   app.all(`${API}/*`, (context) => {
     const text = `there is no such action; accepted: ${ACTIONS.map(({ name }) => pathOf(name, API)).join(', ')}`;
     return context.json({ code: 'DESK_NOT_FOUND', text }, 404);
@@ -97,7 +106,7 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
     const blocks = view.map((block) => blockHtml(block, reader));
     const filter =
       form && !isChange && action.operand === undefined
-        ? html`<details class="filter"><summary>Filter</summary>${form}</details>`
+        ? html`<details class="filter"><summary>Filter ${filterTags(typed)}</summary>${form}</details>`
         : html``;
     return context.html(
       framed([
@@ -112,6 +121,12 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
     return context.html(framed(status === 403 ? [] : openForm, { kind: 'failed', text }), status);
   }
 }
+
+/** A closed filter still says what it lets through. */
+const filterTags = (typed: Values): readonly Html[] =>
+  Object.entries(typed)
+    .filter(([name, value]) => name !== 'pageToken' && value !== '')
+    .map(([name, value]) => html`<span class="tag">${labelOf(name)}: ${String(value)}</span> `);
 
 /** Every value is in a visible field, so that a link cannot slip one into a change. */
 function wholeForm(

@@ -1,8 +1,7 @@
 /** Draws the view of an action as HTML. The templates escape every value. */
 import { html } from 'hono/html';
 import type { Block, Cell, Link, Table } from 'pubsub-guarantees/desk';
-import { type Html, pathOf, table } from '../page.ts';
-import { utc } from '../show.ts';
+import { type Html, pathOf, table, timeHtml } from '../page.ts';
 import { chartHtml } from './chart.ts';
 import { addressOf, formOf, hiddenFields, type Reader } from './forms.ts';
 
@@ -39,17 +38,26 @@ const section = (title: string, content: Html): Html => html`<section><h2>${titl
 const linkHtml = (link: Link): Html => html`<a href="${addressOf(link)}">${link.text}</a>`;
 
 function cellHtml(cell: Cell, reader: Reader): Html | string {
-  if (cell instanceof Date) return html`<time datetime="${cell.toISOString()}">${utc(cell.getTime())}</time>`;
-  if (typeof cell !== 'object') return breakable(String(cell ?? ''));
-  if ('tone' in cell) return html`<strong class="${cell.tone}">${breakable(cell.text)}</strong>`;
-  return reader.may(cell)
-    ? html`<a href="${addressOf(cell)}">${breakable(cell.text)}</a>`
-    : breakable(cell.text);
+  if (cell instanceof Date) return timeHtml(cell.getTime());
+  if (typeof cell !== 'object') return withIncidentLink(String(cell ?? ''));
+  if ('isCommand' in cell) return html`<code class="command">${cell.text}</code>`;
+  const text =
+    'tone' in cell ? html`<strong class="${cell.tone}">${textHtml(cell.text)}</strong>` : textHtml(cell.text);
+  return 'action' in cell && reader.may(cell) ? html`<a href="${addressOf(cell)}">${text}</a>` : text;
 }
 
-/** A table would break short words too if every cell allowed it. */
-const breakable = (text: string): Html | string =>
-  /\S{30}/.test(text) ? html`<span class="wrap">${text}</span>` : text;
+/** A remedy ends with the path of its incident's page, which the desk serves. */
+function withIncidentLink(text: string): Html | string {
+  const [, before, path] = /^(.* )(docs\/incidents\/[a-z-]+\.md)\.$/.exec(text) ?? [];
+  return path === undefined ? textHtml(text) : html`${before}<a href="/desk/${path}">${path}</a>.`;
+}
+
+/** Only a long word may break anywhere, and a short key does not break at its hyphen. */
+function textHtml(text: string): Html | string {
+  if (/\S{30}/.test(text)) return html`<span class="wrap">${text}</span>`;
+  if (/^[0-9a-f]{12,}$/.test(text)) return html`<code class="whole">${text}</code>`;
+  return /^\S+-\S+$/.test(text) ? html`<span class="whole">${text}</span>` : text;
+}
 
 function tableHtml({ title, columns, rows, empty, select }: Table, reader: Reader): Html {
   const cells = rows.map((row) => row.map((cell) => cellHtml(cell, reader)));

@@ -30,6 +30,9 @@ export function addressOf({ action, input }: Call): string {
 export const hiddenFields = (input: Values): readonly Html[] =>
   pairsOf(input).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`);
 
+export const labelOf = (name: string): string =>
+  name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+
 /** A form with a field for each parameter of `ask`. The rest of the call's input is fixed. */
 export function formOf({ action: name, input, text }: Link, ask: readonly string[], reader: Reader): Html {
   const { parameters = {}, outcome } = actionOf(name) ?? {};
@@ -37,12 +40,11 @@ export function formOf({ action: name, input, text }: Link, ask: readonly string
   const fields = Object.entries(parameters)
     .filter(([field]) => ask.includes(field))
     .map(([field, parameter]) => {
-      const label = field.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
       const control = controlOf(field, parameter, [input[field] ?? []].flat().join('\n'));
-      return html`<label><strong>${label}</strong>${parameter.isRequired && ' (required)'} ${control}
+      return html`<label><span><strong>${labelOf(field)}</strong>${parameter.isRequired && ' (required)'}</span> ${control}
 <span class="quiet">${parameter.help}${parameter.kind === 'list' ? '; one on each line' : ''}</span></label>`;
     });
-  return html`<form method="${outcome === undefined ? 'get' : 'post'}" action="${pathOf(name)}" class="fields">
+  return html`<form method="${outcome === undefined ? 'get' : 'post'}" action="${pathOf(name)}" class="parameters">
 ${hiddenFields(fixed)}${fields}<p class="submit"><button class="main">${text}</button></p>
 ${ask.includes('consumer') && html`<datalist id="consumers">${reader.consumers.map((one) => html`<option value="${one}"></option>`)}</datalist>`}</form>`;
 }

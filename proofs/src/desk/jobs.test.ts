@@ -58,6 +58,7 @@ test('a dead job that dies again stops the canary, and an older plan leaves it a
     () => 'three jobs are dead',
   );
 
+  assert.match(JSON.stringify(await ask('overview', {})), /"Jobs are dead"/);
   const older = await ask('jobs relaunch', all);
   assert.equal(await apply(await ask('jobs relaunch', all)), '2 pending, 1 failed');
   outcome = ack();

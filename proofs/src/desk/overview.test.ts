@@ -11,13 +11,22 @@ import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { Redis } from 'ioredis';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
+import { readDeskLine } from '../../../shared/src/cli/desk-command.ts';
+import { runDesk } from '../../../shared/src/cli/run-desk.ts';
+import { parseDescription } from '../../../shared/src/desk/core/description.ts';
+import { openDesk } from '../../../shared/src/desk/firestore.ts';
+import { PermanentError } from '../../../shared/src/errors.ts';
+import { silent } from '../../../shared/src/log.ts';
+import { firestoreOutbox } from '../../../shared/src/outbox/firestore.ts';
+import { outbox } from '../../../shared/src/outbox/outbox.ts';
+import { relay } from '../../../shared/src/outbox/relay.ts';
 import { firestoreCounters } from '../../../shared/src/sequence/firestore.ts';
 import { hasRedisServer, startRedis } from '../dedup/redis-server.ts';
 import { descriptionOf, healthyWorld } from './google-answers.ts';
 
 const redis = hasRedisServer() ? await startRedis() : undefined;
 const redisUrl = `redis://127.0.0.1:${redis?.port}`;
-const toolkit = await startToolkit(redis && { store: 'redis', redisUrl });
+const toolkit = await startToolkit({ swept: ['fifo'], ...(redis && { store: 'redis', redisUrl }) });
 const { control, project: projectId, ...hosts } = toolkit.addresses;
 Object.assign(process.env, {
   FIRESTORE_EMULATOR_HOST: hosts.firestore,
@@ -52,13 +61,18 @@ async function comesToShow(path: string, what: RegExp): Promise<void> {
   await until(
     async () => what.test((text = await read(path))),
     () => `${path} shows ${what}; it is ${text}`,
+    200,
   );
 }
 
+/** As it was after the incident before. */
+let overview: string | undefined;
+
 async function isToldAtOnce(words: RegExp, incident: () => Promise<unknown>): Promise<void> {
-  assert.doesNotMatch(await read('overview'), words);
+  assert.doesNotMatch(overview ?? (await read('overview')), words);
   await incident();
-  assert.match(await read('overview'), words);
+  overview = await read('overview');
+  assert.match(overview, words);
 }
 
 test('no check fails on a toolkit that has just started', () =>
@@ -82,18 +96,36 @@ test('a counter that is behind its consumer is found and advanced, and never mov
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '1' });
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '2' });
   await firestoreCounters(firestore).take('restored', { id: 'before the backup', count: 1, epoch: 'e' });
-  await comesToShow('doctor', /restored hands out 2 next, but fifo is done up to 2/);
+  await comesToShow('lookup?sequenceKey=restored&number=2', /fifo: done/);
+  await comesToShow(
+    'doctor?consumer=fifo',
+    /restored hands out 2 next, but fifo is done up to 2.*counters\/advance\?key=restored/s,
+  );
   const advance = (to: number, { force = false, status = 200 } = {}) =>
     post('/desk/api/v1/counters/advance', { key: 'restored', to, force, reason: 'a restore' }, status);
   assert.match(await advance(4, { status: 409 }), /no function has seen number 3.*done up to 2/);
   assert.match(await advance(3), /moved from 2 to 3/);
   assert.match(await advance(2), /Nothing was changed/);
-  await comesToShow('doctor?all=true', /counters are ahead of fifo/);
+  await comesToShow('doctor?all=true&consumer=fifo', /counters are ahead of fifo/);
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '5' });
   await comesToShow('lookup?sequenceKey=restored&number=5', /fifo: waiting/);
   assert.match(await advance(6), /moved from 3 to 6/);
   assert.match(await advance(4_000, { force: true }), /moved from 6 to 4000/);
 });
+
+test('the overview says that the outbox is blocked', () =>
+  isToldAtOnce(/The outbox of fifo cannot publish/, async () => {
+    const store = firestoreOutbox(firestore);
+    const refusing = {
+      publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'no schema fits')),
+    };
+    const box = outbox(store, { relay: relay(store, refusing, { log: silent }) });
+    const row = { topic: 'fifo-in', data: Buffer.from('1'), attributes: {} };
+    const added = await firestore.runTransaction(async (transaction) =>
+      (await box.reserve(transaction, { sequenceKey: 'refused' })).add(row),
+    );
+    await added.afterCommit();
+  }));
 
 test('the overview says that a queue is paused', () =>
   isToldAtOnce(/delay-queue is paused/, () =>
@@ -107,11 +139,18 @@ test('a look-up says that a schedule in the paused queue is overdue', async () =
   await comesToShow('lookup?scheduleKey=soon', /It is overdue/);
 });
 
-test('the overview says that App Engine is disabled', () =>
-  isToldAtOnce(/application is disabled/, () => post('/deployment/republisher:disable')));
+test('the overview says that App Engine is disabled, and links to the steps', async () => {
+  await isToldAtOnce(/application is disabled/, () => post('/deployment/republisher:disable'));
+  const [, path = ''] = /href="\/desk\/(docs\/incidents\/app-[^"]+)"/.exec(overview!) ?? [];
+  assert.match(await read(path), /<h1>.*App Engine.*<h2>Steps/s);
+  assert.equal((await fetch(`${control}/desk/docs/incidents/..%2Fdesk.md`)).status, 404);
+});
 
-test('the overview says that the sweep is paused', () =>
-  isToldAtOnce(/sweep of fifo is paused/, () => post('/deployment/sweep:pause')));
+test('the overview says once that all sweeps are paused, with the command for each', () =>
+  isToldAtOnce(
+    /The sweep is paused.*?<dd>delay, fifo, pipeline, saga<.*?(jobs resume [^;<]+[;<][^j]*){4}/,
+    () => post('/deployment/sweep:pause'),
+  ));
 
 test('the overview says that a subscription is deleted', () =>
   isToldAtOnce(/delay-in-sub does not exist/, () => pubsub.subscription('delay-in-sub').delete()));
@@ -133,46 +172,62 @@ test('a function that is down has a backlog, and its wait crosses the threshold'
   await comesToShow('traffic?consumer=dedup', /longest wait.*above 5.*latest 1, highest 1 messages/s);
 });
 
+/** A command without the start of a process, which costs more than the command does. */
+async function command(name: string, description: string) {
+  const desk = openDesk(parseDescription(description), { environment: process.env, log: silent });
+  const line = readDeskLine([name], () => assert.fail('it reads no file'));
+  assert.ok(typeof line !== 'string');
+  let stdout = '';
+  const output = {
+    isTerminal: false,
+    write: (text: unknown) => void (stdout += String(text)),
+    progress() {},
+  };
+  const code = await runDesk(desk, { name: 'test', how: 'command line', role: 'viewer' }, line, output);
+  await desk.close();
+  return { code, stdout };
+}
+
 test('the command windows is a gate that needs neither credentials nor a server', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'windows-'));
   t.after(() => rm(folder, { recursive: true }));
-  const gate = async (retention: string) => {
+  const keeping = (retention: string): string => {
     const world = healthyWorld();
     world.environment['DEDUP_RETENTION'] = retention;
-    await writeFile(join(folder, 'guarantees.json'), descriptionOf(world));
-    return promisify(execFile)(process.execPath, [cli, 'desk', 'windows'], { cwd: folder, env: {} });
+    return descriptionOf(world);
   };
-  assert.match(
-    (await gate('8d')).stdout,
-    /holds +record lifetime 8d \(DEDUP_RETENTION\) +≥ message retention 7d/,
-  );
-  await assert.rejects(gate('2d'), {
-    code: 1,
-    stdout: /RETENTION_TOO_SHORT: retention is 2d.*DEDUP_RETENTION/,
-  });
+  await writeFile(join(folder, 'guarantees.json'), keeping('8d'));
+  const env = { NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] };
+  const fitting = await promisify(execFile)(process.execPath, [cli, 'desk', 'windows'], { cwd: folder, env });
+  assert.match(fitting.stdout, /holds +record lifetime 8d \(DEDUP_RETENTION\) +≥ message retention 7d/);
+  const broken = await command('windows', keeping('2d'));
+  assert.equal(broken.code, 1);
+  assert.match(broken.stdout, /RETENTION_TOO_SHORT: retention is 2d.*DEDUP_RETENTION/);
 });
 
-function withoutFirestore(code: 'UNAVAILABLE' | 'FAILED_PRECONDITION', args: readonly string[]) {
+const failFirestore = (code: 'UNAVAILABLE' | 'FAILED_PRECONDITION') =>
   toolkit.faults.set({
     seed: 1,
     rules: [{ service: 'firestore', method: '*', action: { type: 'fail', code } }],
   });
-  return promisify(execFile)(process.execPath, args, {
-    env: { ...process.env, LOCAL_STACK_CONTROL: control },
-  });
-}
 
-test('the command overview names a failed store before the sweeps, and ends with 1', () =>
-  assert.rejects(withoutFirestore('FAILED_PRECONDITION', [cli, 'desk', 'overview']), {
-    code: 1,
-    stdout: /fail: streams.readable.*fail: sweep.*of all consumers: unknown/s,
-  }));
+test('the command overview names a failed store before the sweeps, and ends with 1', async () => {
+  failFirestore('FAILED_PRECONDITION');
+  const { code, stdout } = await command('overview', await read('../guarantees.json'));
+  assert.equal(code, 1);
+  assert.match(
+    stdout,
+    /fail: streams.readable.*fail: sweep.*are parked: unknown.*of all consumers: unknown/s,
+  );
+});
 
 test('a command does not crash where it answers while the client of Firestore still repeats a call', () => {
   // With the largest jitter the client's last attempt comes after the 10 s that the store waits.
   const jitter = '--import=data:text/javascript,Math.random=()=>0.999';
   const args = [jitter, cli, 'desk', 'lookup', '--schedule-key=call-7'];
-  return assert.rejects(withoutFirestore('UNAVAILABLE', args), {
+  failFirestore('UNAVAILABLE');
+  const env = { ...process.env, LOCAL_STACK_CONTROL: control };
+  return assert.rejects(promisify(execFile)(process.execPath, args, { env }), {
     code: 1,
     stdout: /delay: unknown/,
     stderr: '',

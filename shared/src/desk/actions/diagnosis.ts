@@ -104,22 +104,22 @@ const windowBlocks = ({ consumer: name, inequalities, unread }: Proof): View => 
 const TONES = { fail: 'error', warn: 'warning', ok: 'good' } as const;
 
 /** A problem is a block of its own, because its sentences are too long for a row in a terminal. */
-export const problemBlocks = (findings: readonly Finding[]): readonly Block[] =>
-  findings.flatMap(({ status, check, text, consumers, remedy }): Block[] =>
-    status === 'fail' || status === 'warn'
-      ? [
-          {
-            kind: 'facts',
-            title: `${status}: ${check}`,
-            facts: [
-              ['Found', { tone: TONES[status], text }],
-              ['Affects', consumers.join(', ')],
-              ['What to do', remedy],
-            ],
-          },
-        ]
-      : [],
-  );
+export const problemBlocks = (findings: readonly Finding[]): View =>
+  findings.flatMap(({ status, check, text, consumers, remedy, next }): View => {
+    if (status !== 'fail' && status !== 'warn') return [];
+    return [
+      {
+        kind: 'facts',
+        title: `${status}: ${check}`,
+        facts: [
+          ['Found', { tone: TONES[status], text }],
+          ['Affects', consumers.join(', ')],
+          ['What to do', remedy?.startsWith('gcloud ') ? { text: remedy, isCommand: true } : remedy],
+        ],
+      },
+      links(next),
+    ];
+  });
 
 /** `2 fail, 40 ok`. */
 export const tallyOf = (findings: readonly Finding[]): string =>

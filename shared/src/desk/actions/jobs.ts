@@ -4,7 +4,7 @@
  */
 import { refused, refusedAs } from '../../errors.ts';
 import type { DeadJob } from '../../jobs/job-store.ts';
-import { type Action, action, seesData } from '../core/action.ts';
+import { type Action, action, seesData, type Watch } from '../core/action.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
@@ -122,6 +122,12 @@ const OF_JOBS = {
 } as const;
 const NOT_DEAD = { 'not-dead': 'The dead table does not have it.' } as const;
 const GONE = changed('it was relaunched or discarded since the dry run');
+
+export const jobWatch = (desk: Desk): Watch => ({
+  link: link('Jobs are dead', 'jobs list'),
+  holds: async () =>
+    desk.jobs !== undefined && (await (await desk.jobs()).queue.dead({ limit: 1 })).items.length > 0,
+});
 
 export const JOB_LISTS: readonly Action[] = [list];
 

@@ -4,7 +4,8 @@
  */
 import { resume, skip } from '../../outbox/operations.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
-import { action } from '../core/action.ts';
+import { action, type Watch } from '../core/action.ts';
+import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, functionOf, notFound, notPossible, type Stores, streamRefOf } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { link, type View } from '../core/view.ts';
@@ -16,12 +17,13 @@ const key = parameter.required(parameter.text('the sequenceKey'));
 const reason = parameter.required(parameter.text('why, for the audit'));
 const MOST_FAILURES = 50;
 
+const placeOf = ({ firestore, environment }: DescribedFunction): string =>
+  JSON.stringify([firestore, environment['COUNTER_SCOPE']]);
+
 /** Functions under one prefix share their outbox and their counters, which is the usual case. */
 function storesFor({ description, storesOf }: Desk, named: string | undefined): Stores {
   const among = description.functions.filter(({ hasOutbox, streams }) => hasOutbox || streams);
-  const places = new Set(
-    among.map(({ firestore, environment }) => JSON.stringify([firestore, environment['COUNTER_SCOPE']])),
-  );
+  const places = new Set(among.map(placeOf));
   return storesOf(functionOf(among, named ?? (places.size === 1 ? among[0]?.consumer : undefined)));
 }
 
@@ -31,6 +33,24 @@ export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
     Array.from({ length: outbox.shards }, (_, shard) => outbox.pending(shard, 0, undefined, 1)),
   );
   return Math.max(0, ...pages.flatMap(({ rows, readMs }) => rows.map(({ createdMs }) => readMs - createdMs)));
+}
+
+export function outboxWatches({ description, storesOf }: Desk): readonly Watch[] {
+  const sharing = Map.groupBy(
+    description.functions.filter(({ hasOutbox }) => hasOutbox),
+    placeOf,
+  );
+  return [...sharing.values()]
+    .flatMap((all) => all.slice(0, 1))
+    .map((described) => ({
+      link: link(`The outbox of ${described.consumer} cannot publish some rows`, 'outbox status', {
+        consumer: described.consumer,
+      }),
+      async holds() {
+        const { streams, rows } = await storesOf(described).outbox.listFailures(1);
+        return streams.length + rows.length > 0;
+      },
+    }));
 }
 
 const status = action({

@@ -6,8 +6,10 @@ import { action } from '../core/action.ts';
 import { countOpen } from '../dead-letters/lists.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
-import { oldestPendingMs } from './outbox.ts';
-import { type Block, type Cell, link, links, type Values } from '../core/view.ts';
+import { jobWatch } from './jobs.ts';
+import { oldestPendingMs, outboxWatches } from './outbox.ts';
+import { sagaWatches } from './sagas.ts';
+import { type Block, type Cell, type Link, link, links, type Values } from '../core/view.ts';
 import { problemBlocks, tallyOf } from './diagnosis.ts';
 import { askingOnce, type SeriesName } from '../core/cloud.ts';
 import { diagnose } from '../diagnosis/doctor.ts';
@@ -32,15 +34,17 @@ export const overview = action({
   parameters: {},
   async run(given) {
     const desk = { ...given, cloud: askingOnce(given.cloud) };
-    const [{ at, findings }, rows] = await Promise.all([
+    const [{ at, findings }, rows, stuck] = await Promise.all([
       diagnose(desk),
       Promise.all(desk.description.functions.map((described) => figuresOf(desk, described))),
+      stuckWork(desk),
     ]);
     return {
       at,
       skippedChecks: findings.filter(({ status }) => status === 'skipped').length,
       // Also those of the republisher, and of a function that is no longer described.
       openDeadLetters: await countOpen(desk.records).catch((): Figure => 'unknown'),
+      stuck,
       problems: findings.filter(({ status }) => status === 'fail' || status === 'warn'),
       functions: rows.map((row) => ({
         ...row,
@@ -48,7 +52,7 @@ export const overview = action({
       })),
     };
   },
-  view: ({ problems, skippedChecks, openDeadLetters, functions }) => [
+  view: ({ problems, skippedChecks, openDeadLetters, stuck, functions }) => [
     problems.length === 0 && {
       kind: 'text',
       text: `The doctor found no problem. Checks that it skipped: ${skippedChecks}.`,
@@ -63,6 +67,7 @@ export const overview = action({
           link(`Streams of ${consumer} wait behind a gap`, 'streams list', { consumer, state: 'waiting' }),
         isSome(lateSchedules) && link(`Schedules of ${consumer} are late`, 'schedules list', { consumer }),
       ]),
+      ...stuck,
     ),
     ...functions.flatMap(({ consumer, crossed }) =>
       crossed.map(
@@ -87,17 +92,24 @@ export const overview = action({
       rows: functions.map(({ consumer, ...row }) => {
         const cell = (figure: Figure, page: string, input: Values = {}): Cell =>
           figure === undefined ? undefined : link(String(figure), page, { consumer, ...input });
+        const alarm = (figure: Figure, page: string, input: Values = {}): Cell =>
+          isSome(figure)
+            ? { ...link(String(figure), page, { consumer, ...input }), tone: 'warning' }
+            : cell(figure, page, input);
+        const hasFailed = problems.some(
+          ({ status, consumers }) => status === 'fail' && consumers.includes(consumer),
+        );
         return [
           consumer,
           cell(row.backlog, 'traffic'),
           cell(row.oldestSeconds, 'traffic'),
           cell(row.latenessSeconds, 'traffic'),
-          cell(row.deadLetters, 'dead-letters groups'),
-          cell(row.blockedStreams, 'streams list', { state: 'blocked' }),
-          cell(row.waitingStreams, 'streams list', { state: 'waiting' }),
-          cell(row.lateSchedules, 'schedules list'),
+          alarm(row.deadLetters, 'dead-letters groups'),
+          alarm(row.blockedStreams, 'streams list', { state: 'blocked' }),
+          alarm(row.waitingStreams, 'streams list', { state: 'waiting' }),
+          alarm(row.lateSchedules, 'schedules list'),
           cell(row.outboxSeconds, 'outbox status'),
-          link(row.checks, 'doctor', { consumer }),
+          { ...link(row.checks, 'doctor', { consumer }), ...(hasFailed && { tone: 'error' }) },
         ];
       }),
       empty: 'The description has no function.',
@@ -110,6 +122,20 @@ export const overview = action({
   ],
   exitCode: ({ problems }) => (problems.some(({ status }) => status === 'fail') ? 1 : 0),
 });
+
+/** What waits for an operator and shows in no function's figures. */
+async function stuckWork(desk: Desk): Promise<readonly Link[]> {
+  const watches = [...outboxWatches(desk), ...sagaWatches(desk), jobWatch(desk)];
+  const found = await Promise.all(
+    watches.map((watch) =>
+      watch.holds().then(
+        (holds) => (holds ? [watch.link] : []),
+        () => [{ ...watch.link, text: `${watch.link.text}: unknown` }],
+      ),
+    ),
+  );
+  return found.flat();
+}
 
 async function figuresOf(desk: Desk, described: DescribedFunction) {
   const { consumer, source, streams, delays, hasOutbox } = described;

@@ -17,7 +17,8 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
   await sagas.flow();
   const { desk, subscribers, ask, run } = deskWorld();
   Object.assign(desk.description.functions[0]!, { kind: 'saga' });
-  Object.assign(desk, { storesOf: () => ({ sagas: ground.store }) });
+  const stores = { ...desk.storesOf(desk.description.functions[0]!), sagas: ground.store };
+  Object.assign(desk, { storesOf: () => stores });
   subscribers.set(topicOf('shop'), ['shop', sagas.handlers.get('saga')!]);
   const parked = async () =>
     (await ask<{ instances: { name: string }[] }>('sagas list')).instances.map(({ name }) => name).toSorted();
@@ -25,6 +26,8 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
     (await run(name, input)).items.map(({ status, note }) => `${status}: ${note}`);
 
   assert.deepEqual(await parked(), ['trip/a/1', 'trip/b']);
+  const overview = async () => JSON.stringify(await ask('overview'));
+  assert.match(await overview(), /"Sagas of shop are parked"/);
   const instances = ['trip/a/1'];
   assert.deepEqual(await notesOf('sagas cancel', { instances }), [
     'changed: the orchestrator answered tooLate',
@@ -37,6 +40,7 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
     'done: the orchestrator answered retried',
   ]);
   await sagas.flow();
+  assert.doesNotMatch(await overview(), /are parked/);
   assert.deepEqual(
     [await parked(), await sagas.effect('ticket', 'b'), await sagas.effect('ticket', 'a/1')],
     [[], 1, 0],

@@ -5,7 +5,7 @@
 import { refusedAs } from '../../errors.ts';
 import { type CallAnswer, type Sagas, sagas } from '../../sagas/sagas.ts';
 import type { SagaView } from '../../sagas/view.ts';
-import { type Action, action } from '../core/action.ts';
+import { type Action, action, type Watch } from '../core/action.ts';
 import { CONSUMER, consumersWith, otherConsumerLinks } from '../core/consumers.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
@@ -141,6 +141,12 @@ const OF_SAGAS = {
   candidates,
 } as const;
 const NOT_PARKED = { 'not-parked': 'It does not wait for an operator.' } as const;
+
+export const sagaWatches = (desk: Desk): readonly Watch[] =>
+  ORCHESTRATING.all(desk).map((described) => ({
+    link: link(`Sagas of ${described.consumer} are parked`, 'sagas list', { consumer: described.consumer }),
+    holds: async () => (await sagasOf(desk, described).list({ parked: true, pageSize: 1 })).sagas.length > 0,
+  }));
 
 export const SAGA_LISTS: readonly Action[] = [list];
 

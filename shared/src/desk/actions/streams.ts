@@ -62,6 +62,7 @@ const list = action({
     return { ...whose, ...page, unreadable: page.unreadable.map(({ key }) => key) };
   },
   view: ({ consumer, otherConsumers, streams, unreadable, nextPageToken }, { state, pageSize }) => [
+    { kind: 'text', text: `These are the streams of ${consumer}.` },
     links(
       ...['blocked', 'waiting'].map(
         (one) => one !== state && link(`Only the ${one} ones`, 'streams list', { consumer, state: one }),
@@ -70,7 +71,6 @@ const list = action({
         ? changesOf(state, 'all', { consumer, state })
         : []),
     ),
-    { kind: 'text', text: `These are the streams of ${consumer}.` },
     {
       kind: 'table',
       title: `In ${state === 'any' ? 'any state' : `the state ${state}`}`,

@@ -4,7 +4,7 @@
  */
 import type { Desk } from './desk.ts';
 import type { InputOf, Parameters } from './parameters.ts';
-import type { Call, View } from './view.ts';
+import type { Call, Link, View } from './view.ts';
 
 /** Each role may do what those before it may. A viewer sees no message's data or attributes. */
 export const ROLES = ['viewer', 'reader', 'operator', 'editor'] as const;
@@ -59,6 +59,9 @@ export type Action<Declared extends Parameters = Parameters, Result extends obje
   /** Default 0. */
   exitCode?(result: Result): number;
 }>;
+
+/** A sentence that the overview says while it `holds`, as a link to the list behind it. */
+export type Watch = Readonly<{ link: Link; holds(): Promise<boolean> }>;
 
 /** Infers the types of input and result within the declaration, and hides them from the list of all actions. */
 export const action = <Declared extends Parameters, Result extends object>(

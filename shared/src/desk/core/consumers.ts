@@ -13,6 +13,7 @@ export function consumersWith(has: (described: DescribedFunction) => boolean) {
   return {
     /** For a change or a single key, which must not go to a function by default. */
     named: (desk: Desk, { consumer }: Named) => functionOf(among(desk), consumer),
+    all: among,
     /** For a list, which begins with the first function and offers the others. */
     listed(desk: Desk, { consumer }: Named) {
       const described = functionOf(among(desk), consumer ?? among(desk)[0]?.consumer);

@@ -13,8 +13,10 @@ export type Link = Call & Readonly<{ text: string }>;
 
 /** A tone only adds colour: the text must say the same. */
 type Toned = Readonly<{ text: string; tone: 'good' | 'warning' | 'error' }>;
+/** A command for the operator to copy. */
+type Command = Readonly<{ text: string; isCommand: true }>;
 /** One value in a view. */
-export type Cell = string | number | Date | Link | Toned | undefined;
+export type Cell = string | number | Date | Link | Toned | (Link & Toned) | Command | undefined;
 
 /** Rows of a view. */
 export type Table = Readonly<{

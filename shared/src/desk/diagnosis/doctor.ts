@@ -10,6 +10,7 @@ import { PROCESSES } from './checks/processes.ts';
 import { STORES } from './checks/stores.ts';
 import { askingOnce } from '../core/cloud.ts';
 import { type Deployment, functionsOf, isNotReadable } from '../core/deployment.ts';
+import { link } from '../core/view.ts';
 import { proveWindows } from './windows.ts';
 
 /** `consumers`: functions share queues and stores, and what is found about one of those is said once. */
@@ -27,7 +28,12 @@ export const CHECKS: Checks = {
   async *windows(described, deployment) {
     const { consumer, verdict, inequalities, unread } = await proveWindows(deployment, described, true);
     for (const { code, text } of inequalities) {
-      if (text !== undefined) yield fail(`A window of ${consumer} does not fit (${code}).`, text);
+      if (text !== undefined)
+        yield fail(
+          `A window of ${consumer} does not fit (${code}).`,
+          text,
+          link('Show its windows', 'windows', { consumer, live: true }),
+        );
     }
     if (verdict === 'fit') yield ok(`The ${inequalities.length} windows of ${consumer} fit.`);
     yield* unread.map(({ text, isOutage }) => (isOutage ? unanswered(text) : skipped(text)));
@@ -51,16 +57,19 @@ export async function diagnose(given: Deployment, consumer?: string): Promise<Di
       ),
     ),
   );
-  const merged = new Map<string, Finding>();
-  for (const finding of judged.flat()) {
-    const key = `${finding.check} ${finding.text}`;
-    const consumers = new Set([...(merged.get(key)?.consumers ?? []), ...finding.consumers]);
-    merged.set(key, { ...finding, consumers: [...consumers] });
-  }
+  const equal = Map.groupBy(judged.flat(), ({ check, status, text }) => `${check} ${status} ${text}`);
+  const merged = [...equal.values()].flatMap(merge);
   return {
     at: new Date(deployment.clock.now()).toISOString(),
-    findings: STATUSES.flatMap((status) => [...merged.values()].filter((each) => each.status === status)),
+    findings: STATUSES.flatMap((status) => merged.filter((each) => each.status === status)),
   };
+}
+
+/** Remedies differ where each function needs a command of its own. */
+function merge(equal: readonly Finding[]): readonly Finding[] {
+  const consumers = [...new Set(equal.flatMap((each) => each.consumers))];
+  const remedy = [...new Set(equal.flatMap((each) => each.remedy ?? []))].join('; ');
+  return equal.slice(0, 1).map((first) => ({ ...first, consumers, ...(remedy && { remedy }) }));
 }
 
 async function collect(check: AsyncIterable<Judgement>): Promise<readonly Judgement[]> {

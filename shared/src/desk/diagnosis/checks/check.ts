@@ -1,12 +1,15 @@
 /** The form of one check of the doctor. */
 import type { DescribedFunction } from '../../core/description.ts';
 import type { Deployment } from '../../core/deployment.ts';
+import type { Link } from '../../core/view.ts';
 
 /** `text` is a sentence that names its resource, so that it can stand alone; `remedy` says what to do. */
 export type Judgement = Readonly<{
   status: 'ok' | 'warn' | 'fail' | 'skipped';
   text: string;
   remedy?: string;
+  /** The action of the desk with which the remedy goes on. */
+  next?: Link;
 }>;
 
 /**
@@ -20,7 +23,12 @@ export type Checks = Readonly<Record<string, Check>>;
 
 export const ok = (text: string): Judgement => ({ status: 'ok', text });
 export const warn = (text: string, remedy: string): Judgement => ({ status: 'warn', text, remedy });
-export const fail = (text: string, remedy: string): Judgement => ({ status: 'fail', text, remedy });
+export const fail = (text: string, remedy: string, next?: Link): Judgement => ({
+  status: 'fail',
+  text,
+  remedy,
+  ...(next && { next }),
+});
 export const skipped = (text: string): Judgement => ({ status: 'skipped', text });
 
 export const DEPLOY_AGAIN = 'Apply the deployment again.';

@@ -142,15 +142,17 @@ export const PROCESSES: Checks = {
     if (sweep.job === undefined) return yield skipped(`${it} names no job of Cloud Scheduler.`);
     const job = await cloud.read('job', sweep.job);
     const command = (verb: string): string => `gcloud scheduler jobs ${verb} ${sweep.job}`;
-    if (job === undefined) return yield fail(`${it} does not exist: ${effect}.`, DEPLOY_AGAIN);
+    // Sweeps tend to fail together. A failure does not name its function, so that the doctor says it once for all.
+    if (job === undefined) return yield fail(`The sweep does not exist: ${effect}.`, DEPLOY_AGAIN);
     const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
-    if (state !== 'ENABLED') yield fail(`${it} is ${state?.toLowerCase()}: ${effect}.`, command('resume'));
+    if (state !== 'ENABLED')
+      yield fail(`The sweep is ${state?.toLowerCase()}: ${effect}.`, command('resume'));
     else if (lastAttemptTime === undefined) yield skipped(`${it} has not run yet.`);
     else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + LONGEST_SWEEP_MS) {
       yield fail(`${it} has not run since ${lastAttemptTime}: ${effect}.`, command('run'));
     } else if (code > 0) {
       yield fail(
-        `${it} failed at its last run, with code ${code}.`,
+        `The sweep failed at its last run, with code ${code}.`,
         'Look for "the sweep failed" in the log of the function.',
       );
     } else yield ok(`${it} is running.`);

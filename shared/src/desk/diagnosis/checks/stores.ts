@@ -3,6 +3,7 @@ import { toMilliseconds } from '../../../duration.ts';
 import { hashOf } from '../../../hash.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
+import { link } from '../../core/view.ts';
 import { type Checks, fail, locationOf, ok, warn } from './check.ts';
 
 /** By the suffix of a collection: the fields that are queried. A test holds the module `store-firestore` against it. */
@@ -141,6 +142,10 @@ export const STORES: Checks = {
               fail(
                 `${it} hands out ${counter.next} next, but ${described.consumer} is done up to ${last}.`,
                 remedy,
+                link('Then advance the counter', 'counters advance', {
+                  key: stream.ref.key,
+                  consumer: described.consumer,
+                }),
               ),
             ];
       }),

@@ -1,0 +1,111 @@
+/**
+ * What the screenshots show beyond the scene of the tests, so that no list is empty. The library's own programs get into
+ * each of these troubles; nothing is written to a store by hand.
+ */
+import { Firestore } from '@google-cloud/firestore';
+import { Pool } from 'pg';
+import { deadLetter, PermanentError, silent } from 'pubsub-guarantees';
+import { worker } from 'pubsub-guarantees/jobs';
+import { postgresJobs } from 'pubsub-guarantees/jobs/postgres';
+import { outbox } from 'pubsub-guarantees/outbox';
+import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
+import type { Toolkit } from 'pubsub-guarantees-emulator';
+import { callsTo } from './scene.ts';
+import sagas from './scene-sagas.ts';
+
+/** The toolkit must have jobs, and run the sagas of scene-sagas.ts. */
+export async function addTroubles(toolkit: Toolkit): Promise<void> {
+  for (const add of [refuseOutboxRows, failMessages, parkSagas, failJobs]) await add(toolkit);
+}
+
+async function failMessages(toolkit: Toolkit): Promise<void> {
+  const { call, publish, awaited } = callsTo(toolkit);
+  const copies = (length: number, attributes: (number: number) => Record<string, string>) =>
+    Array.from({ length }, (_, index) => attributes(index + 1));
+  const payments = copies(7, (number) => ({ dedupId: `payment-${number}` }));
+  await publish('dedup-in', { cents: 1_200 }, ...payments);
+  await publish('dedup-in', { cents: 2_100 }, ...payments);
+  await publish('delay-in', { remind: true }, { dedupId: 'reminder-9', deliverAt: 'tomorrow' });
+  await publish(
+    'delay-in',
+    { remind: true },
+    ...copies(4, (day) => ({ scheduleKey: `trial-ends-${day}`, delay: `${day * 86_400}` })),
+  );
+  await publish(
+    'fifo-in',
+    { step: 1 },
+    ...copies(3, (number) => ({ sequenceKey: `customer-${number}`, sequence: '1' })),
+  );
+  await publish(
+    'fifo-in',
+    { step: 4 },
+    ...copies(3, (number) => ({ sequenceKey: 'customer-2', sequence: `${number + 3}` })),
+  );
+  await awaited('dead-letters/groups', /"count":7/);
+  const { id } = JSON.parse(await call('/desk/api/v1/dead-letters/discard', { key: 'payment-1' })) as {
+    id: string;
+  };
+  await call('/desk/api/v1/plans/apply', { id, reason: 'a test payment' });
+}
+
+async function parkSagas(toolkit: Toolkit): Promise<void> {
+  const { publish, awaited } = callsTo(toolkit);
+  for (const [index, country] of ['CH', 'NO', 'CH'].entries()) {
+    const { attributes } = sagas[0].start(`order-${index + 11}`, { country }, { topic: 'saga' });
+    await publish('saga', { country }, attributes);
+  }
+  await awaited('sagas/list', /("problems".*){3}/);
+}
+
+async function failJobs(toolkit: Toolkit): Promise<void> {
+  const pool = new Pool({ connectionString: toolkit.addresses.postgres });
+  const store = postgresJobs(pool, { log: silent });
+  const failing = (code: string, text: string) => async () => deadLetter(new PermanentError(code, text));
+  const handle = {
+    receipt: failing('MAILBOX_UNKNOWN', 'the mail server answered 550'),
+    invoice: failing('TEMPLATE_MISSING', 'there is no template invoice-v3'),
+  };
+  await store.submit(
+    ['receipt', 'invoice', 'invoice'].map((kind, index) => ({
+      role: 'mail',
+      kind,
+      payload: { order: index + 21 },
+    })),
+  );
+  const running = worker(store, { mail: { runTimeout: '5m', handle } }, { log: silent });
+  try {
+    await callsTo(toolkit).awaited('jobs/list', /("diedMs".*){3}/);
+  } finally {
+    await running.stop();
+    await pool.end();
+  }
+}
+
+/** The rows do not fit the schema of their topic. */
+async function refuseOutboxRows(toolkit: Toolkit): Promise<void> {
+  const { call, awaited } = callsTo(toolkit);
+  const { control, project: projectId, firestore: host } = toolkit.addresses;
+  const project = `projects/${projectId}`;
+  const record = { type: 'record', name: 'Invoice', fields: [{ name: 'cents', type: 'long' }] };
+  await call(`/v1/${project}/schemas?schemaId=invoice`, { type: 'AVRO', definition: JSON.stringify(record) });
+  await fetch(`${control}/v1/${project}/topics/invoices`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ schemaSettings: { schema: `${project}/schemas/invoice`, encoding: 'JSON' } }),
+  });
+  // A client that is not told its universe asks a metadata server.
+  const firestore = new Firestore({
+    projectId,
+    host,
+    ssl: false,
+    clientOptions: { universeDomain: 'googleapis.com' },
+  });
+  const box = outbox(firestoreOutbox(firestore));
+  const row = { topic: 'invoices', data: Buffer.from('{"cents":"twelve"}'), attributes: {} };
+  for (const slot of [{ sequenceKey: 'account-3' }, { sequenceKey: 'account-8' }, {}])
+    await firestore.runTransaction(async (transaction) => (await box.reserve(transaction, slot)).add(row));
+  await firestore.terminate();
+  // The sweep leaves young rows to their publisher.
+  await toolkit.clock.advance(120_000);
+  await awaited('outbox/status', /("code".*){3}/);
+}

@@ -1,0 +1,33 @@
+/**
+ * The pages of `docs/incidents`, to which the doctor's remedies link. They are the repository's own files, so their HTML is
+ * not escaped again.
+ */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { html, raw } from 'hono/html';
+import type { RendererObject } from 'marked';
+import type { Html } from './page.ts';
+
+/** Of the packed desk, and of the repository. */
+const ROOTS = ['..', '../..'];
+
+/** The desk has no other page of the docs, so a link to one becomes its text. */
+const renderer: RendererObject = {
+  link({ href, tokens }) {
+    return href.startsWith('../') && this.parser.parseInline(tokens);
+  },
+};
+
+export async function readIncident(
+  name: string,
+): Promise<Readonly<{ title: string; content: Html }> | undefined> {
+  if (!/^[\w-]+\.md$/.test(name)) return undefined;
+  const file = ROOTS.map((root) => new URL(`${root}/docs/incidents/${name}`, import.meta.url)).find(
+    existsSync,
+  );
+  if (file === undefined) return undefined;
+  const [heading = '', ...lines] = (await readFile(file, 'utf8')).split('\n');
+  const { Marked } = await import('marked');
+  const body = await new Marked({ renderer }).parse(lines.join('\n'));
+  return { title: heading.replace(/^# /, ''), content: html`<section class="prose">${raw(body)}</section>` };
+}
