@@ -41,6 +41,22 @@ test('what a subscriber nacks while it closes comes to the next one, and not to 
   }
 });
 
+test('what a cancelled stream had not sent yet comes to the next one', async (t) => {
+  const running = await testServer(t, manualClock());
+  await running.create('orders', SUB);
+  const first = open(t, running);
+  first.stream.pause();
+  // The client reads nothing, so its buffers fill up and the last of these stay with the server.
+  for (let i = 0; i < 26; i += 1) {
+    await running.publish('orders', message('x'.repeat(100_000)));
+    await until(() => running.server.stats().outstanding > i);
+  }
+  first.stream.cancel();
+  const next = open(t, running);
+  await until(() => next.received.length > 0);
+  assert.ok(next.received.length < 26, 'what was sent stays leased');
+});
+
 async function nack({ call }: TestServer, { ackId }: ReceivedMessage): Promise<void> {
   await call('ModifyAckDeadline', {
     subscription: subscriptionName(SUB),

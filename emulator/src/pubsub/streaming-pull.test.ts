@@ -34,7 +34,7 @@ function open(t: TestContext, { stream: start }: TestServer, request: Partial<St
 }
 
 test('receives five thousand messages with the real client, each once, and keeps nothing', async (t) => {
-  const { pubsub, server } = await testServer(t);
+  const { pubsub, server } = await testServer(t, manualClock());
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription(SUB);
   const ids = new Set<string>();

@@ -3,7 +3,7 @@
  * that its client allows, and takes acknowledgements and new deadlines on the same stream.
  *
  * When the stream ends its deliveries stay leased until their deadlines: the client may still acknowledge them
- * by unary calls, as the client libraries do while they close.
+ * by unary calls, as the client libraries do while they close. What a cancelled stream had not sent yet is given back.
  */
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { invalidArgument } from '../edge/status.ts';
@@ -11,7 +11,7 @@ import { assertDeadline, assertStreamDeadline } from './ack-deadline.ts';
 import { assertAckIds } from './ack-ids.ts';
 import type { DropsAck } from './dropped-acks.ts';
 import { acknowledgeInOrder, type RefusedIds } from './exactly-once.ts';
-import { received, type Consumer } from './lease.ts';
+import { received, type Consumer, type Lease } from './lease.ts';
 import { assertPullable, MAX_MESSAGES, MAX_RESPONSE_BYTES } from './pull.ts';
 import type { Registry } from './registry.ts';
 import { leaveCall, type SubscriptionState } from './subscription-state.ts';
@@ -72,6 +72,7 @@ function open(
   let messages = 0;
   let bytes = 0;
   let congested = false;
+  const unsent = new Set<readonly Lease[]>();
 
   const consumer: Consumer = {
     kind: 'stream',
@@ -93,10 +94,11 @@ function open(
         bytes += entry.bytes;
       }
       // Both may be changed while the stream is open; clients go by the last values they received.
-      congested = !call.write({
-        receivedMessages: leases.map(received),
-        subscriptionProperties: properties(state.config()),
-      });
+      const subscriptionProperties = properties(state.config());
+      unsent.add(leases);
+      congested = !call.write({ receivedMessages: leases.map(received), subscriptionProperties }, () =>
+        unsent.delete(leases),
+      );
     },
     released({ entry }) {
       messages -= 1;
@@ -107,6 +109,8 @@ function open(
     congested = false;
     state.delivery.dispatch();
   });
+  // The listener that takes this consumer out was added earlier, so the messages go to another.
+  call.once('cancelled', () => state.delivery.takeBack([...unsent].flat()));
   const confirm = (response: StreamingPullResponse): void => {
     call.write(response);
   };
