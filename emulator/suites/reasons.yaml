@@ -18,3 +18,6 @@ python-pubsub:
   google:
     iam_policy: policies are not implemented
     blocking_shutdown: the messages of a closed subscriber did not come again in time (seen once, on a busy machine)
+watermill:
+  google:
+    ContinueAfterErrors: the messages of a closed subscriber did not come again within 15 s (seen once, on a busy machine)

@@ -1,5 +1,5 @@
 /**
- * The suites that Google's clients publish with their packages: Go modules and Python source distributions hold their
+ * The suites that Google's clients and watermill publish with their packages: Go modules and Python source distributions hold their
  * tests. Each is fetched once by the language's own tool, and runs unchanged.
  */
 import { execFileSync } from 'node:child_process';
@@ -28,6 +28,14 @@ const REGIONAL = '^TestIntegration_Order(edKeys|ingWith)';
 export const SUITES: Readonly<Record<string, Suite>> = {
   'go-firestore': { needs: 'go', services: ['firestore'], fetch: () => go('cloud.google.com/go/firestore') },
   'go-pubsub': { needs: 'go', services: ['pubsub'], fetch: () => go('cloud.google.com/go/pubsub/v2') },
+  watermill: {
+    needs: 'go',
+    services: ['pubsub'],
+    fetch: () => ({
+      cwd: join(FOLDER, 'watermill'),
+      words: ['go', 'test', '-v', '-vet=off', '-count=1', '-timeout=15m'],
+    }),
+  },
   'python-firestore': {
     needs: 'python3',
     services: ['firestore'],
@@ -61,7 +69,7 @@ function python(name: string, tests: string): Command {
   if (!existsSync(cwd)) {
     run(CACHE, 'python3', '-m', 'venv', 'venv');
     run(CACHE, program, '-m', 'pip', 'install', '-r', requirements);
-    run(CACHE, program, '-m', 'pip', 'download', '--no-deps', '--no-binary=:all:', pinned);
+    run(CACHE, program, '-m', 'pip', 'download', '--no-deps', `--no-binary=${name}`, pinned);
     run(CACHE, 'tar', 'xf', `${cwd}.tar.gz`);
   }
   return {

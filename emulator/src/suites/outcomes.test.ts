@@ -19,6 +19,10 @@ test('a test of pytest whose clean-up fails has failed', () => {
   assert.deepEqual(read('t.py::a[x y] PASSED [1%]', 't.py::a[x y] ERROR [1%]'), { 'a[x y]': 'failed' });
 });
 
+test('a test of watermill has the outcome of its subtest, without the random name', () => {
+  assert.deepEqual(read('--- PASS: A (0s)', `    --- SKIP: A/${crypto.randomUUID()} (0s)`), { A: 'skipped' });
+});
+
 test('reads TAP', () => {
   assert.deepEqual(read('ok 1 a', 'not ok 2 - b', 'ok 3 c # SKIP -'), {
     a: 'passed',

@@ -15,12 +15,15 @@ const LINES: readonly (readonly [RegExp, Outcome])[] = [
   [/^not ok \d+ (?:- )?(.+)/, 'failed'],
 ];
 
+/** watermill runs each test within a subtest that has a random name. */
+const RUN_ID = /\/[0-9a-f-]{36}/;
+
 /** By the names of the tests. A Go test with subtests is left out where one of them has the same outcome. */
 export function outcomesIn(output: string): ReadonlyMap<string, Outcome> {
   const found = new Map<string, Outcome>();
   for (const line of output.split('\n')) {
     const [form, outcome] = LINES.find(([each]) => each.test(line)) ?? [];
-    const name = form?.exec(line)?.[1];
+    const name = form?.exec(line)?.[1]?.replace(RUN_ID, '');
     if (name !== undefined && outcome !== undefined) found.set(name, outcome);
   }
   const all = [...found];
