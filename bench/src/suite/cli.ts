@@ -2,7 +2,9 @@
  * `npm test`: the test files, in lanes by what they import (`lanes.ts`). `npm test -- FILE…` runs these alone, and
  * `--slowest` prints where the time went. `--searches` (`npm run test:deep`, with a larger TEST_SCHEDULES) runs the files
  * that search random schedules, and those that `npm test` leaves to it: mutants and kill runs. The last line is `N passed, N failed, N skipped`.
+ * `--full` then runs 10,000 random programs against the local servers and Google's emulators.
  */
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,6 +25,7 @@ const ROWS = 25;
 const { values, positionals } = parseArgs({
   options: {
     slowest: { type: 'boolean' },
+    full: { type: 'boolean' },
     searches: { type: 'boolean' },
     root: { type: 'string', default: fileURLToPath(new URL('../../../', import.meta.url)) },
   },
@@ -90,6 +93,11 @@ if (values.slowest) {
   console.log(
     `${((performance.now() - started) / 1_000).toFixed(1).padStart(8)}${cpu.toFixed(1).padStart(8)}  in all`,
   );
+}
+if (values.full) {
+  const fuzzer = ['emulator/src/differential/cli.ts', '--programs', '10000', '--seed', '4'];
+  const { status } = spawnSync(process.execPath, fuzzer, { cwd: root, stdio: 'inherit' });
+  if (status !== 0) wrong.push('the differential fuzzer failed');
 }
 for (const line of wrong) console.error(`error: ${line}`);
 const failed = total.failed + wrong.length;

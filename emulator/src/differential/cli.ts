@@ -33,8 +33,9 @@ const CALL_LIMIT_MS = 120_000;
 const STEP_MS = 60;
 
 const START = {
-  pubsub: { ours: startPubsub, google: startOfficialPubsub },
-  firestore: { ours: startFirestore, google: startOfficialFirestore },
+  // Google's emulator gains threads with the programs that it runs: thousands of them bring a machine to a halt.
+  pubsub: { ours: startPubsub, google: startOfficialPubsub, programsPerStart: 250 },
+  firestore: { ours: startFirestore, google: startOfficialFirestore, programsPerStart: 2_500 },
 };
 
 const { values } = parseArgs({
@@ -57,14 +58,11 @@ async function fuzz<Step>(
     numRuns: Math.ceil(Number(values.programs) / 2),
     unbiased: true,
   });
-  const queue = programs.values();
-  const emulator = await START[service].google();
-  const google = caller(emulator.address, definitionOf(service), CALL_LIMIT_MS);
   const decided: Decision<Step>[] = [];
   let [projects, alike, undecided] = [0, 0, 0];
 
   /** Each worker has a server and a clock of its own, so that no program moves the clock of another. */
-  async function work(): Promise<void> {
+  async function work(queue: Iterable<readonly Step[]>, google: Caller): Promise<void> {
     const clock = manualClock();
     const server = await START[service].ours({ clock });
     const client = caller(server.address, definitionOf(service), CALL_LIMIT_MS);
@@ -87,9 +85,15 @@ async function fuzz<Step>(
     await server.close();
   }
 
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
-  google.close();
-  await emulator.close();
+  const { programsPerStart } = START[service];
+  for (let done = 0; done < programs.length; done += programsPerStart) {
+    const queue = programs.slice(done, done + programsPerStart).values();
+    const emulator = await START[service].google();
+    const google = caller(emulator.address, definitionOf(service), CALL_LIMIT_MS);
+    await Promise.all(Array.from({ length: AT_ONCE }, () => work(queue, google)));
+    google.close();
+    await emulator.close();
+  }
   console.log(
     `${service}: ${programs.length} programs, ${alike} steps alike, ${decided.length} differences decided, ${undecided} undecided`,
   );

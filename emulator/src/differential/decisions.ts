@@ -84,12 +84,34 @@ export const PUBSUB_RULES: Rules<PubsubStep> = {
         found.before.some((step) => step.do === 'publish' && step.key === ''),
     },
     {
+      what: 'redelivers a nacked message behind later ones of its key, and under exactly-once delivery wants acks in that order',
+      why: 'Redeliveries keep the order of a key: https://cloud.google.com/pubsub/docs/ordering',
+      covers: (found) =>
+        found.step.do === 'ack' &&
+        found.step.which !== 'all' &&
+        found.ours === 'OK' &&
+        found.google === 'INVALID_ARGUMENT' &&
+        follows(
+          found,
+          (step) => has('ordered')(step) && has('exactlyOnce')(step),
+          does(/^nack/),
+          does(/^(pull|stream)/),
+        ),
+    },
+    {
       what: 'streams messages of a key while another call holds earlier ones',
       why: 'One batch of a key is outstanding at a time: https://cloud.google.com/pubsub/docs/ordering',
       covers: (found) =>
         found.step.do === 'streamAndClose' &&
         follows(found, has('ordered'), does(/^(pull|stream)/)) &&
         deliversMore({ ...found, ours: found.google, google: found.ours }),
+    },
+    {
+      what: 'leaves out messages of a snapshot when the subscription that seeks was deleted and created again',
+      why: 'pubsub.proto, CreateSnapshotRequest.subscription: a snapshot retains all that is published to its topic after it',
+      covers: (found) =>
+        follows(found, does(/^snapshot/), does(/^unsubscribe/), does(/^subscribe/), does(/^seekSnapshot/)) &&
+        deliversMore(found),
     },
     {
       what: 'refuses a seek to a snapshot after its topic was deleted, or between ordered and unordered subscriptions',
