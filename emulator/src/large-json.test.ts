@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { jsonPieces, parseLargeJson } from './large-json.ts';
+import { runAtOnce } from './steps.ts';
 
 test('the pieces are the text of JSON.stringify', () => {
   fc.assert(
@@ -21,6 +22,12 @@ test('a piece makes only the items that it holds', () => {
   assert.ok(made <= 256, `${made} items`);
 });
 
+test('pieces end also among items that are passed over', () => {
+  const pieces = [...jsonPieces([undefined, 1, ...Array.from({ length: 10_000 }), 2].values())];
+  assert.equal(pieces.join(''), '[1,2]\n');
+  assert.ok(pieces.length >= 5);
+});
+
 test('parsing member by member accepts and refuses what JSON.parse does', () => {
   const outcome = (parse: () => unknown): unknown => {
     try {
@@ -36,7 +43,7 @@ test('parsing member by member accepts and refuses what JSON.parse does', () => 
       const at = place % text.length;
       for (const each of [text, text.slice(0, at) + put + text.slice(at + cut)]) {
         assert.deepEqual(
-          outcome(() => parseLargeJson(Buffer.from(each), 0)),
+          outcome(() => runAtOnce(parseLargeJson(Buffer.from(each), place % 8))),
           outcome(() => JSON.parse(each)),
         );
       }

@@ -1,17 +1,21 @@
 /**
  * JSON that may be longer than the longest string of V8 (512 MB), as a saved state of a million messages is. It is written
- * in pieces and read from bytes. In what is written, an iterator stands for a list whose items are made one by one.
+ * in pieces and read from bytes. In what is written, an iterator stands for a list whose items are made one by one;
+ * it gives undefined for an item that it passes over, so that a piece can end there.
  */
 import { isObject } from './edge/proto-json.ts';
+import type { Steps } from './steps.ts';
 
 /** Of text, what one piece gathers: some milliseconds of work. */
 const PIECE = 256 * 1024;
+/** A piece also ends after so many tokens, which may be empty. */
+const TOKENS = 2_000;
 /** Values up to this many bytes go to JSON.parse as a whole. */
-const WHOLE = 32 * 1024 * 1024;
+const WHOLE = 64 * 1024;
 
 /** The value with arrays for its iterators, which it uses up. Their items are plain already. */
 export function toPlain<T>(value: T): T {
-  if (value instanceof Iterator) return value.toArray() as T;
+  if (value instanceof Iterator) return value.filter((item) => item !== undefined).toArray() as T;
   if (Array.isArray(value)) return value.map(toPlain) as T;
   if (!isObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toPlain(each)])) as T;
@@ -20,9 +24,10 @@ export function toPlain<T>(value: T): T {
 /** `JSON.stringify(toPlain(value))` and a line end, in pieces. */
 export function* jsonPieces(value: unknown): Generator<string> {
   let piece = '';
+  let count = 0;
   for (const token of tokens(value)) {
     piece += token;
-    if (piece.length < PIECE) continue;
+    if (piece.length < PIECE && ++count % TOKENS !== 0) continue;
     yield piece;
     piece = '';
   }
@@ -34,7 +39,8 @@ function* tokens(value: unknown): Generator<string> {
   if (value instanceof Iterator || Array.isArray(value)) {
     yield '[';
     for (const item of value) {
-      yield comma;
+      yield item === undefined ? '' : comma;
+      if (item === undefined) continue;
       yield* Array.isArray(value) ? tokens(item) : [JSON.stringify(item)];
       comma = ',';
     }
@@ -53,42 +59,67 @@ function* tokens(value: unknown): Generator<string> {
 
 const [QUOTE, BACKSLASH, COMMA, COLON, OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] =
   Buffer.from('"\\,:[]{}');
-const isContent = (byte: number): boolean => !' \t\r\n'.includes(String.fromCharCode(byte));
+const WHITE_SPACE: ReadonlySet<number | undefined> = new Set(Buffer.from(' \t\r\n'));
 
 /** `JSON.parse` of UTF-8 of any length: a long list or object is parsed member by member. Throws a SyntaxError. */
-export function parseLargeJson(bytes: Buffer, whole = WHOLE): unknown {
+export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
   if (bytes.length <= whole) return JSON.parse(bytes.toString());
-  const [first, last] = [bytes.findIndex(isContent), bytes.findLastIndex(isContent)];
-  const isList = bytes[first] === OPEN_LIST;
-  if (!isList && bytes[first] !== OPEN_OBJECT) return JSON.parse(bytes.toString());
-  if (bytes[last] !== (isList ? CLOSE_LIST : CLOSE_OBJECT))
-    throw new SyntaxError('Unexpected end of JSON input');
-  const inner = bytes.subarray(first + 1, last);
-  const members = inner.some(isContent) ? split(inner, COMMA) : [];
-  if (isList) return Array.from(members, (member) => parseLargeJson(member, whole));
-  return Object.fromEntries(
-    Array.from(members, (member) => {
-      const [key = member] = split(member, COLON);
-      const name: unknown = JSON.parse(key.toString());
-      if (typeof name !== 'string') throw new SyntaxError('Expected double-quoted property name in JSON');
-      return [name, parseLargeJson(member.subarray(key.length + 1), whole)];
-    }),
-  );
+  let at = 0;
+  const unexpected = (): SyntaxError => new SyntaxError(`Unexpected token or end of JSON at byte ${at}`);
+  const peek = (): number | undefined => {
+    while (WHITE_SPACE.has(bytes[at])) at += 1;
+    return bytes[at];
+  };
+  const take = (byte: number | undefined): boolean => {
+    if (peek() !== byte) return false;
+    at += 1;
+    return true;
+  };
+
+  function* value(): Steps<unknown> {
+    const first = peek();
+    const start = at;
+    const isNested = first === OPEN_LIST || first === OPEN_OBJECT;
+    const end = endOfValue(bytes, start, isNested ? start + whole : bytes.length);
+    yield;
+    if (!isNested || end < start + whole) {
+      at = end;
+      return JSON.parse(bytes.toString('utf8', start, end));
+    }
+    at += 1;
+    if (first === OPEN_LIST) return yield* members(value, CLOSE_LIST);
+    return Object.fromEntries(yield* members(property, CLOSE_OBJECT));
+  }
+  function* property(): Steps<[string, unknown]> {
+    const name = yield* value();
+    if (typeof name !== 'string' || !take(COLON)) throw unexpected();
+    return [name, yield* value()];
+  }
+  function* members<T>(member: () => Steps<T>, close: number | undefined): Steps<T[]> {
+    const all: T[] = [];
+    while (!take(close)) {
+      if (all.length > 0 && !take(COMMA)) throw unexpected();
+      all.push(yield* member());
+    }
+    return all;
+  }
+
+  const parsed = yield* value();
+  if (peek() !== undefined) throw unexpected();
+  return parsed;
 }
 
-/** The parts between the separators that stand outside of all strings and brackets. */
-function* split(bytes: Buffer, separator: number | undefined): Generator<Buffer> {
-  let [start, depth, inString] = [0, 0, false];
-  for (let at = 0; at < bytes.length; at += 1) {
+/** The place of the separator or closing bracket behind the value that begins at `start`, or `limit` if that comes first. */
+function endOfValue(bytes: Buffer, start: number, limit: number): number {
+  const end = Math.min(limit, bytes.length);
+  for (let at = start, depth = 0, inString = false; at < end; at += 1) {
     const byte = bytes[at];
     if (byte === QUOTE) inString = !inString;
     else if (inString) at += byte === BACKSLASH ? 1 : 0;
     else if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth += 1;
-    else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) depth -= 1;
-    else if (byte === separator && depth === 0) {
-      yield bytes.subarray(start, at);
-      start = at + 1;
-    }
+    else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) {
+      if (depth-- === 0) return at;
+    } else if (depth === 0 && (byte === COMMA || byte === COLON)) return at;
   }
-  yield bytes.subarray(start);
+  return end;
 }

@@ -1,8 +1,9 @@
 /**
  * Waiting until nothing is in flight in the stack: a clock that is moved does so between its steps.
  *
- * What counts are the requests that the stack itself has sent (pushes, tasks, sweeps). A pull client that holds a
- * message is not seen here: whether it still works on it is known to that client alone.
+ * What counts are the requests that the stack itself has sent (pushes, tasks, sweeps), and the calls that Firestore
+ * still computes. A pull client that holds a message is not seen here: whether it still works on it is
+ * known to that client alone.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 

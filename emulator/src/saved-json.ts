@@ -14,6 +14,8 @@ import {
   writeDuration,
   writeTimestamp,
 } from './edge/json-times.ts';
+import { largeMap } from './large-map.ts';
+import type { Steps } from './steps.ts';
 
 /** `value` is undefined where there is none. */
 export type Read<T> = (value: unknown, place: string) => T;
@@ -95,6 +97,31 @@ export function list<T>(read: Read<T>): Read<readonly T[]> {
   return (value, place) => {
     if (!Array.isArray(value)) throw refused(place, value, 'a list');
     return value.map((item, index) => read(item, `${place}[${index}]`));
+  };
+}
+
+/** Reads the items of a list, one in each step, and hands each to `take` with its place. */
+export type LongList<T> = (take: (item: T, place: string) => unknown) => Steps;
+
+/**
+ * A list that may have millions of items, or be left out. No two items may have the same `key` field, or without one be
+ * equal. Its items are read, and refused, only when the result is called.
+ */
+export function longList<T>(read: Read<T>, key?: keyof T & string): Read<LongList<T>> {
+  return (value = [], place) => {
+    if (!Array.isArray(value)) throw refused(place, value, 'a list');
+    return function* (take) {
+      const seen = largeMap<unknown, true>();
+      for (let index = 0; index < value.length; index += 1) {
+        const where = `${place}[${index}]`;
+        const item = read(value[index], where);
+        const name = key === undefined ? item : item[key];
+        if (!seen.set(name, true))
+          throw refused(key === undefined ? where : at(where, key), name, 'each one once');
+        take(item, where);
+        yield;
+      }
+    };
   };
 }
 
@@ -226,12 +253,16 @@ export function writeMicros(micros: number): string {
 export { writeDuration, writeTimestamp };
 
 /** A list whose items are converted while it is written (large-json.ts). They must not change meanwhile. */
-export const lazily = <T>(items: readonly T[], save: (item: T) => unknown): Iterable<unknown> =>
-  items.length === 0 ? [] : items.values().map(save);
+export const lazily = <T>(
+  items: readonly T[],
+  save: (item: T, index: number) => unknown,
+): Iterable<unknown> => (items.length === 0 ? [] : items.values().map(save));
 
 /** The fields that say something: without those that are empty, false, zero or not set. */
 export function meaningful(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
+  const kept: Record<string, unknown> = {};
+  for (const name in fields) if (!isEmpty(fields[name])) kept[name] = fields[name];
+  return kept;
 }
 
 function isEmpty(value: unknown): boolean {

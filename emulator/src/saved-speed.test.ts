@@ -5,6 +5,7 @@ import { startFirestore } from './firestore/index.ts';
 import { manualClock } from './manual-clock.ts';
 import { startPubsub } from './pubsub/index.ts';
 import { cpuMillisecondsDuring } from './spent.ts';
+import { runAtOnce } from './steps.ts';
 
 const COUNT = 1_000;
 const TIME = '2029-12-31T00:00:00.123456Z';
@@ -43,16 +44,11 @@ const tasks = each((i) => ({
 async function serversOf(t: TestContext) {
   const clock = manualClock();
   const [firestore, pubsub, cloudTasks] = await Promise.all([
-    startFirestore({ clock }),
+    startFirestore({ clock, ttl: [{ collectionGroup: 'rooms', field: 'at' }] }),
     startPubsub({ clock }),
     startCloudTasks({ clock }),
   ]);
   for (const server of [firestore, pubsub, cloudTasks]) t.after(server.close);
-  return { clock, firestore, pubsub, cloudTasks };
-}
-
-test('1,000 documents, 1,000 messages and 1,000 tasks are loaded in milliseconds, and reset in fewer', async (t) => {
-  const { clock, firestore, pubsub, cloudTasks } = await serversOf(t);
   const subscription = { name: 'projects/p/subscriptions/work', topic: TOPIC, enableMessageOrdering: true };
   const parts = [
     [firestore, { databases: [{ name: DATABASE, documents }] }, firestore.save()],
@@ -63,16 +59,31 @@ test('1,000 documents, 1,000 messages and 1,000 tasks are loaded in milliseconds
     ],
     [cloudTasks, { queues: [{ name: QUEUE, tasks }] }, cloudTasks.save()],
   ] as const;
+  const held = () => [firestore.stats().documents, pubsub.stats().backlog, cloudTasks.stats().pending];
+  return { clock, parts, held };
+}
+
+test('a server builds a state item by item, and neither holds it nor sets a timer before it is applied', async (t) => {
+  const { clock, parts, held } = await serversOf(t);
+  const prepared = parts.map(([server, saved]) => {
+    const preparing = server.prepare(saved);
+    for (let step = 0; step < COUNT; step += 1) assert.equal(preparing.next().done, false);
+    return runAtOnce(preparing);
+  });
+  assert.deepEqual([held(), clock.timers()], [[0, 0, 0], 0]);
+  for (const apply of prepared) apply();
+  assert.deepEqual([held(), clock.timers()], [[COUNT, COUNT, COUNT], 2]);
+});
+
+test('1,000 documents, 1,000 messages and 1,000 tasks are loaded in milliseconds, and reset in fewer', async (t) => {
+  const { clock, parts, held } = await serversOf(t);
   const timed = (act: (typeof parts)[number] extends infer P ? (part: P) => void : never): Promise<number> =>
     cpuMillisecondsDuring(() => {
       for (const part of parts) act(part);
     });
   const loads: number[] = [];
   for (let run = 0; run < 3; run += 1) loads.push(await timed(([server, saved]) => server.load(saved)));
-  assert.deepEqual(
-    [firestore.stats().documents, pubsub.stats().backlog, cloudTasks.stats().pending],
-    [COUNT, COUNT, COUNT],
-  );
+  assert.deepEqual(held(), [COUNT, COUNT, COUNT]);
   const resets = await timed(([server, , empty]) => server.load(empty));
   assert.equal(clock.timers(), 0);
   t.diagnostic(

@@ -1,12 +1,16 @@
 /** The local stack in a process of its own. It sends its addresses, and answers each message with its vitals since the last. */
-import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { startStack } from 'pubsub-guarantees-emulator';
 
-export type Vitals = Readonly<{ residentMb: number; longestStallMs: number }>;
+export type Vitals = Readonly<{ residentMb: number; longestStallMs: number; longestGcMs: number }>;
 
 const stack = await startStack();
 const delays = monitorEventLoopDelay({ resolution: 1 });
 delays.enable();
+let longestGcMs = 0;
+new PerformanceObserver((pauses) => {
+  for (const { duration } of pauses.getEntries()) longestGcMs = Math.max(longestGcMs, Math.round(duration));
+}).observe({ type: 'gc' });
 process.on('disconnect', () => process.exit(0));
 process.on('message', () => {
   // The monitor's own timer first: it has not seen a stall that has just ended.
@@ -14,7 +18,9 @@ process.on('message', () => {
     const vitals: Vitals = {
       residentMb: Math.round(process.memoryUsage.rss() / 2 ** 20),
       longestStallMs: Math.round(delays.max / 1e6),
+      longestGcMs,
     };
+    longestGcMs = 0;
     delays.reset();
     // After a reset the monitor needs one tick before it measures again.
     setTimeout(() => process.send?.(vitals), 5);

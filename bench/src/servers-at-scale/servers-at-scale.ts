@@ -1,6 +1,7 @@
 /**
  * The local servers with 400 transactions on one document, and with a million documents, messages and tasks: time, memory,
- * and the longest stall of the event loop that all three share. Each kind has a process of its own. Queries and
+ * and the longest stall of the event loop that all three share, beside the longest pause of V8's garbage collector. A row's
+ * stall counts from the end of the row before it, so that none is left out. Each kind has a process of its own. Queries and
  * transactions are those of Google's client; what fills the servers goes over REST, which costs the client least.
  */
 import assert from 'node:assert/strict';
@@ -34,7 +35,7 @@ export async function serversAtScale(print: (line: string) => void, size: number
   const figures: Record<string, Vitals & { ms: number }> = {};
   const row = (what: string, ...cells: readonly (string | number)[]): void =>
     print(what.padEnd(52) + cells.map((cell) => String(cell).padStart(13)).join(''));
-  row(`${count} of each`, 'ms', 'MB resident', 'stall, ms');
+  row(`${count} of each`, 'ms', 'MB resident', 'stall, ms', 'GC, ms');
   for (const play of [contention, documents, messages, tasks]) {
     const child = fork(new URL('./serve.ts', import.meta.url), {
       execArgv: ['--conditions=source', '--max-semi-space-size=16'],
@@ -55,7 +56,6 @@ export async function serversAtScale(print: (line: string) => void, size: number
         return response;
       },
       async measure(what, work, runs = 1) {
-        await vitals();
         const taken: number[] = [];
         for (let run = 0; run < runs; run += 1) {
           const begun = performance.now();
@@ -64,7 +64,7 @@ export async function serversAtScale(print: (line: string) => void, size: number
         }
         const found = { ms: Number(median(taken).toFixed(1)), ...(await vitals()) };
         figures[`${play.name}: ${what}`] = found;
-        row(`${play.name}: ${what}`, found.ms, found.residentMb, found.longestStallMs);
+        row(`${play.name}: ${what}`, found.ms, found.residentMb, found.longestStallMs, found.longestGcMs);
       },
     });
     await firestore.terminate();
@@ -110,11 +110,18 @@ async function documents(scene: Scene): Promise<void> {
     RUNS,
   );
   await measure(
+    'one of two values',
+    (run) => five(orders.where('customer', 'in', [customerOf(run), -1]).get()),
+    RUNS,
+  );
+  await measure(
     'equality in a snapshot',
     (run) => five(firestore.runTransaction((reading) => reading.get(equal(run)), { readOnly: true })),
     RUNS,
   );
-  await save(scene);
+  const saved = await save(scene);
+  await measure('load', () => scene.ask('POST', '/load', saved));
+  assert.ok((await orders.doc(String(count - 1)).get()).exists);
 }
 
 async function messages(scene: Scene): Promise<void> {

@@ -92,8 +92,8 @@ export type RunningCloudTasks = RunningServer &
      * error of one line that names the place, and then nothing has changed.
      */
     load(saved: unknown): void;
-    /** `load` in two steps: reads it, or throws so; what it gives puts it in place, and does not fail. */
-    prepare(saved: unknown): () => void;
+    /** `load` as a generator that builds the state step by step, or throws so. Its result puts the state in place. */
+    prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
 /**

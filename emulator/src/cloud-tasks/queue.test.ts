@@ -95,11 +95,11 @@ test('100,000 waiting tasks need one timer, and leave on time and within the rat
   }
   assert.equal(clock.timers(), 1);
   assert.equal(queue.stats().nextDueMs, START_MS + 1000);
-  for (let second = 0; second <= 1001 && queue.tasks.size > 0; second += 1) {
+  for (let second = 0; second <= 1001 && queue.tasks.size() > 0; second += 1) {
     clock.advance(1000);
     await turn();
   }
-  assert.equal(queue.tasks.size, 0);
+  assert.equal(queue.tasks.size(), 0);
   assert.equal(early, 0);
   assert.deepEqual(
     [sent.length, sent[0], sent.at(-1)],
@@ -163,7 +163,7 @@ test('retries without limit where the attempts are unlimited', async () => {
     await turn();
     clock.advance(1000);
   }
-  assert.equal(queue.tasks.size, 1);
+  assert.equal(queue.tasks.size(), 1);
   assert.ok(sent > 500);
 });
 
@@ -179,7 +179,7 @@ test('stops at the hundredth attempt by default', async () => {
     await turn();
     clock.advance(HOUR_MS);
   }
-  assert.deepEqual([sent, queue.tasks.size, queue.stats().givenUp], [100, 0, 1]);
+  assert.deepEqual([sent, queue.tasks.size(), queue.stats().givenUp], [100, 0, 1]);
   assert.equal(queue.remembered.has(`${NAME}/tasks/1`), false, 'forgotten after an hour');
 });
 
@@ -221,7 +221,7 @@ test('a task that runs twice at once on demand is retried once, and ends with th
   assert.equal(finish.length, 3);
   queue.run(task);
   finish[2]?.(200);
-  assert.equal(queue.tasks.size, 0);
+  assert.equal(queue.tasks.size(), 0);
   finish[3]?.(500);
   clock.advance(HOUR_MS);
   await turn();

@@ -8,13 +8,14 @@ import type { Clock } from '../clock.ts';
 import { createAlarm } from './alarm.ts';
 import { recordOutcome, startAttempt, type AttemptPorts } from './attempt.ts';
 import { createHeap } from '../heap.ts';
+import { type LargeMap, largeMap } from '../large-map.ts';
 import { describeOutcome, isSuccess, retryAfterMs, type Outcome } from './outcome.ts';
 import { queueToMessage, type QueueConfig } from './queue-config.ts';
 import type { QueueStats } from './queue-stats.ts';
 import type { RememberedNames } from './remembered-names.ts';
 import { backoffMs, givesUp } from './retry.ts';
 import { rerouted } from './target.ts';
-import { endOf, expired, type AttemptRecord, type Task } from './task.ts';
+import { copyTask, endOf, expired, type AttemptRecord, type Task } from './task.ts';
 import { createTokenBucket } from './token-bucket.ts';
 
 export type QueuePorts = AttemptPorts & Readonly<{ clock: Clock; log: (line: string) => void }>;
@@ -23,9 +24,11 @@ export type Queue = Readonly<{
   /** As it is now. */
   readonly config: QueueConfig;
   /** Tasks by name, in the order of creation. */
-  readonly tasks: ReadonlyMap<string, Task>;
+  readonly tasks: Pick<LargeMap<string, Task>, 'get' | 'has' | 'size' | 'values'>;
   /** The same without a look for those that are too old, which it leaves out. Changes nothing. */
   held(): Iterable<Task>;
+  /** The tasks with the attempts that they have had until now, whenever the result is read. */
+  snapshot(): IteratorObject<Task>;
   /** Of the tasks that were here recently. */
   readonly remembered: RememberedNames;
   /** Takes a task in. It is dispatched by the next `pump`, so that the caller can show it undispatched. */
@@ -56,7 +59,7 @@ export function createQueue(
 ): Queue {
   const { clock, log } = ports;
   const { maxDispatchesPerSecond, maxBurstSize } = initial.rateLimits;
-  const tasks = new Map<string, Task>();
+  const tasks = largeMap<string, Task>();
   const waiting = createHeap<Task>();
   const bucket = createTokenBucket(maxDispatchesPerSecond, maxBurstSize, clock.now());
   let config = initial;
@@ -65,6 +68,16 @@ export function createQueue(
   let paused = past.paused ?? false;
   let closed = false;
   let { purgedMs } = past;
+
+  /** For each snapshot, the tasks that have changed since, as they were. Weak, because a reader may go away at any point. */
+  const snapshots = new Set<WeakRef<Map<Task, Task>>>();
+  const beforeChange = (task: Task): void => {
+    for (const snapshot of snapshots) {
+      const copies = snapshot.deref();
+      if (copies === undefined) snapshots.delete(snapshot);
+      else if (!copies.has(task)) copies.set(task, copyTask(task));
+    }
+  };
 
   const alarm = createAlarm(clock, () => pump());
 
@@ -100,9 +113,11 @@ export function createQueue(
   const dispatch = (task: Task, forcedAtMs: number | undefined): void => {
     inFlight += 1;
     counts.dispatched += 1;
+    beforeChange(task);
     startAttempt(ports, task, config.name, clock.now(), (outcome, record) => {
       if (closed) return;
       inFlight -= 1;
+      beforeChange(task);
       recordOutcome(task, record, outcome, clock.now());
       settle(task, outcome, record, forcedAtMs);
       pump();
@@ -156,6 +171,15 @@ export function createQueue(
     *held() {
       for (const task of tasks.values()) if (clock.now() < endOf(task)) yield task;
     },
+    snapshot() {
+      const [all, copies] = [tasks.toArray(), new Map<Task, Task>()];
+      const snapshot = new WeakRef(copies);
+      snapshots.add(snapshot);
+      return (function* () {
+        for (const task of all) yield copies.get(task) ?? task;
+        snapshots.delete(snapshot);
+      })();
+    },
     remembered,
     add(task) {
       oldestEndsMs = Math.min(oldestEndsMs, endOf(task));
@@ -169,7 +193,7 @@ export function createQueue(
     purge() {
       purgedMs = clock.now();
       waiting.clear();
-      for (const name of tasks.keys()) remembered.add(name);
+      for (const { name } of tasks.values()) remembered.add(name);
       tasks.clear();
       pump();
     },
@@ -192,7 +216,7 @@ export function createQueue(
     past: () => ({ paused, purgedMs }),
     toMessage: () => queueToMessage(config, paused, purgedMs),
     stats: () => ({
-      pending: tasks.size,
+      pending: tasks.size(),
       inFlight,
       ...counts,
       nextDueMs: alarm.atMs,

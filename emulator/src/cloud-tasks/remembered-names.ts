@@ -8,7 +8,7 @@ export type RememberedNames = Readonly<{
   add(name: string): void;
   has(name: string): boolean;
   /** Those that are remembered, the oldest first, with when that ends in milliseconds since the epoch. */
-  entries(): readonly (readonly [name: string, untilMs: number])[];
+  all(): Readonly<{ names: readonly string[]; endsMs: readonly number[] }>;
   /** The oldest first, before any is added. */
   restore(name: string, untilMs: number): void;
   clear(): void;
@@ -42,10 +42,13 @@ export function createRememberedNames(clock: Clock, forMs: number): RememberedNa
       remember(name, clock.now() + forMs);
     },
     has: (name) => (until.get(name) ?? 0) > clock.now(),
-    entries() {
+    all() {
       const now = clock.now();
       dropExpired(now);
-      return [...until].filter(([, end]) => end > now);
+      // Two lists, because a pair for each of a million names would stall the servers.
+      const ends = [...until.values()];
+      const lasts = (_: unknown, i: number): boolean => (ends[i] ?? 0) > now;
+      return { names: [...until.keys()].filter(lasts), endsMs: ends.filter(lasts) };
     },
     restore: remember,
     clear: () => until.clear(),

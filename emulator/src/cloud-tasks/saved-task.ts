@@ -80,14 +80,6 @@ export const TASK = record({
   inFlight: optional(bool, false),
 });
 
-/** The task as it is now, whatever its attempts change later. */
-export function copyTask(task: Task): Task {
-  const copy = { ...task };
-  if (task.first) copy.first = { ...task.first };
-  if (task.last) copy.last = { ...task.last };
-  return copy;
-}
-
 export function saveTask(task: Task): object {
   return meaningful({
     name: task.name,

@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { type ManualClock, manualClock } from '../manual-clock.ts';
 import { toPlain } from '../large-json.ts';
+import { runAtOnce } from '../steps.ts';
 import type { HttpSender } from './http-sender.ts';
 import type { Outcome } from './outcome.ts';
 import { queueMethods } from './queue-methods.ts';
@@ -218,12 +219,12 @@ function world() {
         model.dueMs = clock.now();
       }
       if (into === 'fresh') {
-        server.prepare({})();
+        runAtOnce(server.prepare({}))();
         clock = manualClock(clock.now() + laterMs);
         server = serverOf(clock, send);
       }
       age();
-      server.prepare(saved)();
+      runAtOnce(server.prepare(saved))();
       // What is heard of a request of before settles nothing.
       for (const { done } of beside) done({ kind: 'response', status: 200 });
     },
@@ -245,7 +246,7 @@ function world() {
         assert.throws(() => server.getTask({ name: taskName(task), responseView: 'BASIC' }), { code: 5 });
       }
       for (const [task, { succeeded }] of wanted) assert.ok(succeeded, `${task} never arrived`);
-      server.prepare({})();
+      runAtOnce(server.prepare({}))();
       assert.equal(clock.timers(), 0);
     },
   };

@@ -22,6 +22,8 @@ import {
   duration,
   lazily,
   list,
+  type LongList,
+  longList,
   meaningful,
   number,
   oneOf,
@@ -34,12 +36,13 @@ import {
   writeDuration,
   writeMs,
 } from '../saved-json.ts';
+import { forEach, mapSteps, sort, type Steps } from '../steps.ts';
 import { durationOfMs } from './messages.ts';
 import { checkQueueName, parseTaskName } from './names.ts';
 import { parseQueueConfig, type QueueConfig } from './queue-config.ts';
 import type { Queue, QueuePast } from './queue.ts';
 import type { RememberedNames } from './remembered-names.ts';
-import { copyTask, ROUTING, saveRouting, saveTask, TASK, taskOf } from './saved-task.ts';
+import { ROUTING, saveRouting, saveTask, TASK, taskOf } from './saved-task.ts';
 import type { TargetRules } from './target.ts';
 
 export type SavedTasksPorts = Readonly<{
@@ -55,7 +58,7 @@ export type SavedTasksPorts = Readonly<{
   dropRequests(): void;
 }>;
 
-const NAMES = optional(list(record({ name: text, until: timeMs })), []);
+const NAMES = longList(record({ name: text, until: timeMs }), 'name');
 const count = optional(whole(-1, 2 ** 31 - 1), 0);
 const length = optional(duration, null);
 
@@ -78,7 +81,7 @@ const QUEUE = record({
   ),
   state: optional(oneOf('RUNNING', 'PAUSED'), 'RUNNING'),
   purgeTime: optional(timeMs, undefined),
-  tasks: optional(list(TASK), []),
+  tasks: longList(TASK, 'name'),
   rememberedTaskNames: NAMES,
   iamPolicy: POLICY,
 });
@@ -95,20 +98,23 @@ export function savedTasks(ports: SavedTasksPorts): State {
       })),
       rememberedQueueNames: saveNames(deletedNames),
     }),
-    prepare(saved) {
-      const { opened, rememberedQueueNames } = parse(saved, ports);
+    *prepare(saved) {
+      const state = STATE(saved, 'tasks');
+      assertUnique(state.queues, 'tasks.queues', '.name', ({ name }) => name);
+      const used = new Set(state.queues.map(({ name }) => name));
+      const deleted = yield* readNames(state.rememberedQueueNames, (name) => used.has(name), checkQueueName);
+      const opened = yield* mapSteps(state.queues, (queue, i) =>
+        openQueue(queue, `tasks.queues[${i}]`, ports),
+      );
       return () => {
         for (const queue of queues.values()) queue.close();
         ports.dropRequests();
         queues.clear();
         deletedNames.clear();
-        restoreNames(deletedNames, rememberedQueueNames);
-        for (const { config, past, names, tasks, policy } of opened) {
-          const queue = ports.open(config, past);
-          queues.set(config.name, queue);
+        for (const { name, until } of deleted) deletedNames.restore(name, until);
+        for (const { queue, policy } of opened) {
+          queues.set(queue.config.name, queue);
           if (policy !== undefined) policies.restore(queue, policy);
-          restoreNames(queue.remembered, names);
-          for (const task of tasks) queue.add(task);
         }
         for (const queue of queues.values()) queue.pump();
       };
@@ -116,13 +122,11 @@ export function savedTasks(ports: SavedTasksPorts): State {
   };
 }
 
-type Names = readonly Readonly<{ name: string; until: number }>[];
+type Remembered = Readonly<{ name: string; until: number }>;
 
-const saveNames = (remembered: RememberedNames): Iterable<unknown> =>
-  lazily(remembered.entries(), ([name, untilMs]) => ({ name, until: writeMs(untilMs) }));
-
-function restoreNames(remembered: RememberedNames, names: Names): void {
-  for (const { name, until } of names.toSorted((a, b) => a.until - b.until)) remembered.restore(name, until);
+function saveNames(remembered: RememberedNames): Iterable<unknown> {
+  const { names, endsMs } = remembered.all();
+  return lazily(names, (name, i) => ({ name, until: writeMs(endsMs[i] ?? 0) }));
 }
 
 function saveQueue(queue: Queue): object {
@@ -146,54 +150,45 @@ function saveQueue(queue: Queue): object {
     }),
     state: paused ? 'PAUSED' : 'RUNNING',
     purgeTime: purgedMs === undefined ? undefined : writeMs(purgedMs),
-    tasks: lazily(Array.from(queue.tasks.values(), copyTask), saveTask),
+    tasks: queue.tasks.size() === 0 ? [] : queue.snapshot().map(saveTask),
     rememberedTaskNames: saveNames(queue.remembered),
   });
 }
 
-function parse(saved: unknown, ports: SavedTasksPorts) {
-  const { queues, rememberedQueueNames } = STATE(saved, 'tasks');
-  assertUnique(queues, 'tasks.queues', '.name', ({ name }) => name);
-  checkNames(rememberedQueueNames, 'tasks.rememberedQueueNames', queues, checkQueueName);
-  const opened = queues.map(
-    ({ tasks, rememberedTaskNames: names, state, purgeTime, iamPolicy, ...given }, index) => {
-      const place = `tasks.queues[${index}]`;
-      accepted(`${place}.name`, () => checkQueueName(given.name));
-      const config = accepted(place, () => parseQueueConfig({ ...given, stackdriverLoggingConfig: null }));
-      const inQueue = (name: string, where: string): void => {
-        const { queue } = accepted(where, () => parseTaskName(name));
-        if (queue !== config.name) throw refused(where, name, `the name of a task of ${config.name}`);
-      };
-      assertUnique(tasks, `${place}.tasks`, '.name', ({ name }) => name);
-      checkNames(names, `${place}.rememberedTaskNames`, tasks, inQueue);
-      const rules = { ...ports.rules, routingOverride: config.routingOverride };
-      return {
-        config,
-        policy: readPolicy(iamPolicy, place),
-        past: { paused: state === 'PAUSED', purgedMs: purgeTime },
-        names,
-        tasks: tasks.map((task, i) => {
-          inQueue(task.name, `${place}.tasks[${i}].name`);
-          return taskOf(task, `${place}.tasks[${i}]`, ports.nextSequence(), ports.clock.now(), rules);
-        }),
-      };
-    },
-  );
-  return { opened, rememberedQueueNames };
+/** The queue with its tasks. It sets no timer and dispatches nothing before its first `pump`. */
+function* openQueue(saved: ReturnType<typeof QUEUE>, place: string, ports: SavedTasksPorts) {
+  const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...given } = saved;
+  accepted(`${place}.name`, () => checkQueueName(given.name));
+  const config = accepted(place, () => parseQueueConfig({ ...given, stackdriverLoggingConfig: null }));
+  const inQueue = (name: string, where: string): void => {
+    const { queue: owner } = accepted(where, () => parseTaskName(name));
+    if (owner !== config.name) throw refused(where, name, `the name of a task of ${config.name}`);
+  };
+  const rules = { ...ports.rules, routingOverride: config.routingOverride };
+  const queue = ports.open(config, { paused: state === 'PAUSED', purgedMs: purgeTime });
+  // Taken while it is empty: a later look would delete the tasks that are too old.
+  const held = queue.tasks;
+  yield* tasks((task, where) => {
+    inQueue(task.name, `${where}.name`);
+    queue.add(taskOf(task, where, ports.nextSequence(), ports.clock.now(), rules));
+  });
+  const names = yield* readNames(rememberedTaskNames, (name) => held.has(name), inQueue);
+  yield* forEach(names, ({ name, until }) => queue.remembered.restore(name, until));
+  return { queue, policy: readPolicy(iamPolicy, place) };
 }
 
-/** A name is either in use or remembered. */
-function checkNames(
-  names: Names,
-  place: string,
-  owners: readonly Readonly<{ name: string }>[],
+/** The oldest first. A name is either in use or remembered. */
+function* readNames(
+  saved: LongList<Remembered>,
+  isUsed: (name: string) => boolean,
   check: (name: string, place: string) => void,
-): void {
-  const used = new Set(owners.map(({ name }) => name));
-  assertUnique(names, place, '.name', ({ name }) => name);
-  names.forEach(({ name }, index) => {
-    const where = `${place}[${index}].name`;
+): Steps<readonly Remembered[]> {
+  const names: Remembered[] = [];
+  yield* saved(({ name, until }, place) => {
+    const where = `${place}.name`;
     accepted(where, () => check(name, where));
-    if (used.has(name)) throw refused(where, name, 'a name that nothing has now');
+    if (isUsed(name)) throw refused(where, name, 'a name that nothing has now');
+    names.push({ name, until });
   });
+  return yield* sort(names, (a, b) => a.until - b.until);
 }

@@ -102,6 +102,14 @@ function parseDeadline(
   throw badDeadline(kind);
 }
 
+/** The task as it is now, whatever its attempts change later. */
+export function copyTask(task: Task): Task {
+  const copy = { ...task };
+  if (task.first) copy.first = { ...task.first };
+  if (task.last) copy.last = { ...task.last };
+  return copy;
+}
+
 /** When it is too old. */
 export const endOf = ({ createdMs }: Task): number => createdMs + TASK_LIFE_MS;
 

@@ -5,6 +5,7 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { refusedForeign } from '../web-guard.ts';
+import { forEach, runInTurns } from '../steps.ts';
 import { type RestAnswer, restError } from './rest-error.ts';
 import type { RestHandler } from './rest.ts';
 import { invalidArgument, notFound } from './status.ts';
@@ -59,5 +60,10 @@ export async function readBody(request: IncomingMessage, limit: number): Promise
     // The rest is read and thrown away, so that the answer can be sent.
     if (size <= limit) chunks.push(chunk as Buffer);
   }
-  return size > limit ? undefined : Buffer.concat(chunks);
+  if (size > limit) return undefined;
+  // Buffer.concat would copy a saved state of hundreds of megabytes in one turn.
+  const body = Buffer.allocUnsafe(size);
+  let filled = 0;
+  await runInTurns(forEach(chunks, (chunk) => (filled += chunk.copy(body, filled))));
+  return body;
 }

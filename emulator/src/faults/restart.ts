@@ -9,16 +9,18 @@
 import type { Cancel, Clock } from '../clock.ts';
 import type { GrpcServer } from '../edge/grpc-server.ts';
 import { toPlain } from '../large-json.ts';
+import { runAtOnce, type Steps } from '../steps.ts';
 import { PlanError } from './checked.ts';
 import type { FaultTarget, Faults } from './faults.ts';
 import type { RestartSpec, Service } from './plan.ts';
 
 /**
  * The state of a server. `capture` takes it as it is at this moment, with iterators for its long lists (large-json.ts):
- * they give the same whenever they are read. `prepare` reads what was saved, throws an error of one line when something in it is not
- * understood, and changes nothing; what it gives puts the state in place, and does not fail.
+ * they give the same whenever they are read. `prepare` builds a saved state beside the current one, which it does not change,
+ * and throws an error of one line when something in it is not understood. Its result puts the state in place: that does not
+ * fail, and does no work for each message, document or task. A result that is dropped leaves no timer behind.
  */
-export type State = Readonly<{ capture(): object; prepare(saved: unknown): () => void }>;
+export type State = Readonly<{ capture(): object; prepare(saved: unknown): Steps<() => void> }>;
 
 /** The state as others see it; `detach` takes the server out of reach of faults: one that is down stays down. */
 export type Restartable = State & Readonly<{ save(): object; load(saved: unknown): void; detach(): void }>;
@@ -42,7 +44,7 @@ export function restartable(
   state: State,
   log: (line: string) => void,
 ): Restartable {
-  const load = (saved: unknown): void => state.prepare(saved)();
+  const load = (saved: unknown): void => runAtOnce(state.prepare(saved))();
   const save = (): object => toPlain(state.capture());
   if (faults === undefined) return { ...state, save, load, detach: () => {} };
   const empty = save();
@@ -83,9 +85,11 @@ export function restartable(
     up: () => (outage === undefined ? server.up() : end(outage)),
   };
   const detach = faults.attach(service, target);
-  const prepare: State['prepare'] = (saved) => {
-    const apply = state.prepare(saved);
+  const prepare: State['prepare'] = function* (saved) {
+    const apply = yield* state.prepare(saved);
     return () => {
+      // The server may have been closed while the state was built.
+      if (closed) return;
       apply();
       if (outage === undefined) return;
       outage.kept = save();
@@ -96,7 +100,7 @@ export function restartable(
     save: () => outage?.kept ?? save(),
     capture: () => outage?.kept ?? state.capture(),
     prepare,
-    load: (saved) => prepare(saved)(),
+    load: (saved) => runAtOnce(prepare(saved))(),
     detach() {
       closed = true;
       outage?.cancel();

@@ -6,7 +6,7 @@
 import { invalidArgument } from '../edge/status.ts';
 import { type Doc, fieldOf } from './doc.ts';
 import { type FieldPath, formatFieldPath, parseFieldPath } from './field-path.ts';
-import type { Filter } from './filters.ts';
+import { type Filter, UNCONSTRAINED } from './filters.ts';
 import { doublesOf, exactSum } from './exact-sum.ts';
 import { numberOf } from './order.ts';
 import type { Query } from './query.ts';
@@ -62,8 +62,8 @@ export function withAggregated(query: Query, aggregations: readonly Aggregation[
   const matches: Filter['matches'] = (doc) =>
     filter?.matches(doc) !== false && fields.every((path) => fieldOf(doc, path) !== undefined);
   const all: Omit<Filter, 'matches' | 'isRange'> = filter ?? {
-    equalities: new Map(),
-    bounds: [],
+    ...UNCONSTRAINED,
+    branches: () => [UNCONSTRAINED],
     inequalities: [],
     alternatives: 1,
     arrayFilters: 0,

@@ -4,8 +4,6 @@ import type { IndexEntryCheck } from './index-entry-limits.ts';
 import type { Microseconds } from './time.ts';
 
 export type DatabaseOptions = Readonly<{
-  /** Called with the changes of each commit as they are applied, and with what is restored; it may not throw. */
-  onCommit?: (changes: readonly Change[]) => void;
   /** Called with the changes of each commit once they are applied, and not with what is restored; it may not throw. */
   onWritten?: (changes: readonly Change[]) => void;
   /** Commit times are later than this. Default: 0. */

@@ -3,20 +3,22 @@
  * Reads outside transactions see what is committed and never wait; read-only transactions read a snapshot;
  * read-write transactions lock what they read, and every commit waits for the locks of others.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
 import { invalidArgument, StatusError } from '../edge/status.ts';
+import { forEach, runInTurns, type Steps } from '../steps.ts';
 import { type ChangeFeed, changeFeed } from './change-feed.ts';
 import type { DatabaseOptions } from './database-options.ts';
 import type { Change, Doc } from './doc.ts';
-import { documents, type View } from './documents.ts';
+import { type Documents, documents, type View } from './documents.ts';
 import { history } from './history.ts';
 import { parseDefinitions } from './index-definitions.ts';
 import { indexEntryCheck } from './index-entry-limits.ts';
+import type { Index } from './indexes.ts';
 import type { Attempt, Owner } from './lock-types.ts';
 import { lockTable } from './locks.ts';
-import { alters, indexFor, overlap, type QueryRange } from './query-run.ts';
+import type { Query } from './query.ts';
+import { alters, overlap, type QueryRange, stretchesOf } from './query-run.ts';
 import type { Reading, Selector } from './reading.ts';
 import { databaseTime, type Microseconds } from './time.ts';
 import { type Transaction, type TransactionOptions, transactions } from './transactions.ts';
@@ -42,6 +44,10 @@ export type DatabaseStats = Readonly<{
 
 export type Database = Readonly<{
   read<T>(selector: Selector, reading: Reading<T>, signal?: AbortSignal): Promise<ReadResult<T>>;
+  /** Builds the indexes of a query while other calls go on; undefined where they are complete already. */
+  buildIndexes(query: Query): Promise<unknown> | undefined;
+  /** How many indexes calls wait for. */
+  building(): number;
   /** Applies all the writes or none. Ends the transaction, whatever comes of it. */
   commit(
     writes: readonly WireWrite[],
@@ -53,24 +59,27 @@ export type Database = Readonly<{
   /** What is committed now, for as long as nothing is awaited. */
   current(): Readonly<{ view: View; readTime: Microseconds }>;
   /** The same without a read time: for a look that no later commit has to be behind. */
-  committed: View;
+  committed: View & Pick<Documents, 'all'>;
   feed: ChangeFeed;
   stats(): DatabaseStats;
   /** Removes every document and ends every transaction. */
   clear(): void;
   /** The same; what waits for a lock fails with the error. */
   end(error: Error): void;
-  /** Documents as they were saved: there is no reading at times before this one. */
-  restore(docs: readonly Doc[]): void;
+  /**
+   * Fills a database that is not in use yet with saved documents. The result puts it into use: commits get times later than
+   * `after`, and there is no reading at times before that moment.
+   */
+  restore(docs: readonly Doc[]): Steps<(after: Microseconds) => void>;
   /** The latest time that was given out. */
   latest(): Microseconds;
 }>;
 
-/** Documents that go into a new index in one turn of the event loop, which all three servers share: about 10 ms. */
-const INDEXED_AT_ONCE = 1_000;
+/** Steps of an index's build that a query takes at once, enough for a collection of some hundred documents. */
+const BUILT_AT_ONCE = 1_000;
 
 export function database(name: string, clock: Clock, options: DatabaseOptions = {}): Database {
-  const { onCommit = () => undefined, onWritten = () => undefined, after = 0 } = options;
+  const { onWritten = () => undefined, after = 0 } = options;
   const { checkEntries = indexEntryCheck(parseDefinitions({}, 'indexes')) } = options;
   const store = documents();
   const time = databaseTime(clock, after);
@@ -78,7 +87,28 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
   const locks = lockTable<QueryRange, Change>(clock, { overlap, alters });
   const open = transactions(clock, locks, store, time, past);
   const feed = changeFeed();
+  /** Queries that wait for the same index share one build, and so one slice of each turn. */
+  const builds = new Map<Index, Promise<void>>();
   let clears = 0;
+
+  function* build(index: Index): Steps {
+    const clearsBefore = clears;
+    while (!index.build(1)) {
+      yield;
+      // The index has gone with its documents.
+      if (clears !== clearsBefore) return;
+    }
+  }
+
+  function buildIndexes(query: Query): Promise<unknown> | undefined {
+    const waits = stretchesOf(store, query).flatMap(({ index }) => {
+      if (index.build(builds.has(index) ? 1 : BUILT_AT_ONCE)) return [];
+      const built = builds.get(index) ?? runInTurns(build(index)).finally(() => builds.delete(index));
+      builds.set(index, built);
+      return built;
+    });
+    return waits.length === 0 ? undefined : Promise.all(waits);
+  }
 
   function readIn<T>(
     transaction: Transaction,
@@ -125,7 +155,6 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
         store.apply(plan.changes);
         past.record(plan.changes, commitTime);
         feed.changed(plan.changes);
-        onCommit(plan.changes);
         onWritten(plan.changes);
         return { commitTime, results: plan.results };
       },
@@ -143,12 +172,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
 
   return {
     async read(selector, reading, signal) {
-      const index = reading.range && indexFor(store, reading.range.query);
       const clearsBefore = clears;
-      while (index?.build(INDEXED_AT_ONCE) === false) {
-        await nextTurn();
-        if (clears !== clearsBefore) throw new StatusError(status.UNAVAILABLE, 'The database was emptied.');
-      }
+      const building = reading.range && buildIndexes(reading.range.query);
+      if (building !== undefined) await building;
+      if (clears !== clearsBefore) throw new StatusError(status.UNAVAILABLE, 'The database was emptied.');
       switch (selector.kind) {
         case 'transaction':
           return { ...(await readIn(open.get(selector.id), reading, signal)), began: undefined };
@@ -186,6 +213,8 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
         open.end(transaction);
       }
     },
+    buildIndexes,
+    building: () => builds.size,
     begin: (options) => open.begin(options).id,
     rollback: (id) => open.rollback(id),
     committed: store,
@@ -203,11 +232,12 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
       locks.refuseWaiting(error);
       clear();
     },
-    restore(docs) {
-      const changes = docs.map((doc) => ({ name: doc.name, before: undefined, after: doc }));
-      past.forget(Math.max(Math.floor(clock.now() * 1_000), time.latest()));
-      store.apply(changes);
-      onCommit(changes);
+    *restore(docs) {
+      yield* forEach(docs, (doc) => store.apply([{ name: doc.name, before: undefined, after: doc }]));
+      return (latest) => {
+        time.skipTo(latest);
+        past.forget(Math.max(Math.floor(clock.now() * 1_000), latest));
+      };
     },
     latest: time.latest,
   };

@@ -2,8 +2,9 @@
  * The documents of one database, kept by collection, and views of them: the current one, and snapshots.
  * A snapshot costs nothing when it is taken (see versions.ts). Memory only: a restart begins empty.
  */
+import { type LargeMap, largeMap } from '../large-map.ts';
 import type { Change, Doc } from './doc.ts';
-import { compareEntries, entryIn, type Order } from './entries.ts';
+import { compareEntries, entriesIn, type Order } from './entries.ts';
 import { type Index, type Indexes, indexes } from './indexes.ts';
 import type { DocumentName } from './names.ts';
 import { type Taken, versions } from './versions.ts';
@@ -28,13 +29,15 @@ export type Documents = View &
     snapshot(past?: ReadonlyMap<string, Change>): Snapshot;
     /** A view of what was before these changes, until the next one. */
     before(past: ReadonlyMap<string, Change>): View;
+    /** What is committed now, collection by collection. */
+    all(): readonly (readonly Doc[])[];
     count(): number;
     /** How many replaced documents open snapshots keep. */
     replaced(): number;
     clear(): void;
   }>;
 
-type Collection = Readonly<{ docs: Map<string, Doc>; indexes: Indexes }>;
+type Collection = Readonly<{ docs: LargeMap<string, Doc>; indexes: Indexes }>;
 /** The collections of one ID, and how many documents they hold. */
 type Group = { readonly members: Set<Collection>; readonly indexes: Indexes; size: number };
 
@@ -50,17 +53,21 @@ export function documents(): Documents {
   const groups = new Map<string, Group>();
   const replaced = versions();
 
-  const put = ({ name, before, after }: Change): void => {
-    const collection = collections.get(name.collection) ?? { docs: new Map(), indexes: indexes() };
+  const put = (change: Change): void => {
+    const { name, after } = change;
+    const collection = collections.get(name.collection) ?? {
+      docs: largeMap<string, Doc>(),
+      indexes: indexes(),
+    };
     const path = groupPathOf(name);
     const group = groups.get(path) ?? { members: new Set(), indexes: indexes(), size: 0 };
-    const size = collection.docs.size;
+    const size = collection.docs.size();
     if (after === undefined) collection.docs.delete(name.full);
     else collection.docs.set(name.full, after);
-    group.size += collection.docs.size - size;
-    collection.indexes.change(before, after);
-    group.indexes.change(before, after);
-    if (collection.docs.size === 0) {
+    group.size += collection.docs.size() - size;
+    collection.indexes.change(change);
+    group.indexes.change(change);
+    if (collection.docs.size() === 0) {
       collections.delete(name.collection);
       group.members.delete(collection);
       if (group.size === 0) groups.delete(path);
@@ -81,7 +88,7 @@ export function documents(): Documents {
       [],
     ordered(path, orders) {
       const [collection, group] = [collections.get(path), groups.get(path)];
-      if ((collection?.docs.size ?? group?.size ?? 0) < MIN_INDEXED) return undefined;
+      if ((collection?.docs.size() ?? group?.size ?? 0) < MIN_INDEXED) return undefined;
       return (collection ?? group)?.indexes.get(orders, current.collection(path));
     },
     collections: () => collections.keys(),
@@ -98,6 +105,7 @@ export function documents(): Documents {
       return { ...viewBefore(current, undone(past, taken)), close: taken.close };
     },
     before: (past) => viewBefore(current, undone(past, undefined)),
+    all: () => Array.from(collections.values(), ({ docs }) => docs.toArray()),
     count: () => groups.values().reduce((sum, { size }) => sum + size, 0),
     replaced: replaced.kept,
     clear() {
@@ -142,7 +150,7 @@ function viewBefore(current: View, taken: Undone): View {
         build: index.build,
         *from(isBefore) {
           const old = replacedIn(path)
-            .flatMap((doc) => entryIn(orders, doc) ?? [])
+            .flatMap((doc) => entriesIn(orders, doc))
             .filter((entry) => !isBefore(entry))
             .sort((a, b) => compareEntries(a, b, orders))
             .values();

@@ -6,7 +6,8 @@ import { type FieldPath, isName } from './field-path.ts';
 import { comparePaths, compareValues } from './order.ts';
 import type { Value } from './values.ts';
 
-export type Order = Readonly<{ path: FieldPath; sign: 1 | -1 }>;
+/** `byElement`: an index begins with the elements of an array, not with the array as a whole. */
+export type Order = Readonly<{ path: FieldPath; sign: 1 | -1; byElement?: true }>;
 
 /** The keys of all orders before the name. */
 export type Entry = Readonly<{ doc: Doc; keys: readonly Value[] }>;
@@ -25,10 +26,23 @@ export function entryIn(orders: readonly Order[], doc: Doc): Entry | undefined {
   return { doc, keys: keys.slice() };
 }
 
+/** The entries of a document in an index: one for each distinct element where it is by element, else at most one. */
+export function entriesIn(orders: readonly Order[], doc: Doc): readonly Entry[] {
+  const entry = entryIn(orders, doc);
+  if (entry === undefined) return [];
+  if (!orders[0]?.byElement) return [entry];
+  const [array] = entry.keys;
+  const elements = array?.valueType === 'arrayValue' ? array.arrayValue.values.toSorted(compareValues) : [];
+  return elements
+    .filter((element, i) => i === 0 || compareValues(elements[i - 1] ?? element, element) !== 0)
+    .map((element) => ({ doc, keys: entry.keys.with(0, element) }));
+}
+
 export function compareEntries(a: Entry, b: Entry, orders: readonly Order[]): number {
   for (let i = 0; i < orders.length; i++) {
     const sign = orders[i]?.sign ?? 1;
-    const [x, y] = [a.keys[i], b.keys[i]];
+    const x = a.keys[i];
+    const y = b.keys[i];
     if (x === undefined || y === undefined) {
       return comparePaths(a.doc.name.segments, b.doc.name.segments) * sign;
     }

@@ -16,23 +16,34 @@ export type WireFilter = Readonly<{
   unaryFilter?: Readonly<{ op: string | number; operandType?: string; field?: WireField }>;
 }>;
 
-export type Filter = Readonly<{
-  matches(doc: Doc): boolean;
+/** What holds for every match, as far as an index can find it. */
+export type Constraints = Readonly<{
   /** Field paths that must equal a value in every match: two queries that differ here share no document. */
   equalities: ReadonlyMap<string, Value>;
   /** No match has a value beyond one of these: below it where `side` is -1, above it where `side` is 1. */
   bounds: readonly Readonly<{ path: string; value: Value; side: 1 | -1 }>[];
-  /** Whether it asks for nothing but its bounds. */
-  isRange: boolean;
-  /** Fields under an inequality: a query is ordered by them even if it does not say so. */
-  inequalities: readonly FieldPath[];
-  /** How many alternatives the filter has in disjunctive normal form. */
-  alternatives: number;
-  /** At most how many filters on the elements of an array hold together in one alternative. */
-  arrayFilters: number;
-  /** The operators in it, for the rules on which go together. */
-  operators: readonly string[];
+  /** An array that must contain a value. */
+  element?: Readonly<{ path: FieldPath; value: Value }> | undefined;
 }>;
+
+export type Filter = Constraints &
+  Readonly<{
+    matches(doc: Doc): boolean;
+    /** The constraints of each alternative. A function, because a filter that will be refused may have millions. */
+    branches(): readonly Constraints[];
+    /** Whether it asks for nothing but its bounds. */
+    isRange: boolean;
+    /** Fields under an inequality: a query is ordered by them even if it does not say so. */
+    inequalities: readonly FieldPath[];
+    /** How many alternatives the filter has in disjunctive normal form. */
+    alternatives: number;
+    /** At most how many filters on the elements of an array hold together in one alternative. */
+    arrayFilters: number;
+    /** The operators in it, for the rules on which go together. */
+    operators: readonly string[];
+  }>;
+
+export const UNCONSTRAINED: Constraints = { equalities: new Map(), bounds: [] };
 
 /** Alternatives in disjunctive normal form (https://firebase.google.com/docs/firestore/query-data/queries). */
 const MAX_ALTERNATIVES = 30;
@@ -110,22 +121,45 @@ function checkOperandShape(wire: WireValue, where: string): Value {
 }
 
 function fieldFilter(path: FieldPath, test: Test, operand: Value | undefined): Filter {
-  const isEqual = test.operator === 'EQUAL' && operand !== undefined;
-  const side = test.operator.startsWith('LESS') ? 1 : test.operator.startsWith('GREATER') ? -1 : undefined;
+  const { operator } = test;
+  const isList = DISJUNCTIVE.has(operator) && operand?.valueType === 'arrayValue';
+  const common = isList || operand === undefined ? UNCONSTRAINED : constraintsOf(path, operator, operand);
   return {
     matches(doc) {
       const value = fieldOf(doc, path);
       return value !== undefined && test.holds(value);
     },
-    equalities: new Map(isEqual ? [[formatFieldPath(path), operand]] : []),
-    bounds: side && operand ? [{ path: formatFieldPath(path), value: operand, side }] : [],
-    isRange: side !== undefined,
+    ...common,
+    branches: () =>
+      isList ? operand.arrayValue.values.map((value) => constraintsOf(path, operator, value)) : [common],
+    isRange: sideOf(operator) !== undefined,
     inequalities: test.isInequality ? [path] : [],
     alternatives: test.alternatives,
     arrayFilters: ON_ELEMENTS.has(test.operator) ? 1 : 0,
     operators: [test.operator],
   };
 }
+
+const sideOf = (operator: string): 1 | -1 | undefined =>
+  operator.startsWith('LESS') ? 1 : operator.startsWith('GREATER') ? -1 : undefined;
+
+/** `value` is the operand, or one of a list of alternatives. */
+function constraintsOf(field: FieldPath, operator: string, value: Value): Constraints {
+  if (ON_ELEMENTS.has(operator)) return { ...UNCONSTRAINED, element: { path: field, value } };
+  const path = formatFieldPath(field);
+  const side = sideOf(operator);
+  if (side !== undefined) return { ...UNCONSTRAINED, bounds: [{ path, value, side }] };
+  if (operator !== 'EQUAL' && operator !== 'IN') return UNCONSTRAINED;
+  // An index has the name as its last field, where only bounds find it.
+  const bounds = isName(field) ? ([-1, 1] as const).map((end) => ({ path, value, side: end })) : [];
+  return { equalities: new Map([[path, value]]), bounds };
+}
+
+const allOf = (parts: readonly Constraints[]): Constraints => ({
+  equalities: new Map(parts.flatMap((part) => [...part.equalities])),
+  bounds: parts.flatMap((part) => part.bounds),
+  element: parts.find((part) => part.element)?.element,
+});
 
 function parseComposite(op: string | number, filters: readonly Filter[]): Filter {
   if (filters.length === 0) throw invalidArgument('a composite filter must have filters');
@@ -137,8 +171,11 @@ function parseComposite(op: string | number, filters: readonly Filter[]): Filter
     return {
       ...common,
       matches: (doc) => filters.every((filter) => filter.matches(doc)),
-      equalities: new Map(filters.flatMap((filter) => [...filter.equalities])),
-      bounds: filters.flatMap((filter) => filter.bounds),
+      ...allOf(filters),
+      branches: () =>
+        filters
+          .map((filter) => filter.branches())
+          .reduce((left, right) => left.flatMap((a) => right.map((b) => allOf([a, b])))),
       isRange: filters.every((filter) => filter.isRange),
       alternatives: filters.reduce((product, filter) => product * filter.alternatives, 1),
       arrayFilters: filters.reduce((sum, filter) => sum + filter.arrayFilters, 0),
@@ -149,8 +186,8 @@ function parseComposite(op: string | number, filters: readonly Filter[]): Filter
     return {
       ...common,
       matches: (doc) => filters.some((filter) => filter.matches(doc)),
-      equalities: new Map(),
-      bounds: [],
+      ...UNCONSTRAINED,
+      branches: () => filters.flatMap((filter) => filter.branches()),
       isRange: false,
       alternatives: filters.reduce((sum, filter) => sum + filter.alternatives, 0),
       arrayFilters: Math.max(...filters.map((filter) => filter.arrayFilters)),

@@ -12,6 +12,7 @@ import { type RunningServer, serve } from '../edge/grpc-server.ts';
 import { StatusError } from '../edge/status.ts';
 import { firestoreDefinition } from '../edge/protos.ts';
 import { withBytesChecked } from '../edge/unary.ts';
+import { admission, mapSteps, type Steps } from '../steps.ts';
 import { abandoned } from './abandoned.ts';
 import { checkRequestSize } from './commits.ts';
 import type { Database, DatabaseStats } from './database.ts';
@@ -63,7 +64,7 @@ export type RunningFirestore = RunningServer &
   Readonly<{
     stats(): FirestoreStats;
     look: FirestoreLook;
-    /** Events of triggers that are not answered. */
+    /** Events of triggers that are not answered, calls that wait for their turn, and indexes that calls wait for. */
     inFlight(): number;
     /** Removes every document of every database and ends every transaction. */
     clear(): void;
@@ -77,11 +78,14 @@ export type RunningFirestore = RunningServer &
      * the place, and then nothing has changed.
      */
     load(saved: unknown): void;
-    /** `load` in two steps: reads it, or throws so; what it gives puts it in place, and does not fail. */
-    prepare(saved: unknown): () => void;
+    /** `load` as a generator that builds the state step by step, or throws so. Its result puts the state in place. */
+    prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
 const WRITING = /^(?:Commit|BatchWrite|CreateDocument|UpdateDocument)$/;
+/** About 5 ms of small calls. */
+const CALLS_PER_TURN = 16;
+
 /** How tests empty a database of Google's emulator: https://firebase.google.com/docs/emulator-suite/connect_firestore */
 const CLEAR = /^\/emulator\/v1\/(projects\/[^/]+\/databases\/[^/]+)\/documents\/?$/;
 
@@ -107,16 +111,16 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   const streams: OpenStreams = new Set();
   /** By name: a database that is there again, for another state was loaded, does not go back in time. */
   const latestTimes = new Map<string, Microseconds>();
-  const named = (name: string): Database => {
-    const known = databases.get(name);
-    if (known !== undefined) return known;
-    const created = expiringDatabase(name, clock, policies, log, {
+  const create = (name: string): Database =>
+    expiringDatabase(name, clock, policies, log, {
       after: latestTimes.get(name) ?? 0,
       checkEntries,
       onWritten: fired.committed,
     });
-    databases.set(name, created);
-    return created;
+  const named = (name: string): Database => {
+    const found = databases.get(name) ?? create(name);
+    databases.set(name, found);
+    return found;
   };
   const fired = firestoreTriggers({
     clock,
@@ -130,7 +134,9 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     checkRequestSize(bytes.length),
   );
   const follow = abandoned(clock, (name, transaction) => named(name).rollback(transaction));
-  const server = await serve(port, [[definition, firestoreService(named, checks, follow, log, streams)]], {
+  const calls = admission(CALLS_PER_TURN);
+  const service = firestoreService(named, checks, follow, log, streams, calls);
+  const server = await serve(port, [[definition, service]], {
     onDisconnect: follow.disconnected,
     async emulatorPaths(method, path) {
       const name = method === 'DELETE' ? CLEAR.exec(path)?.[1] : undefined;
@@ -145,12 +151,21 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   };
   const state = {
     capture: () => captureFirestore(databases),
-    prepare(saved: unknown): () => void {
-      const parsed = parseFirestore(saved);
-      return () => replace(parsed);
+    *prepare(saved: unknown): Steps<() => void> {
+      const restored = yield* mapSteps(yield* parseFirestore(saved), function* ({ name, docs, latestTime }) {
+        const filled = create(name);
+        return { name, latestTime, filled, open: yield* filled.restore(docs) };
+      });
+      return () => {
+        endAll();
+        for (const { name, latestTime, filled, open } of restored) {
+          databases.set(name, filled);
+          open(Math.max(latestTime, latestTimes.get(name) ?? 0));
+        }
+      };
     },
   };
-  function replace(parsed: ReturnType<typeof parseFirestore>): void {
+  function endAll(): void {
     const error = new StatusError(status.UNAVAILABLE, 'The server begins anew with another state.');
     for (const end of streams) end(error);
     for (const [name, each] of databases) {
@@ -160,10 +175,6 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     databases.clear();
     fired.clear();
     follow.close();
-    for (const { name, docs, latestTime } of parsed) {
-      latestTimes.set(name, Math.max(latestTime, latestTimes.get(name) ?? 0));
-      named(name).restore(docs);
-    }
   }
   const restarts = restartable(faults, 'firestore', clock, server, state, log);
   return {
@@ -173,7 +184,8 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     load: restarts.load,
     prepare: restarts.prepare,
     stats: () => sum([...databases.values()]),
-    inFlight: fired.inFlight,
+    inFlight: () =>
+      databases.values().reduce((count, each) => count + each.building(), fired.inFlight() + calls.waiting()),
     look: firestoreLook(databases),
     clear,
     async close() {
@@ -181,6 +193,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
       // First what waits, so that nothing holds the server up; then what arrived meanwhile, so that no timer is left.
       clear();
       await server.close();
+      await calls.enter();
       follow.close();
       clear();
       fired.clear();

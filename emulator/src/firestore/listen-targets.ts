@@ -24,6 +24,7 @@ export type Update = Readonly<
 
 export type Target = Readonly<{
   interest: Interest;
+  query?: Query;
   /** What to send the client now. Undefined: everything may have changed, as at first. */
   refresh(view: View, touched: ReadonlyMap<string, Touched> | undefined): readonly Update[];
 }>;
@@ -102,6 +103,7 @@ function queryTarget(query: Query): Target {
 
   return {
     interest: { scope: query.scope },
+    query,
     refresh(view, touched) {
       if (touched === undefined || range === undefined) return run(view);
       if (isBounded) {

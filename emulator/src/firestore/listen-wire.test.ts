@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { until } from '../until.ts';
 import { type Answer, type TestBed, testBed } from './testing.ts';
 import { brief, type RawListen, rawListen } from './testing-listen.ts';
@@ -49,6 +50,35 @@ describe('the Listen stream', () => {
         | undefined;
       return time ? [Number(time.seconds) * 1e6 + time.nanos / 1e3] : [];
     });
+
+  test('waits for the index of a target, with later requests behind it, and counts as in flight meanwhile', async (t) => {
+    const [createTime, updateTime] = ['2020-01-01T00:00:00Z', '2020-01-01T00:00:00Z'];
+    const rows = Array.from({ length: 1_000 }, (_, i) => ({
+      name: name(`rows/${i}`),
+      createTime,
+      updateTime,
+    }));
+    bed.server.load({ databases: [{ name: database, documents: rows }] });
+    stream.close();
+    stream = rawListen(bed.server.address, database);
+    // Each step seems to take a millisecond, so that the build takes many turns on any machine.
+    let now = performance.now();
+    t.mock.method(performance, 'now', () => ++now);
+    stream.send(query(1, { limit: { value: 1 } }));
+    stream.send({ removeTarget: 1 });
+    stream.end();
+    while (bed.server.inFlight() === 0 && stream.answers.length === 0) await nextTurn();
+    assert.equal(bed.server.inFlight(), 1);
+    await stream.ended;
+    assert.deepEqual(stream.answers.map(brief), [
+      'ADD 1',
+      'change 1 rows/0',
+      'CURRENT 1',
+      'NO_CHANGE',
+      'REMOVE 1',
+    ]);
+    assert.equal(bed.server.inFlight(), 0);
+  });
 
   test('updates each target of a stream by itself, and all of them at one read time', async () => {
     await commit(set('rows/a', 1));

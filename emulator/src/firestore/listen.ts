@@ -47,32 +47,34 @@ export function listen(
     const send: Send = (response) => {
       if (!isOver && !call.write(response)) isSlow = true;
     };
-    const guarded = (run: () => void) => (): void => {
-      if (isOver) return;
+    const refresh = (): void => {
       try {
-        run();
+        if (!isOver && !isSlow) targets?.refresh();
       } catch (error) {
         fail(error);
       }
     };
-    const refresh = guarded(() => {
-      if (!isSlow) targets?.refresh();
-    });
+    let handled = Promise.resolve();
+    /** A new target may wait for its index, and what the client sent after it waits too. */
+    const inOrder = (handle: () => void | Promise<void>): void => {
+      handled = handled.then(() => (isOver ? undefined : handle())).catch(fail);
+    };
     call.on('drain', () => {
       isSlow = false;
       refresh();
     });
     call.on('data', (request: ListenRequest) =>
-      guarded(() => {
+      inOrder(() => {
         targets ??= targetsOf(parseDatabase(request.database), databases, checks, send, refresh);
-        targets.handle(request);
-      })(),
+        return targets.handle(request);
+      }),
     );
-    call.on('end', () => {
-      if (isOver) return;
-      end();
-      call.end();
-    });
+    call.on('end', () =>
+      inOrder(() => {
+        end();
+        call.end();
+      }),
+    );
     call.on('cancelled', end);
     call.on('close', end);
     call.on('error', end);
@@ -80,7 +82,7 @@ export function listen(
   };
 }
 
-type Targets = Readonly<{ handle(request: ListenRequest): void; refresh(): void; close(): void }>;
+type Targets = Readonly<{ handle(request: ListenRequest): Promise<void>; refresh(): void; close(): void }>;
 
 function targetsOf(
   name: string,
@@ -92,6 +94,7 @@ function targetsOf(
   const database = databases(name);
   const targets = new Map<number, Listening>();
   let assignsIds = false;
+  let isClosed = false;
 
   /** Sends what is new of all targets. True when something is. */
   function sendUpdates(readTime: Microseconds): boolean {
@@ -112,7 +115,7 @@ function targetsOf(
     send({ targetChange: { targetChangeType: type, targetIds, readTime: toWire(readTime), resumeToken } });
   }
 
-  function add(wire: WireTarget): void {
+  async function add(wire: WireTarget): Promise<void> {
     if (wire.targetId < 0 || targets.has(wire.targetId)) {
       throw invalidArgument(`target_id ${wire.targetId} is not a new positive number on this stream`);
     }
@@ -122,7 +125,9 @@ function targetsOf(
         throw invalidArgument('after a target with target_id 0 all targets must have target_id 0');
       }
       assignsIds ||= wire.targetId === 0;
-      begin(id, parseTarget(wire, name, checks(name)), wire);
+      const target = parseTarget(wire, name, checks(name));
+      if (target.query) await database.buildIndexes(target.query);
+      if (!isClosed) begin(id, target, wire);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       remove(id, { code: error.code, message: error.message, details: [] });
@@ -149,9 +154,9 @@ function targetsOf(
   }
 
   return {
-    handle({ database: asked, targetChange, addTarget, removeTarget }) {
+    async handle({ database: asked, targetChange, addTarget, removeTarget }) {
       if (asked !== name) throw invalidArgument(`this stream listens to ${name}, not to ${asked}`);
-      if (targetChange === 'addTarget' && addTarget !== undefined) add(addTarget);
+      if (targetChange === 'addTarget' && addTarget !== undefined) await add(addTarget);
       else if (targetChange === 'removeTarget' && removeTarget !== undefined) remove(removeTarget);
       else throw invalidArgument(`the target change ${targetChange ?? '(not set)'} is not known`);
     },
@@ -161,6 +166,7 @@ function targetsOf(
       if (sendUpdates(readTime)) sendSnapshot('NO_CHANGE', [], readTime);
     },
     close() {
+      isClosed = true;
       for (const { watched } of targets.values()) watched.end();
       targets.clear();
     },

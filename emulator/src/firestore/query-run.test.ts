@@ -5,8 +5,8 @@ import type { Doc } from './doc.ts';
 import { documents, type View } from './documents.ts';
 import { parseDocument } from './names.ts';
 import { parseQuery, type WireQuery } from './query.ts';
-import { indexFor, overlap, rangeOf, runQuery } from './query-run.ts';
-import { fieldsOf } from './values.ts';
+import { overlap, rangeOf, runQuery, stretchesOf } from './query-run.ts';
+import { arrayOf, fieldsOf, type Value } from './values.ts';
 
 const root = 'projects/p/databases/d';
 const integer = (n: number) => ({ valueType: 'integerValue' as const, integerValue: String(n) });
@@ -23,10 +23,13 @@ const everything: WireQuery = {
   offset: 0,
   limit: null,
 };
-const field = (fieldPath: string, op: string, n: number) => ({
+const field = (fieldPath: string, op: string, n: number | Value) => ({
   filterType: 'fieldFilter',
-  fieldFilter: { field: { fieldPath }, op, value: integer(n) },
+  fieldFilter: { field: { fieldPath }, op, value: typeof n === 'number' ? integer(n) : n },
 });
+const integers = (all: readonly number[]) => arrayOf(all.map(integer));
+const names = (all: readonly number[]) =>
+  arrayOf(all.map((i) => ({ valueType: 'referenceValue', referenceValue: nameOf(i).full })));
 const parse = (wire: Partial<WireQuery>) => parseQuery({ ...everything, ...wire }, `${root}/documents`, root);
 
 const order = fc.record({
@@ -36,13 +39,23 @@ const order = fc.record({
 const cursor = fc.option(fc.record({ values: fc.tuple(fc.nat(9).map(integer)), before: fc.boolean() }), {
   freq: 2,
 });
-const condition = fc
+const comparison = fc
   .tuple(
     fc.constantFrom('n', 'm'),
     fc.constantFrom('EQUAL', 'GREATER_THAN', 'GREATER_THAN_OR_EQUAL', 'LESS_THAN', 'LESS_THAN_OR_EQUAL'),
     fc.nat(5),
   )
   .map((parts) => field(...parts));
+const some = fc.array(fc.nat(5), { minLength: 1, maxLength: 3 });
+const condition = fc.oneof(
+  { arbitrary: comparison, weight: 4 },
+  some.map((all) => field('n', 'IN', integers(all))),
+  some.map((all) => field('__name__', 'IN', names(all))),
+);
+const onElements = fc.oneof(
+  fc.nat(5).map((n) => field('both', 'ARRAY_CONTAINS', n)),
+  some.map((all) => field('both', 'ARRAY_CONTAINS_ANY', integers(all))),
+);
 const query = fc.record({
   from: fc.tuple(fc.record({ collectionId: fc.constant('c'), allDescendants: fc.boolean() })),
   where: fc.option(
@@ -50,7 +63,9 @@ const query = fc.record({
       filterType: fc.constant('compositeFilter'),
       compositeFilter: fc.record({
         op: fc.constantFrom('AND', 'AND', 'OR'),
-        filters: fc.array(condition, { minLength: 1, maxLength: 3 }),
+        filters: fc
+          .tuple(fc.oneof(condition, onElements), fc.array(condition, { maxLength: 2 }))
+          .map((all) => all.flat()),
       }),
     }),
   ),
@@ -68,7 +83,7 @@ describe('a query', () => {
       fc.property(
         fc.array(query, { minLength: 1, maxLength: 4 }),
         fc.array(change, { maxLength: 60, size: 'max' }),
-        fc.nat(300),
+        fc.nat(40),
         (queries, changes, built) => {
           const store = documents();
           const put = (i: number, n: number | null, m: number | null): void => {
@@ -76,6 +91,7 @@ describe('a query', () => {
             const fields = fieldsOf([
               ...(n === null ? [] : [['n', integer(n)] as const]),
               ...(m === null ? [] : [['m', integer(m)] as const]),
+              ['both', n === null || m === null ? integer(1) : integers([n, m])],
             ]);
             // Without either field the document is deleted.
             const after: Doc | undefined =
@@ -87,8 +103,15 @@ describe('a query', () => {
           const found = (view: View) => parsed.map((each) => runQuery(view, each).docs);
           const scanned = () => found({ ...store, ordered: () => undefined });
           const [snapshot, before] = [store.snapshot(), scanned()];
-          for (const each of parsed) indexFor(store, each)?.build(built);
-          for (const { i, n, m } of changes) put(i, n, m);
+          const stretches = parsed.flatMap((each) => stretchesOf(store, each));
+          // Twice, so that documents change again at a later stage of the build.
+          for (const { i, n, m } of [
+            ...changes,
+            ...changes.map((each) => ({ ...each, n: each.m, m: each.n })),
+          ]) {
+            for (const { index } of stretches) index.build(built);
+            put(i, n, m);
+          }
           assert.deepEqual(found(store), scanned());
           assert.deepEqual(found(snapshot), before);
         },
@@ -97,13 +120,29 @@ describe('a query', () => {
     );
   });
 
-  test('with an equality or a range judges only what it finds, in a group and in a snapshot too', () => {
+  test('with an equality, a range, an element or alternatives judges only what it finds, in a group and in a snapshot too', () => {
     const store = documents();
     for (let i = 0; i < 1_000; i++) {
-      const after = { name: nameOf(i), fields: fieldsOf([['n', integer(i)]]), createTime: 1, updateTime: 1 };
+      const after = {
+        name: nameOf(i),
+        fields: fieldsOf([
+          ['n', integer(i)],
+          ['all', integers([i, i, -1])],
+        ]),
+        createTime: 1,
+        updateTime: 1,
+      };
       store.apply([{ name: after.name, before: undefined, after }]);
     }
-    for (const where of [field('n', 'EQUAL', 501), field('n', 'GREATER_THAN_OR_EQUAL', 999)]) {
+    const filters = [
+      field('n', 'EQUAL', 501),
+      field('n', 'IN', integers([501, 1_501])),
+      field('__name__', 'IN', names([501, 1_501])),
+      field('all', 'ARRAY_CONTAINS', 501),
+      field('all', 'ARRAY_CONTAINS_ANY', integers([501, 1_501])),
+    ];
+    const any = { filterType: 'compositeFilter', compositeFilter: { op: 'OR', filters } };
+    for (const where of [...filters, any, field('n', 'GREATER_THAN_OR_EQUAL', 999)]) {
       for (const allDescendants of [false, true]) {
         const asked = parse({ where, from: [{ collectionId: 'c', allDescendants }] });
         const matchingAll = { ...asked, filter: { ...asked.filter!, matches: () => true } };

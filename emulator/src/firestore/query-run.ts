@@ -1,16 +1,19 @@
 /**
  * Runs a query over a view, and says which changes would alter its result: that is what a transaction locks so
  * that no phantom appears. A query with an equality, a range or a limit reads a stretch of an index: the fields of its
- * equalities, then its order. Any other is one pass over the collections in scope.
+ * equalities, then its order. Each alternative of `in` or `or` reads a stretch of its own. Any other query is one pass
+ * over the collections in scope.
  */
 import { type Change, type Doc, fieldOf } from './doc.ts';
 import { groupPath, type View } from './documents.ts';
-import { compareEntries, type Entry, entryIn } from './entries.ts';
-import { formatFieldPath, NAME, parseFieldPath } from './field-path.ts';
-import type { Index } from './indexes.ts';
+import { compareEntries, type Entry, entryIn, type Order } from './entries.ts';
+import { formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
+import { type Constraints, UNCONSTRAINED } from './filters.ts';
+import { type Index, MAX_INDEXES } from './indexes.ts';
 import { compareValues } from './order.ts';
 import { nearestOf } from './nearest.ts';
 import type { Cursor, Query, Scope } from './query.ts';
+import type { Value } from './values.ts';
 
 export type QueryResult = Readonly<{
   docs: readonly Doc[];
@@ -31,8 +34,8 @@ export type QueryRange = Readonly<{
 
 export function runQuery(view: View, query: Query): QueryResult {
   const wanted = query.offset + query.limit;
-  const index = indexFor(view, query);
-  const entries = index === undefined ? sorted(view, query).slice(0, wanted) : walk(index, query, wanted);
+  const found = stretchesOf(view, query).map((stretch) => walk(stretch, query, wanted));
+  const entries = (found.length === 0 ? sorted(view, query) : union(found, query)).slice(0, wanted);
   const last = entries.length === wanted ? entries.at(-1) : undefined;
   const isBounded = entries.length === wanted;
   const docs = entries.slice(query.offset).map(({ doc }) => doc);
@@ -137,27 +140,60 @@ function sorted(view: View, query: Query): readonly Entry[] {
   return entries.sort((a, b) => compareEntries(a, b, query.orders));
 }
 
-/** By field, so that queries share an index whichever they name first. */
-const equalitiesOf = ({ filter }: Query) =>
-  [...(filter?.equalities ?? [])].filter(([path]) => path !== NAME).sort(([a], [b]) => (a < b ? -1 : 1));
+/** A part of an index: the values that its first fields have, and the bounds of the next field. */
+type Stretch = Readonly<{ index: Index; equal: readonly Value[]; bounds: Constraints['bounds'] }>;
 
-/** The index that the query reads; undefined where it scans. */
-export function indexFor(view: View, query: Query): Index | undefined {
+/** What the query reads of indexes; nothing where it scans. */
+export function stretchesOf(view: View, query: Query): readonly Stretch[] {
   const { scope, filter, orders, limit } = query;
-  const equal = equalitiesOf(query).map(([path]) => ({ path: parseFieldPath(path), sign: 1 as const }));
-  const narrows = equal.length > 0 || (filter?.bounds.length ?? 0) > 0 || Number.isFinite(limit);
-  return narrows && isWhole(scope) ? view.ordered(pathOf(scope), [...equal, ...orders]) : undefined;
+  if (!isWhole(scope)) return [];
+  const first = formatFieldPath(orders[0]?.path ?? [NAME]);
+  const planOf = (constraints: Constraints) => {
+    const prefix = prefixOf(constraints);
+    return {
+      fields: [...prefix.map(([order]) => order), ...orders],
+      equal: prefix.map(([, value]) => value),
+      bounds: constraints.bounds.filter(({ path }) => path === first),
+    };
+  };
+  const narrows = ({ equal, bounds }: Omit<Stretch, 'index'>): boolean => equal.length + bounds.length > 0;
+  let plans = (filter?.branches() ?? [UNCONSTRAINED]).map(planOf);
+  // With more indexes than are kept, each run would build all of them again.
+  if (
+    !plans.every(narrows) ||
+    new Set(plans.map(({ fields }) => JSON.stringify(fields))).size > MAX_INDEXES
+  ) {
+    plans = [planOf(filter ?? UNCONSTRAINED)].filter((plan) => narrows(plan) || Number.isFinite(limit));
+  }
+  return plans.flatMap(({ fields, equal, bounds }) => {
+    const index = view.ordered(pathOf(scope), fields);
+    return index === undefined ? [] : { index, equal, bounds };
+  });
 }
 
-function walk(index: Index, query: Query, count: number): readonly Entry[] {
+/** The fields that have one value. Equalities are sorted, so that queries share an index whichever they name first. */
+function prefixOf({ equalities, element }: Constraints): readonly (readonly [Order, Value])[] {
+  const prefix = [...equalities]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([path, value]): [Order, Value] => [{ path: parseFieldPath(path), sign: 1 }, value]);
+  if (element) prefix.unshift([{ path: element.path, sign: 1, byElement: true }, element.value]);
+  return prefix.filter(([{ path }]) => !isName(path));
+}
+
+/** Each document once, in the order of the query. */
+function union(found: readonly (readonly Entry[])[], { orders }: Query): readonly Entry[] {
+  if (found.length === 1) return found[0] ?? [];
+  const all = found.flat().sort((a, b) => compareEntries(a, b, orders));
+  return all.filter(({ doc }, i) => doc !== all[i - 1]?.doc);
+}
+
+function walk({ index, equal, bounds }: Stretch, query: Query, count: number): readonly Entry[] {
   const { filter, orders, start, end } = query;
-  const equal = equalitiesOf(query);
   const [{ path, sign } = { path: [NAME], sign: 1 }] = orders;
-  const bounds = filter?.bounds.filter((bound) => bound.path === formatFieldPath(path)) ?? [];
   const inOwnOrder = ({ doc, keys }: Entry): Entry => ({ doc, keys: keys.slice(equal.length) });
   /** Whether an entry of the index is before (-1) or behind (1) the stretch in which all matches are. */
   const isOutside = (entry: Entry, side: 1 | -1): boolean => {
-    for (const [i, [, value]] of equal.entries()) {
+    for (const [i, value] of equal.entries()) {
       const order = compareValues(entry.keys[i] ?? value, value);
       if (order !== 0) return order * side > 0;
     }

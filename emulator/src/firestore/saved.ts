@@ -17,6 +17,7 @@ import {
   assertUnique,
   lazily,
   list,
+  longList,
   optional,
   type Read,
   record,
@@ -25,6 +26,7 @@ import {
   time,
   writeMicros,
 } from '../saved-json.ts';
+import { mapSteps, type Steps } from '../steps.ts';
 import type { Database } from './database.ts';
 import type { Doc } from './doc.ts';
 import { parseDatabase, parseDocument } from './names.ts';
@@ -55,7 +57,7 @@ const STATE = record({
     list(
       record({
         name: text,
-        documents: optional(list(DOCUMENT), []),
+        documents: longList(DOCUMENT, 'name'),
         latestTime: optional(micros, 0),
       }),
     ),
@@ -68,10 +70,11 @@ export function captureFirestore(databases: ReadonlyMap<string, Database>): obje
 }
 
 function saveDatabase(name: string, database: Database): object {
-  const { view } = database.current();
-  const collections = [...view.collections()].map((path) => [...view.collection(path)]);
-  const documents = collections.values().flatMap((docs) => lazily(docs, saveDocument));
-  const latest = database.latest();
+  const documents = database.committed
+    .all()
+    .values()
+    .flatMap((docs) => lazily(docs, saveDocument));
+  const latest = database.current().readTime;
   return { name, documents, ...(latest > 0 && { latestTime: writeMicros(latest) }) };
 }
 
@@ -83,15 +86,18 @@ const saveDocument = ({ name, fields: held, createTime, updateTime }: Doc): obje
 });
 
 /** Throws an error of one line that names the place. */
-export function parseFirestore(saved: unknown): readonly ParsedDatabase[] {
+export function parseFirestore(saved: unknown): Steps<readonly ParsedDatabase[]> {
   const { databases } = STATE(saved, 'firestore');
   assertUnique(databases, 'firestore.databases', '.name', ({ name }) => name);
-  return databases.map(({ name, documents, latestTime }, index) => {
-    const place = `firestore.databases[${index}]`;
-    accepted(`${place}.name`, () => parseDatabase(name));
-    assertUnique(documents, `${place}.documents`, '.name', (document) => document.name);
-    const docs = documents.map((document, i) => docOf(document, name, `${place}.documents[${i}]`));
-    return { name, docs, latestTime: docs.reduce((time, doc) => Math.max(time, doc.updateTime), latestTime) };
+  return mapSteps(databases, function* ({ name, documents, latestTime }, index) {
+    accepted(`firestore.databases[${index}].name`, () => parseDatabase(name));
+    const docs: Doc[] = [];
+    let latest = latestTime;
+    yield* documents((document, place) => {
+      docs.push(docOf(document, name, place));
+      latest = Math.max(latest, document.updateTime);
+    });
+    return { name, docs, latestTime: latest };
   });
 }
 

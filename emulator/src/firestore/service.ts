@@ -9,10 +9,12 @@ import {
   Metadata,
   type ServerUnaryCall,
   type ServerWritableStream,
+  status,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { toStatus, unimplemented } from '../edge/status.ts';
+import { StatusError, toStatus, unimplemented } from '../edge/status.ts';
 import { unary } from '../edge/unary.ts';
+import type { Admission } from '../steps.ts';
 import type { Abandoned, SeenCall } from './abandoned.ts';
 import { batchWrite, beginTransaction, commit, rollback } from './commits.ts';
 import type { Database } from './database.ts';
@@ -28,20 +30,26 @@ type Edge = Readonly<{ follow: Abandoned; log: (line: string) => void }>;
 
 type Method<Request, Answer> = (request: Request, signal: AbortSignal) => Promise<Answer> | Answer;
 
+/** Made once: every call aborts its signal when it ends, and a new reason would cost a stack trace. */
+const CANCELLED = new StatusError(status.CANCELLED, 'the call was cancelled');
+
 export function firestoreService(
   databases: (name: string) => Database,
   checks: IndexChecks,
   follow: Abandoned,
   log: (line: string) => void,
   streams: OpenStreams,
+  calls: Admission,
 ): UntypedServiceImplementation {
   const edge: Edge = { follow, log };
   const bind =
     <Request, Answer>(
       method: (databases: (name: string) => Database, request: Request, signal: AbortSignal) => Answer,
     ) =>
-    (request: Request, signal: AbortSignal): Answer =>
-      method(databases, request, signal);
+    async (request: Request, signal: AbortSignal): Promise<Awaited<Answer>> => {
+      await calls.enter();
+      return await method(databases, request, signal);
+    };
   return {
     getDocument: followed(bind(getDocument), edge),
     createDocument: followed(bind(createDocument), edge),
@@ -111,7 +119,7 @@ function cancellationOf<Request, Answer>(
   call: ServerUnaryCall<Request, Answer> | ServerWritableStream<Request, Answer>,
 ): AbortSignal {
   const controller = new AbortController();
-  if (call.cancelled) controller.abort();
-  else call.once('cancelled', () => controller.abort());
+  if (call.cancelled) controller.abort(CANCELLED);
+  else call.once('cancelled', () => controller.abort(CANCELLED));
   return controller.signal;
 }

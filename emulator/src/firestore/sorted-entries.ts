@@ -7,6 +7,8 @@ import { compareEntries, type Entry, firstNotBefore, type Order } from './entrie
 export type SortedEntries = Readonly<{
   /** From the first one that is not before, where all that are stand in front. Valid until the next change. */
   from(isBefore: (entry: Entry) => boolean): Iterable<Entry>;
+  /** Adds an entry that belongs behind all others. */
+  append(entry: Entry): void;
   /** Replaces an entry that has the same place. */
   insert(entry: Entry): void;
   /** Does nothing where no entry has its place. */
@@ -49,6 +51,11 @@ export function sortedEntries(orders: readonly Order[], longest = LONGEST): Sort
         const run = runs[i] ?? [];
         yield* i === first ? run.slice(firstNotBefore(run, isBefore)) : run;
       }
+    },
+    append(entry) {
+      const run = runs.at(-1);
+      if (run !== undefined && run.length < half) run.push(entry);
+      else runs.push([entry]);
     },
     insert(entry) {
       const number = Math.min(runOf(isBeforeOf(entry)), runs.length - 1);

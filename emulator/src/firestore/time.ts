@@ -42,6 +42,8 @@ export type DatabaseTime = Readonly<{
   commit(): Microseconds;
   /** The latest that was given out. */
   latest(): Microseconds;
+  /** Counts this time as given out. */
+  skipTo(time: Microseconds): void;
 }>;
 
 /** Commits get times later than `after`. */
@@ -58,5 +60,8 @@ export function databaseTime(clock: Clock, after: Microseconds): DatabaseTime {
       return last;
     },
     latest: () => last,
+    skipTo(time) {
+      last = Math.max(time, last);
+    },
   };
 }

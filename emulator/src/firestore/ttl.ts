@@ -7,6 +7,8 @@
 import { status } from '@grpc/grpc-js';
 import type { Cancel, Clock } from '../clock.ts';
 import { StatusError } from '../edge/status.ts';
+import { forEach } from '../steps.ts';
+import { largeMap } from '../large-map.ts';
 import { type Database, database } from './database.ts';
 import type { DatabaseOptions } from './database-options.ts';
 import type { Change, Doc } from './doc.ts';
@@ -42,17 +44,18 @@ export function expiringDatabase(
   clock: Clock,
   policies: Policies,
   log: (line: string) => void,
-  options: Omit<DatabaseOptions, 'onCommit'> = {},
+  options: DatabaseOptions = {},
 ): Database {
   if (policies.size === 0) return database(name, clock, options);
-  const expiring = new Map<string, Readonly<{ doc: Doc; atMs: number }>>();
+  const expiring = largeMap<string, Readonly<{ doc: Doc; atMs: number }>>();
   let sweep: Readonly<{ atMs: number; cancel: Cancel }> | undefined;
 
   const noteAll = (changes: readonly Change[]): void => {
     for (const change of changes) note(change);
-    if (expiring.size === 0) disarm();
+    if (expiring.size() === 0) disarm();
+    options.onWritten?.(changes);
   };
-  const store = database(name, clock, { ...options, onCommit: noteAll });
+  const store = database(name, clock, { ...options, onWritten: noteAll });
 
   function note({ name: { full }, after }: Change): void {
     const atMs = after && expiryOf(after, policies);
@@ -107,6 +110,20 @@ export function expiringDatabase(
 
   return {
     ...store,
+    *restore(docs) {
+      const open = yield* store.restore(docs);
+      let firstMs = Number.POSITIVE_INFINITY;
+      yield* forEach(docs, (doc) => {
+        const atMs = expiryOf(doc, policies);
+        if (atMs === undefined) return;
+        expiring.set(doc.name.full, { doc, atMs });
+        firstMs = Math.min(firstMs, atMs);
+      });
+      return (after) => {
+        open(after);
+        if (expiring.size() > 0) arm(firstMs);
+      };
+    },
     clear() {
       store.clear();
       forget();

@@ -27,15 +27,14 @@ export type Entry = {
   failures: number;
   /** The same, counted only while there is a dead-letter policy. */
   countedFailures: number;
-  readonly backoff: Backoff;
+  /** Made at the first backoff: most messages never have one. */
+  backoff: Backoff | undefined;
   /** A second copy of a message that was handed over: it is never put back. */
   readonly isCopy?: true;
 };
 
-/** What is known of the earlier deliveries of a message; undefined: it was never delivered. */
-export type FailuresOf = (
-  stored: Stored,
-) => Readonly<Pick<Entry, 'failures' | 'countedFailures'>> | undefined;
+/** A saved message with what is known of its earlier deliveries. */
+export type Unacked = Readonly<{ stored: Stored } & Pick<Entry, 'failures' | 'countedFailures'>>;
 
 /** An alarm, and among which it is set. */
 type Backoff = { readonly alarm: Alarm; setIn: Deadlines | undefined };
@@ -130,7 +129,7 @@ export function createBacklog(ordered: boolean): Backlog {
         line,
         failures: 0,
         countedFailures: 0,
-        backoff: { alarm: alarm(() => ready.push(entry)), setIn: undefined },
+        backoff: undefined,
       };
       size += 1;
       if (line === undefined) {
@@ -180,7 +179,10 @@ export function createBacklog(ordered: boolean): Backlog {
       if (line === undefined) {
         size += 1;
         if (until === undefined) ready.push(entry);
-        else set(entry.backoff, until);
+        else {
+          entry.backoff ??= { alarm: alarm(() => ready.push(entry)), setIn: undefined };
+          set(entry.backoff, until);
+        }
         return [];
       }
       const later = [...line.outstanding].filter((other) => other.serial > entry.serial);

@@ -7,8 +7,10 @@
  * the subscription retains it for a seek.
  */
 import type { Clock } from '../clock.ts';
+import { forEach, type Steps } from '../steps.ts';
+import { largeMap } from '../large-map.ts';
 import { backoffMs } from './backoff.ts';
-import type { Backlog, Entry, FailuresOf, Until } from './backlog.ts';
+import type { Backlog, Entry, Unacked, Until } from './backlog.ts';
 import { alarm, createDeadlines, type Deadlines } from './deadlines.ts';
 import type { NewBacklog } from './disturbed-backlog.ts';
 import type { Consumer, Lease, LeaseEnd } from './lease.ts';
@@ -45,7 +47,9 @@ export type Delivery = Readonly<{
   /** What is retained of what was acknowledged. */
   acked(): readonly Stored[];
   /** Begins anew with these messages, all leases revoked; `acked` are retained if the subscription retains any. */
-  restart(unacked: readonly Stored[], acked: readonly Stored[], failuresOf?: FailuresOf): void;
+  restart(unacked: readonly Stored[], acked: readonly Stored[]): void;
+  /** Takes in saved messages, before the first consumer joins. */
+  restore(unacked: readonly Unacked[], acked: Set<Stored>): Steps;
   outstanding(): number;
   /** What a move of the clock waits for: answers that it gave no time to, and what was nacked a moment ago. */
   awaited(): number;
@@ -73,7 +77,9 @@ export function createDelivery(
   const leases = new Map<string, Lease>();
   const leaseOf = new Map<Entry, Lease>();
   const consumers: Consumer[] = [];
-  const unacked = new Set<Entry>();
+  const unacked = largeMap<Entry, Entry>();
+  /** No message is older: while this is within the retention, a save need not look at each. */
+  let oldestMs = Number.POSITIVE_INFINITY;
   let arriving: Stored[] = [];
   const acked = retained(clock.now, () => (config().retainAckedMessages ? retentionMs() : 0));
   const real = clock.moves?.real ?? clock;
@@ -98,8 +104,14 @@ export function createDelivery(
   let again = false;
   const isStale = ({ publishTimeMs }: Stored): boolean => clock.now() - publishTimeMs > retentionMs();
   const dropIfStale = (entry: Entry): boolean => isStale(entry) && unacked.delete(entry);
+  const add = (stored: Stored): Entry => {
+    const entry = backlog.add(stored);
+    unacked.set(entry, entry);
+    oldestMs = Math.min(oldestMs, entry.publishTimeMs);
+    return entry;
+  };
   const takeIn = (): void => {
-    for (const stored of arriving.splice(0)) unacked.add(backlog.add(stored));
+    for (const stored of arriving.splice(0)) add(stored);
   };
   const finish = (entry: Entry): void => {
     unacked.delete(entry);
@@ -182,12 +194,12 @@ export function createDelivery(
   const lookOf = (entry: Entry): Waiting => {
     const { message, publishTimeMs, failures, line } = entry;
     const held = leaseOf.get(entry);
-    const { alarm: wait, setIn } = (line ?? entry).backoff;
+    const { alarm: wait, setIn } = (line ?? entry).backoff ?? {};
     const isFirst = line === undefined || (line.outstanding.size === 0 && line.waiting.peek() === entry);
     const at = { message, publishTimeMs, failures };
     if (held !== undefined) return { ...at, state: 'in flight', untilMs: held.deadline.at };
     if (!isFirst) return { ...at, state: 'behind its key' };
-    if (wait.index < 0) return { ...at, state: 'ready' };
+    if (wait === undefined || wait.index < 0) return { ...at, state: 'ready' };
     // The pause after a nack is in real time.
     return { ...at, state: 'backing off', ...(setIn !== nacked && { untilMs: wait.at }) };
   };
@@ -280,35 +292,40 @@ export function createDelivery(
     },
     unacked() {
       takeIn();
-      return [...unacked].filter((entry) => !isStale(entry));
+      const [now, keptMs] = [clock.now(), retentionMs()];
+      const all = unacked.toArray();
+      return now - oldestMs <= keptMs
+        ? all
+        : all.filter(({ publishTimeMs }) => now - publishTimeMs <= keptMs);
     },
     look(limit) {
       const found: Waiting[] = [];
-      for (const entry of unacked) {
+      for (const entry of unacked.values()) {
         if (found.length >= limit) return found;
         if (!isStale(entry)) found.push(lookOf(entry));
       }
-      for (const stored of arriving.slice(0, limit - found.length)) {
-        found.push({
-          message: stored.message,
-          publishTimeMs: stored.publishTimeMs,
-          state: 'ready',
-          failures: 0,
-        });
+      for (const { message, publishTimeMs } of arriving.slice(0, limit - found.length)) {
+        found.push({ message, publishTimeMs, state: 'ready', failures: 0 });
       }
       return found;
     },
     acked: acked.all,
-    restart(messages, ackedBefore, failuresOf) {
+    restart(messages, ackedBefore) {
       for (const held of leases.values()) release(held, 'revoked');
       deadlines.close();
       nacked.close();
       begin();
       arriving = [];
       unacked.clear();
-      acked.replace(ackedBefore);
-      for (const stored of messages) unacked.add(Object.assign(backlog.add(stored), failuresOf?.(stored)));
+      acked.replace(new Set(ackedBefore));
+      for (const stored of messages) add(stored);
       dispatch();
+    },
+    restore(messages, ackedBefore) {
+      acked.replace(ackedBefore);
+      return forEach(messages, ({ stored, failures, countedFailures }) =>
+        Object.assign(add(stored), { failures, countedFailures }),
+      );
     },
     outstanding: () => leases.size,
     awaited: () => patience.waiting() + nacked.size() + arriving.length,

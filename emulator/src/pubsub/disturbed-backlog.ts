@@ -141,6 +141,6 @@ function disturbed(
 const copyOf = (entry: Entry): Entry => ({
   ...entry,
   line: undefined,
-  backoff: { alarm: alarm(() => {}), setIn: undefined },
+  backoff: undefined,
   isCopy: true,
 });

@@ -12,22 +12,20 @@ import { durationMs, type Subscription } from './wire.ts';
 export type Expiration = Readonly<{
   /** The subscription is used now. What has expired stays so. */
   used(): void;
+  /** The subscription was last used so many milliseconds ago, as a saved state says. */
+  restore(idleMs: number): void;
   isOver(): boolean;
   /** Milliseconds since it was last used; undefined where that does not matter, because it never expires. */
   idleMs(): number | undefined;
 }>;
 
-/**
- * `connected`: whether a stream or a pull is open, which is use as long as it lasts.
- * `idleMs`: for how long it had not been used before.
- */
+/** `connected`: whether a stream or a pull is open, which is use as long as it lasts. */
 export function expiration(
   now: () => number,
   config: () => Subscription,
   connected: () => boolean,
-  idleMs: number,
 ): Expiration {
-  let lastUsedMs = now() - idleMs;
+  let lastUsedMs = now();
   const idle = (): number => (connected() ? 0 : now() - lastUsedMs);
   const isOver = (): boolean => {
     const ttl = config().expirationPolicy?.ttl;
@@ -36,6 +34,9 @@ export function expiration(
   return {
     used() {
       if (!isOver()) lastUsedMs = now();
+    },
+    restore(idleMs) {
+      lastUsedMs = now() - idleMs;
     },
     isOver,
     idleMs: () => (config().expirationPolicy?.ttl ? idle() : undefined),

@@ -38,13 +38,8 @@ export type HeldPorts = Readonly<{
   lives: (held: Held) => boolean;
 }>;
 
-/** It pushes nothing before `setPush`. `idleMs`: for how long it had not been used before. */
-export function holdSubscription(
-  ports: HeldPorts,
-  config: Subscription,
-  nextAckId: () => string,
-  idleMs: number,
-): Held {
+/** It pushes nothing before `setPush`. */
+export function holdSubscription(ports: HeldPorts, config: Subscription, nextAckId: () => string): Held {
   const { log, faults, topics, publish, topicRetentionMs, lives, recent } = ports;
   const { now } = ports.clock;
   const clock: Clock = {
@@ -78,7 +73,7 @@ export function holdSubscription(
     clock,
     config: current,
     delivery,
-    expiration: expiration(now, current, () => open.size > 0, idleMs),
+    expiration: expiration(now, current, () => open.size > 0),
     matches,
     pushing,
     open,

@@ -22,6 +22,7 @@ import { dropsAck, skipDropAck } from './dropped-acks.ts';
 import { pubsubCheck } from './permissions.ts';
 import { policyMethods } from './policy-methods.ts';
 import { pubsubServiceDefinitions } from '../edge/protos.ts';
+import { runAtOnce } from '../steps.ts';
 import { publisherMethods } from './publisher.ts';
 import { createRegistry } from './registry.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
@@ -75,8 +76,8 @@ export type RunningPubsub = RunningServer &
      * then nothing has changed.
      */
     load(saved: unknown): void;
-    /** `load` in two steps: reads it, or throws so; what it gives puts it in place, and does not fail. */
-    prepare(saved: unknown): () => void;
+    /** `load` as a generator that builds the state step by step, or throws so. Its result puts the state in place. */
+    prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
 /** Several times what @grpc/grpc-js needs to write the trailers of the calls that end. */
@@ -119,7 +120,7 @@ export async function startPubsub({
       ...(intercept && { intercept }),
       async emulatorPaths(method, path) {
         if (method !== 'POST' || path !== '/reset') return undefined;
-        preparePubsub(registry, {})();
+        runAtOnce(preparePubsub(registry, {}))();
         return { status: 200, body: {} };
       },
     },

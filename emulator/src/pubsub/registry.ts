@@ -6,8 +6,9 @@
 import { randomBytes } from 'node:crypto';
 import { createPolicies, type Policies } from '../iam/policies.ts';
 import type { Collection } from '../iam/roles.ts';
+import type { Steps } from '../steps.ts';
 import { ackIds } from './ack-ids.ts';
-import type { FailuresOf } from './backlog.ts';
+import type { Unacked } from './backlog.ts';
 import { dropHeld, holdSubscription, setPush, type Held, type HeldPorts } from './held-subscription.ts';
 import { messageIds, type MessageIds } from './message-ids.ts';
 import { alreadyExists, DELETED_TOPIC, refuseMissing, resourceNotFound } from './names.ts';
@@ -31,7 +32,7 @@ export type Registry = Readonly<{
   /** Whether pushes can carry OIDC tokens. */
   signs: boolean;
   /** `retained`: what it has retained already. */
-  createTopic(topic: Topic, retained?: readonly Stored[]): Topic;
+  createTopic(topic: Topic, retained?: Set<Stored>): Topic;
   /** These throw NOT_FOUND, or INVALID_ARGUMENT for a name that cannot be. */
   topic(name: string): Topic;
   replaceTopic(topic: Topic): Topic;
@@ -56,14 +57,8 @@ export type Registry = Readonly<{
   publish(topic: string, messages: readonly PubsubMessage[]): Published;
   messageIds: MessageIds;
   createSubscription(config: Subscription): Subscription;
-  /** As it was saved, with what it had not acknowledged and what it retains of the rest. */
-  restoreSubscription(
-    config: Subscription,
-    unacked: readonly Stored[],
-    acked: readonly Stored[],
-    failuresOf: FailuresOf,
-    idleMs?: number,
-  ): void;
+  /** Builds a subscription that the registry does not hold yet. The result adds it. */
+  prepareSubscription(saved: SavedSubscription): Steps<() => void>;
   replaceSubscription(config: Subscription): Subscription;
   policies: Policies;
   /** What stands for a resource of any kind, for its policy. Throws as above. */
@@ -77,6 +72,14 @@ export type Registry = Readonly<{
   recent: Recent;
   /** Ends all open calls with the error, aborts pushes, stops all timers; holds nothing any more. */
   clear(error: Error): void;
+}>;
+
+/** With what it had not acknowledged, what it retains of the rest, and for how long it had not been used. */
+export type SavedSubscription = Readonly<{
+  config: Subscription;
+  unacked: readonly Unacked[];
+  acked: Set<Stored>;
+  idleMs: number;
 }>;
 
 /** The message IDs, and what delivers the messages to the consumers that wait for them. */
@@ -162,15 +165,11 @@ export function createRegistry({
     lives,
     recent,
   };
-  const hold = (config: Subscription, idleMs = 0): Held => {
-    const state = holdSubscription(ports, config, ackIds(run, serial++), idleMs);
-    subscriptions.set(config.name, state);
-    return state;
-  };
+  const hold = (config: Subscription): Held => holdSubscription(ports, config, ackIds(run, serial++));
 
   return {
     signs: identity !== undefined,
-    createTopic(topic, retainedBefore = []) {
+    createTopic(topic, retainedBefore = new Set()) {
       if (topics.has(topic.name)) throw alreadyExists(topic.name);
       const log = retained(clock.now, () => topicRetentionMs(topic.name));
       topics.set(topic.name, { topic, subscriptions: new Set(), log });
@@ -235,16 +234,21 @@ export function createRegistry({
       const target = topicState(config.topic);
       if (find(config.name) !== undefined) throw alreadyExists(config.name);
       const state = hold(config);
+      subscriptions.set(config.name, state);
       target.subscriptions.add(state);
       setPush(ports, state);
       return config;
     },
-    restoreSubscription(config, unacked, acked, failuresOf, idleMs) {
-      const state = hold(config, idleMs);
-      // A detached one goes on naming its topic, which does not know it any more.
-      if (!config.detached) topics.get(config.topic)?.subscriptions.add(state);
-      state.delivery.restart(unacked, acked, failuresOf);
-      setPush(ports, state);
+    *prepareSubscription({ config, unacked, acked, idleMs }) {
+      const state = hold(config);
+      yield* state.delivery.restore(unacked, acked);
+      return () => {
+        state.expiration.restore(idleMs);
+        subscriptions.set(config.name, state);
+        // A detached one goes on naming its topic, which does not know it any more.
+        if (!config.detached) topics.get(config.topic)?.subscriptions.add(state);
+        setPush(ports, state);
+      };
     },
     replaceSubscription(config) {
       const state = held(config.name);

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { manualClock } from '../manual-clock.ts';
 import { createRegistry } from './registry.ts';
 import { toPlain } from '../large-json.ts';
+import { runAtOnce } from '../steps.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
 import { newSubscription } from './subscription-config.ts';
 import { newTopic } from './topic-config.ts';
@@ -51,7 +52,7 @@ test('messages of any content come back from JSON as they were, in their order',
       );
       const second = registry();
       const saved = JSON.parse(JSON.stringify(toPlain(capturePubsub(first)))) as object;
-      preparePubsub(second, saved)();
+      runAtOnce(preparePubsub(second, saved))();
       const held = (all: typeof first) =>
         all
           .subscription(SUB)
@@ -168,10 +169,12 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
 for (const [saved, says] of REFUSED) {
   test(`refuses with one line that names the place, and changes nothing: ${says.slice(0, 60)}`, () => {
     const held = registry();
-    preparePubsub(held, { ...sub({ unacknowledged: [{ messageId: '7', failures: 2 }] }), messages })();
+    runAtOnce(
+      preparePubsub(held, { ...sub({ unacknowledged: [{ messageId: '7', failures: 2 }] }), messages }),
+    )();
     const before = toPlain(capturePubsub(held));
     const state = held.subscription(SUB);
-    assert.throws(() => preparePubsub(held, saved), { name: 'SavedError', message: says });
+    assert.throws(() => runAtOnce(preparePubsub(held, saved)), { name: 'SavedError', message: says });
     assert.deepEqual(toPlain(capturePubsub(held)), before);
     assert.equal(held.subscription(SUB), state);
   });
@@ -179,11 +182,13 @@ for (const [saved, says] of REFUSED) {
 
 test('what a person wrote by hand is enough: what is left out has its default', () => {
   const held = registry();
-  preparePubsub(held, {
-    ...sub({ unacknowledged: [{ messageId: '7' }] }),
-    snapshots: [{ ...shot, messages: ['7'] }],
-    messages: [...messages, { messageId: '99', publishTime: '2030-01-01T00:00:00Z' }],
-  })();
+  runAtOnce(
+    preparePubsub(held, {
+      ...sub({ unacknowledged: [{ messageId: '7' }] }),
+      snapshots: [{ ...shot, messages: ['7'] }],
+      messages: [...messages, { messageId: '99', publishTime: '2030-01-01T00:00:00Z' }],
+    }),
+  )();
   assert.deepEqual(
     held.subscription(SUB).config(),
     newSubscription({ ...PLAIN, enableMessageOrdering: false }, false),
@@ -213,11 +218,13 @@ test('message IDs go on above those that were saved and those that are loaded', 
     };
     return held.publish(TOPIC, [content]).messageIds[0];
   };
-  preparePubsub(held, { topics, nextMessageId: '8000000000000000000' })();
+  runAtOnce(preparePubsub(held, { topics, nextMessageId: '8000000000000000000' }))();
   assert.equal(publish(), '8000000000000000000');
   const top = { ...messages[0], messageId: '8000000000000000007' };
-  preparePubsub(held, { ...sub({ unacknowledged: [{ messageId: top.messageId }] }), messages: [top] })();
+  runAtOnce(
+    preparePubsub(held, { ...sub({ unacknowledged: [{ messageId: top.messageId }] }), messages: [top] }),
+  )();
   assert.equal(publish(), '8000000000000000008');
-  preparePubsub(held, { topics })();
+  runAtOnce(preparePubsub(held, { topics }))();
   assert.equal(publish(), '8000000000000000009', 'and never go back');
 });

@@ -4,13 +4,16 @@
  */
 import type { Policy } from '../iam/policy.ts';
 import { readPolicy } from '../iam/saved-policy.ts';
-import { accepted, assertUnique, refused, SavedError, writeDuration } from '../saved-json.ts';
-import type { FailuresOf } from './backlog.ts';
+import { accepted, assertUnique, type LongList, refused, SavedError, writeDuration } from '../saved-json.ts';
+import { mapSteps, type Steps } from '../steps.ts';
+import { largeMap } from '../large-map.ts';
+import type { Unacked } from './backlog.ts';
 import { assertLabels } from './labels.ts';
 import { assertName, DELETED_TOPIC } from './names.ts';
 import { messageBytes } from './publish-limits.ts';
+import type { SavedSubscription } from './registry.ts';
 import type { Stored } from './stored.ts';
-import { type MESSAGE, stateReader } from './saved-shape.ts';
+import { stateReader } from './saved-shape.ts';
 import { assertKnown, parseSchema, type ParsedSchema } from './schemas/saved-schemas.ts';
 import { newSubscription } from './subscription-config.ts';
 import { newTopic } from './topic-config.ts';
@@ -24,16 +27,10 @@ import {
 } from './wire.ts';
 
 export type ParsedPubsub = Readonly<{
-  topics: readonly Readonly<{ topic: Topic; retained: readonly Stored[] }>[];
-  subscriptions: readonly Readonly<{
-    config: Subscription;
-    unacked: readonly Stored[];
-    acked: readonly Stored[];
-    failuresOf: FailuresOf;
-    idleMs: number;
-  }>[];
+  topics: readonly Readonly<{ topic: Topic; retained: Set<Stored> }>[];
+  subscriptions: readonly SavedSubscription[];
   schemas: readonly ParsedSchema[];
-  snapshots: readonly Readonly<{ snapshot: Snapshot; messages: readonly Stored[] }>[];
+  snapshots: readonly Readonly<{ snapshot: Snapshot; messages: Iterable<Stored> }>[];
   policies: readonly Readonly<{ name: string; policy: Policy }>[];
   nextMessageId: string;
 }>;
@@ -42,24 +39,34 @@ export type ParsedPubsub = Readonly<{
 const SOME_TOPIC = 'projects/p/topics/deleted';
 
 /** `signs`: whether this server can sign the tokens of pushes. */
-export function parsePubsub(saved: unknown, signs: boolean): ParsedPubsub {
+export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub> {
   const state = stateReader()(saved, 'pubsub');
   for (const kind of ['topics', 'subscriptions', 'schemas', 'snapshots'] as const) {
     assertUnique<{ name: string }>(state[kind], `pubsub.${kind}`, '.name', ({ name }) => name);
   }
-  assertUnique(state.messages, 'pubsub.messages', '.messageId', ({ messageId }) => messageId);
+  const messages = largeMap<string, Stored>();
+  let nextId = BigInt(state.nextMessageId);
+  yield* state.messages((message) => {
+    const { messageId, publishTime } = message;
+    messages.set(messageId, {
+      message,
+      publishTimeMs: timestampMs(publishTime),
+      bytes: messageBytes(message),
+    });
+    if (BigInt(messageId) >= nextId) nextId = BigInt(messageId) + 1n;
+  });
 
   const topicNames = new Set(state.topics.map(({ name }) => name));
-  const messages = new Map(state.messages.map((message) => [message.messageId, storedOf(message)]));
   const find = (messageId: string, place: string): Stored => {
     const stored = messages.get(messageId);
     if (stored === undefined) throw refused(place, messageId, 'the ID of one of pubsub.messages');
     return stored;
   };
-  const findAll = (names: readonly string[], place: string): readonly Stored[] => {
-    assertUnique(names, place, '', (name) => name);
-    return names.map((name, index) => find(name, `${place}[${index}]`));
-  };
+  function* findAll(ids: LongList<string>): Steps<Set<Stored>> {
+    const found = new Set<Stored>();
+    yield* ids((id, place) => found.add(find(id, place)));
+    return found;
+  }
   const assertTopic = (topic: string, place: string): void => {
     if (topic === DELETED_TOPIC || topicNames.has(topic)) return;
     throw refused(`${place}.topic`, topic, `the name of one of pubsub.topics, ${DELETED_TOPIC}`);
@@ -67,33 +74,28 @@ export function parsePubsub(saved: unknown, signs: boolean): ParsedPubsub {
 
   const schemas = state.schemas.map((schema, index) => parseSchema(schema, `pubsub.schemas[${index}]`));
   const revisions = new Map(schemas.map(({ name, revisions }) => [name, revisions]));
-  const topics = state.topics.map(({ retained, ...topic }, index) => {
+  const topics = yield* mapSteps(state.topics, function* ({ retained, ...topic }, index) {
     const place = `pubsub.topics[${index}]`;
     assertKnown(topic.schemaSettings, (name) => revisions.get(name), place);
     return {
       topic: accepted(place, () => newTopic(topic)),
-      retained: findAll(retained, `${place}.retained`),
+      retained: yield* findAll(retained),
     };
   });
-  const subscriptions = state.subscriptions.map(({ unacknowledged, acknowledged, idle, ...given }, index) => {
+  const subscriptions = yield* mapSteps(state.subscriptions, function* (subscription, index) {
+    const { unacknowledged, acknowledged, idle, ...given } = subscription;
     const place = `pubsub.subscriptions[${index}]`;
     // A detached one may name a topic that was deleted since.
     if (!given.detached) assertTopic(given.topic, place);
     const config = subscriptionOf(given, place, signs);
-    const held = `${place}.unacknowledged`;
-    assertUnique(unacknowledged, held, '.messageId', ({ messageId }) => messageId);
-    const failures = new Map(
-      unacknowledged.map(({ messageId, ...known }, i) => [find(messageId, `${held}[${i}].messageId`), known]),
+    const unacked: Unacked[] = [];
+    yield* unacknowledged(({ messageId, failures, countedFailures }, where) =>
+      unacked.push({ stored: find(messageId, `${where}.messageId`), failures, countedFailures }),
     );
-    return {
-      config,
-      unacked: [...failures.keys()],
-      acked: findAll(acknowledged, `${place}.acknowledged`),
-      failuresOf: (stored: Stored) => failures.get(stored),
-      idleMs: idleOf(idle, config, place),
-    };
+    return { config, unacked, acked: yield* findAll(acknowledged), idleMs: idleOf(idle, config, place) };
   });
-  const snapshots = state.snapshots.map(({ messages: names, name, topic, labels, expireTime }, index) => {
+  const snapshots = yield* mapSteps(state.snapshots, function* (given, index) {
+    const { name, topic, labels, expireTime } = given;
     const snapshot = { name, topic, labels, expireTime };
     const place = `pubsub.snapshots[${index}]`;
     assertTopic(snapshot.topic, place);
@@ -101,7 +103,7 @@ export function parsePubsub(saved: unknown, signs: boolean): ParsedPubsub {
       assertName('snapshots', snapshot.name);
       assertLabels(snapshot.labels);
     });
-    return { snapshot, messages: findAll(names, `${place}.messages`) };
+    return { snapshot, messages: yield* findAll(given.messages) };
   });
   const policies = (['topics', 'subscriptions', 'schemas', 'snapshots'] as const).flatMap((kind) =>
     state[kind].flatMap(({ name, iamPolicy }, index) => {
@@ -115,7 +117,7 @@ export function parsePubsub(saved: unknown, signs: boolean): ParsedPubsub {
     schemas,
     snapshots,
     policies,
-    nextMessageId: nextId(state.nextMessageId, messages.keys()),
+    nextMessageId: String(nextId),
   };
 }
 
@@ -134,17 +136,4 @@ function idleOf(idle: Duration | null, { expirationPolicy }: Subscription, place
   const ttl = expirationPolicy?.ttl;
   if (idleMs >= 0 && (!ttl || idleMs < durationMs(ttl))) return idleMs;
   throw refused(`${place}.idle`, idle && writeDuration(idle), 'a duration below expirationPolicy.ttl');
-}
-
-function storedOf(given: ReturnType<typeof MESSAGE>): Stored {
-  const { publishTime, ...message } = given;
-  const stored = { ...message, publishTime };
-  return { message: stored, publishTimeMs: timestampMs(publishTime), bytes: messageBytes(stored) };
-}
-
-/** Above all that are loaded. */
-function nextId(saved: string, loaded: Iterable<string>): string {
-  let next = BigInt(saved);
-  for (const each of loaded) if (BigInt(each) >= next) next = BigInt(each) + 1n;
-  return String(next);
 }

@@ -10,6 +10,7 @@ import fc from 'fast-check';
 import { manualClock } from '../manual-clock.ts';
 import { createRegistry, type Registry } from './registry.ts';
 import { toPlain } from '../large-json.ts';
+import { runAtOnce } from '../steps.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
 import { newSubscription } from './subscription-config.ts';
 import { until } from './test-server.ts';
@@ -136,7 +137,7 @@ test('property: pushes that a save cuts off come again, in order, and what was a
           for (const { text } of published) if (!left.has(text)) over.add(text);
           clock = manualClock(clock.now() + each.laterMs);
           registry = createRegistry({ clock });
-          preparePubsub(registry, saved)();
+          runAtOnce(preparePubsub(registry, saved))();
         }
       }
       draining = true;

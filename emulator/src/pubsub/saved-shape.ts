@@ -8,6 +8,7 @@ import {
   bytes,
   duration,
   list,
+  longList,
   oneOf,
   optional,
   type Read,
@@ -25,7 +26,7 @@ const id: Read<string> = (value, place) => {
   if (typeof value === 'string' && /^[1-9]\d{0,18}$/.test(value)) return value;
   throw refused(place, value, 'a string of 1 to 19 digits');
 };
-const ids = optional(list(id), []);
+const ids = longList(id);
 const labels = optional(strings, {});
 const count = optional(whole(0, Number.MAX_SAFE_INTEGER), 0);
 
@@ -55,7 +56,7 @@ const subscription = () =>
     ...shapeOf<Subscription>(pubsubType('Subscription')),
     name: text,
     topic: text,
-    unacknowledged: optional(list(record({ messageId: id, failures: count, countedFailures: count })), []),
+    unacknowledged: longList(record({ messageId: id, failures: count, countedFailures: count }), 'messageId'),
     acknowledged: ids,
     idle: optional(duration, null),
     iamPolicy: POLICY,
@@ -70,7 +71,7 @@ const SNAPSHOT = record({
   iamPolicy: POLICY,
 });
 
-export const MESSAGE = record({
+const MESSAGE = record({
   messageId: id,
   publishTime: time,
   data: optional(bytes, Buffer.alloc(0)),
@@ -85,6 +86,6 @@ export const stateReader = () =>
     subscriptions: optional(list(subscription()), []),
     schemas: optional(list(SCHEMA), []),
     snapshots: optional(list(SNAPSHOT), []),
-    messages: optional(list(MESSAGE), []),
+    messages: longList(MESSAGE, 'messageId'),
     nextMessageId: optional(id, '1'),
   });

@@ -10,6 +10,7 @@ import { type ManualClock, manualClock } from '../manual-clock.ts';
 import { pull } from './pull.ts';
 import { createRegistry, type Registry } from './registry.ts';
 import { toPlain } from '../large-json.ts';
+import { runAtOnce } from '../steps.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
 import { seek } from './seek.ts';
 import { newSubscription } from './subscription-config.ts';
@@ -267,7 +268,7 @@ function world() {
         clock = manualClock(clock.now() + laterMs);
         registry = createRegistry({ clock });
       }
-      preparePubsub(registry, saved)();
+      runAtOnce(preparePubsub(registry, saved))();
       for (const state of owed.values()) takenBack(state);
       assert.deepEqual(
         { ...toPlain(capturePubsub(registry)), nextMessageId: '' },

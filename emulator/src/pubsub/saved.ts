@@ -28,9 +28,11 @@ import { pubsubType } from '../edge/protos.ts';
 import { StatusError } from '../edge/status.ts';
 import { lazily, meaningful, writeDuration, writeMs, writeTimestamp } from '../saved-json.ts';
 import { savePolicy } from '../iam/saved-policy.ts';
+import { mapSteps, type Steps } from '../steps.ts';
+import { largeMap } from '../large-map.ts';
 import type { Entry } from './backlog.ts';
 import type { Registry } from './registry.ts';
-import { parsePubsub } from './saved-parse.ts';
+import { type ParsedPubsub, parsePubsub } from './saved-parse.ts';
 import type { Stored } from './stored.ts';
 import { milliseconds, timestampMs } from './wire.ts';
 
@@ -69,7 +71,8 @@ export function capturePubsub(registry: Registry): object {
       topic,
       labels: filled(labels),
       expireTime: writeMs(timestampMs(expireTime)),
-      messages: idsOf(registry.snapshots.messages(name)),
+      // Copied, because a publish adds to them.
+      messages: idsOf([...registry.snapshots.messages(name)]),
       iamPolicy: policyOf(name),
     }),
   );
@@ -87,23 +90,23 @@ export function capturePubsub(registry: Registry): object {
  * Reads what was saved; throws an error of one line. What it gives replaces all that the server holds: open calls end with
  * UNAVAILABLE, as at a restart, and pushes in flight settle nothing; those of loaded push subscriptions begin.
  */
-export function preparePubsub(registry: Registry, saved: unknown): () => void {
-  const parsed = parsePubsub(saved, registry.signs);
-  return () => replacePubsub(registry, parsed);
+export function* preparePubsub(registry: Registry, saved: unknown): Steps<() => void> {
+  const parsed = yield* parsePubsub(saved, registry.signs);
+  const subscriptions = yield* mapSteps(parsed.subscriptions, registry.prepareSubscription);
+  return () => replacePubsub(registry, parsed, subscriptions);
 }
 
 function replacePubsub(
   registry: Registry,
-  { topics, subscriptions, schemas, snapshots, policies, nextMessageId }: ReturnType<typeof parsePubsub>,
+  { topics, schemas, snapshots, policies, nextMessageId }: ParsedPubsub,
+  subscriptions: readonly (() => void)[],
 ): void {
   registry.clear(new StatusError(status.UNAVAILABLE, 'The server begins anew with another state.'));
   registry.messageIds.startAt(nextMessageId);
   for (const { name, revisions } of schemas) registry.schemas.restore(name, revisions);
   for (const { topic, retained } of topics) registry.createTopic(topic, retained);
   for (const { snapshot, messages } of snapshots) registry.snapshots.restore(snapshot, messages);
-  for (const { config, unacked, acked, failuresOf, idleMs } of subscriptions) {
-    registry.restoreSubscription(config, unacked, acked, failuresOf, idleMs);
-  }
+  for (const add of subscriptions) add();
   for (const { name, policy } of policies) {
     // A snapshot may have expired since.
     if (registry.exists(name)) registry.policies.restore(registry.resource(name).holder, policy);
@@ -125,11 +128,10 @@ function saveWaiting(entries: readonly Entry[]): Iterable<unknown> {
 }
 
 /** Each message once, however many lists hold it. */
-function* saveMessages(lists: readonly (readonly Stored[])[]): Generator<object> {
-  const seen = new Set<string>();
+function* saveMessages(lists: readonly (readonly Stored[])[]): Generator<object | undefined> {
+  const seen = largeMap<string, true>();
   for (const stored of lists.values().flatMap((list) => list)) {
-    if (!seen.has(stored.message.messageId)) yield saveMessage(stored);
-    seen.add(stored.message.messageId);
+    yield seen.set(stored.message.messageId, true) ? saveMessage(stored) : undefined;
   }
 }
 

@@ -26,7 +26,7 @@ export type Snapshots = Readonly<{
   published(topic: string, stored: readonly Stored[]): void;
   topicDeleted(topic: string): void;
   /** As it was saved. */
-  restore(snapshot: Snapshot, messages: readonly Stored[]): void;
+  restore(snapshot: Snapshot, messages: Iterable<Stored>): void;
   clear(): void;
 }>;
 

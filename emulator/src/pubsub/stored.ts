@@ -36,7 +36,8 @@ export type Retained = Readonly<{
   add(stored: Stored): void;
   /** What is younger than the retention. */
   all(): readonly Stored[];
-  replace(stored: Iterable<Stored>): void;
+  /** Keeps the set itself, and changes it. */
+  replace(stored: Set<Stored>): void;
 }>;
 
 /** Messages that are kept for `retentionMs()` after they were published; 0 keeps none. */
@@ -59,7 +60,7 @@ export function retained(now: () => number, retentionMs: () => number): Retained
       return [...kept];
     },
     replace(stored) {
-      kept = new Set(retentionMs() === 0 ? [] : stored);
+      kept = retentionMs() === 0 ? new Set() : stored;
     },
   };
 }

@@ -1,10 +1,11 @@
 /** A seed from the text of a file in YAML or JSON, which is YAML as well. */
-import { isMap, isScalar, LineCounter, parseDocument } from 'yaml';
+import { loadYaml } from '../yaml.ts';
 import { type Path, SeedError } from './named.ts';
 import { type Seed, seedFrom, type SeedDescription } from './seed.ts';
 
 /** Throws an error of one line that names the file, the line and the place. */
 export function parseSeed(text: string, file: string): Seed {
+  const { isMap, isScalar, LineCounter, parseDocument } = loadYaml();
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { lineCounter, prettyErrors: false });
   const lineAt = (offset: number): string => `${file}:${lineCounter.linePos(offset).line}`;

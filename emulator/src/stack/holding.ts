@@ -1,13 +1,13 @@
 /**
  * Saving, loading and resetting a running stack. Programs of the stack that still work on what was dropped could write
- * into the new state: it is put in place once more when they have ended.
+ * into the new state: it is put in place only when they have ended.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Faults } from '../faults/index.ts';
 import { jsonPieces, toPlain } from '../large-json.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import type { Extension } from './open.ts';
-import { captureAll, type Holders, loadAll, parseSaved, resetAll, type SavedStack } from './saved-stack.ts';
+import { captureAll, type Holders, parseSaved, prepareAll, type SavedStack } from './saved-stack.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES, TITLE, UnsupportedError } from './services.ts';
 import type { Stack } from './stack.ts';
@@ -56,20 +56,28 @@ export function holding(ports: HoldingPorts): Holding {
 
   const isClean = async (): Promise<boolean> => (await isIdle()) && inFlight() === 0;
 
-  /** Nothing is in flight, here or in a program, when `replace` was called for the last time. */
-  async function replaced(replace: () => Promise<void>, standard: SavedStack): Promise<void> {
-    const clean = await isClean();
-    await replace();
-    if (clean) return;
-    // With nothing more to work on the programs come to an end soon.
+  /** Takes away what the programs work on, so that they come to an end soon, and waits for that. */
+  async function drain(standard: SavedStack): Promise<void> {
     const end = performance.now() + IDLE_LIMIT_MS;
     do {
-      await resetAll(holders, movable, standard);
+      const clear = await prepareAll(holders, movable, standard);
+      await clear();
       await wait(LOOK_EVERY_MS);
     } while (!(await isClean()) && performance.now() < end);
     if (!(await isIdle()))
       log('a program of the stack still works on what it was sent before the state was replaced');
-    await replace();
+  }
+
+  let replacing: Promise<unknown> = Promise.resolve();
+  /** One after the other, so that a long load does not undo a later reset. What `saved` lacks is as in `standard`. */
+  function replace(saved: SavedStack, standard: SavedStack): Promise<void> {
+    const replaced = replacing.then(async () => {
+      const apply = await prepareAll(holders, movable, { ...standard, ...saved });
+      if (!(await isClean())) await drain(standard);
+      await apply();
+    });
+    replacing = replaced.catch(() => undefined);
+    return replaced;
   }
 
   return {
@@ -85,12 +93,12 @@ export function holding(ports: HoldingPorts): Holding {
       const standard = assertPossible('loading');
       const parsed = parseSaved(saved, holders);
       const fitting = extension?.adopt(parsed) ?? parsed;
-      await replaced(() => loadAll(holders, movable, fitting, standard), standard);
+      await replace(fitting, standard);
     },
     async reset() {
       const standard = assertPossible('a reset');
       faults.clear();
-      await replaced(() => resetAll(holders, movable, baseline ?? standard), standard);
+      await replace(baseline ?? standard, standard);
       // With this state, not with the one before.
       await faults.up();
       movable.resume();

@@ -1,13 +1,14 @@
 /** Files that the command line names. What is wrong with one is an error of one line that names it and the place. */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { parseDocument } from 'yaml';
 import { createFaults } from '../faults/index.ts';
 import { parseDefinitions } from '../firestore/index-definitions.ts';
 import { parseLargeJson } from '../large-json.ts';
 import { SeedError } from '../seed/named.ts';
 import type { Seed } from '../seed/seed.ts';
 import { parseSeed } from '../seed/seed-file.ts';
+import { runAtOnce } from '../steps.ts';
+import { loadYaml } from '../yaml.ts';
 import { OptionError } from './option.ts';
 
 export function readSeed(file: string): Seed {
@@ -21,7 +22,7 @@ export function readSeed(file: string): Seed {
 
 export function readJson(file: string): unknown {
   try {
-    return parseLargeJson(bytesOf(file));
+    return runAtOnce(parseLargeJson(bytesOf(file)));
   } catch (error) {
     if (error instanceof OptionError) throw error;
     // V8 quotes from the file, line breaks included.
@@ -43,7 +44,7 @@ export function readIndexes(file: string): object {
 
 /** In YAML or JSON. */
 export function readFaults(file: string): unknown {
-  const document = parseDocument(textOf(file));
+  const document = loadYaml().parseDocument(textOf(file));
   const [problem] = [...document.errors, ...document.warnings];
   if (problem !== undefined) throw new OptionError(`${file}: ${lineOf(problem)}`);
   try {

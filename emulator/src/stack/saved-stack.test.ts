@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { movableClock } from '../movable-clock.ts';
-import { type Holder, loadAll, parseSaved, resetAll, captureAll } from './saved-stack.ts';
+import { type Holder, parseSaved, prepareAll, captureAll } from './saved-stack.ts';
 
 /** Holds any object but one that is `bad`. */
 function holder(name: string): Holder & { held: object; changes: number } {
@@ -9,7 +9,8 @@ function holder(name: string): Holder & { held: object; changes: number } {
     held: { is: `${name} at first` } as object,
     changes: 0,
     capture: () => own.held,
-    prepare(saved: unknown) {
+    *prepare(saved: unknown) {
+      yield;
       if (typeof saved === 'object' && saved !== null && 'bad' in saved)
         throw new Error('bad is true; accepted: false');
       return () => {
@@ -30,10 +31,12 @@ test('loads what was saved, at the saved time when that is later, and no service
   const now = clock.now() + 86_400_000;
   pubsub.held = tasks.held = { is: 'changed' };
   const saved = parseSaved({ version: 1, now, pubsub: { is: 'loaded' } }, holders);
-  await loadAll(holders, clock, saved, empty);
+  const apply = await prepareAll(holders, clock, { ...empty, ...saved });
+  assert.equal(pubsub.changes, 0);
+  await apply();
   assert.deepEqual([pubsub.held, tasks.held], [{ is: 'loaded' }, { is: 'tasks at first' }]);
   assert.ok(clock.now() >= now);
-  await resetAll(holders, clock, empty);
+  await (await prepareAll(holders, clock, empty))();
   assert.deepEqual([pubsub.held, tasks.held], [empty.pubsub, empty.tasks]);
   assert.ok(clock.now() >= now, 'never back');
   clock.close();
@@ -49,10 +52,7 @@ test('when one service refuses its part, nothing has changed', async () => {
     pubsub: { is: 'other' },
     firestore: { bad: true },
   } as const;
-  await assert.rejects(
-    loadAll(holders, clock, saved, before),
-    /^Error: firestore: bad is true; accepted: false$/,
-  );
+  await assert.rejects(prepareAll(holders, clock, saved), /^Error: firestore: bad is true; accepted: false$/);
   assert.deepEqual(captureAll(holders, 0), before);
   assert.equal(pubsub.changes, 0, 'not even for a moment');
   assert.ok(clock.now() < saved.now);

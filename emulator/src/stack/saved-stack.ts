@@ -4,6 +4,7 @@
  */
 import type { State } from '../faults/restart.ts';
 import type { MovableClock } from '../movable-clock.ts';
+import { mapSteps, runInTurns } from '../steps.ts';
 import { SERVICES, type Service, TITLE } from './services.ts';
 
 export type SavedStack = Readonly<{
@@ -44,7 +45,7 @@ export function captureAll(holders: Holders, now: number): SavedStack {
   return { version: 1, now, ...Object.fromEntries(parts) };
 }
 
-/** Throws an error of one line that names the place. A service that is not in it is to be as `empty` has it. */
+/** Throws an error of one line that names the place. */
 export function parseSaved(saved: unknown, holders: Holders): SavedStack {
   if (typeof saved !== 'object' || saved === null || Array.isArray(saved)) {
     throw new Error(`the saved state is ${shown(saved)}; accepted: an object as save() gives it`);
@@ -73,36 +74,29 @@ export function parseSaved(saved: unknown, holders: Holders): SavedStack {
   return saved as SavedStack;
 }
 
-/** What the servers themselves have saved: it is not doubted, and what they hold now is not kept meanwhile. */
-export async function resetAll(holders: Holders, clock: MovableClock, saved: SavedStack): Promise<void> {
-  await clock.startAt(0, () => {
-    for (const name of SERVICES) holders[name]?.prepare(saved[name])();
-  });
-}
-
-/** Every server prepares its part before any of them changes: rejects as one of them throws, and all is as it was. */
-export async function loadAll(
+/**
+ * Every server builds its part while it goes on answering from the state that it has. Rejects as one of them throws, and then
+ * nothing has changed. The result puts all parts in place in one turn, at the saved time if that is later than now.
+ */
+export async function prepareAll(
   holders: Holders,
   clock: MovableClock,
   saved: SavedStack,
-  empty: SavedStack,
-): Promise<void> {
-  await clock.startAt(saved.now, () => {
-    const applied = SERVICES.flatMap((name) => {
-      const holder = holders[name];
-      return holder === undefined ? [] : [withPlace(name, () => holder.prepare(saved[name] ?? empty[name]))];
+): Promise<() => Promise<void>> {
+  const parts = await runInTurns(
+    mapSteps(SERVICES, function* (name) {
+      try {
+        return holders[name] && (yield* holders[name].prepare(saved[name]));
+      } catch (error) {
+        const text = error instanceof Error ? error.message : String(error);
+        throw new Error(text.startsWith(name) ? text : `${name}: ${text}`, { cause: error });
+      }
+    }),
+  );
+  return () =>
+    clock.startAt(saved.now, () => {
+      for (const apply of parts) apply?.();
     });
-    for (const apply of applied) apply();
-  });
-}
-
-function withPlace<T>(name: string, act: () => T): T {
-  try {
-    return act();
-  } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new Error(text.startsWith(name) ? text : `${name}: ${text}`, { cause: error });
-  }
 }
 
 const shown = (value: unknown): string => (JSON.stringify(value) ?? String(value)).slice(0, 100);

@@ -324,3 +324,18 @@ test('a save in pieces is the state of its beginning, whatever happens while the
   assert.deepEqual(JSON.parse([...pieces].join('')), whole);
   await stack.reset();
 });
+
+test('a reset that is asked for during a long load comes after it', async () => {
+  const before = stack.documents();
+  const [name, createTime] = ['projects/demo-project/databases/(default)', '2020-01-01T00:00:00Z'];
+  const documents = Array.from({ length: 5_000 }, (_, i) => ({
+    name: `${name}/documents/rows/${i}`,
+    createTime,
+    updateTime: createTime,
+  }));
+  await Promise.all([
+    stack.load({ version: 1, now: 0, firestore: { databases: [{ name, documents }] } }),
+    stack.reset(),
+  ]);
+  assert.deepEqual(Object.keys(stack.documents()), Object.keys(before));
+});

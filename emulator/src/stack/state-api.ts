@@ -10,6 +10,7 @@ import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RestAnswer } from '../edge/rest-error.ts';
 import { parseLargeJson } from '../large-json.ts';
+import { runInTurns } from '../steps.ts';
 import { UnsupportedError } from './services.ts';
 import type { Stack } from './stack.ts';
 
@@ -42,7 +43,7 @@ export async function answerState(
         await stack.reset();
         return { status: 200, body: {} };
       default:
-        await stack.load(parsed(body));
+        await stack.load(await parsed(body));
         return { status: 200, body: {} };
     }
   } catch (error) {
@@ -57,9 +58,9 @@ async function* inTurns(pieces: Iterable<string>): AsyncGenerator<string> {
   for (const piece of pieces) yield await nextTurn(piece);
 }
 
-function parsed(body: Buffer): unknown {
+async function parsed(body: Buffer): Promise<unknown> {
   try {
-    return parseLargeJson(body);
+    return await runInTurns(parseLargeJson(body));
   } catch (error) {
     throw new Error(`the body is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }

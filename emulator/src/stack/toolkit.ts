@@ -11,6 +11,7 @@ import type { Trigger } from '../firestore/index.ts';
 import { freePorts } from '../free-ports.ts';
 import { assertFree } from '../edge/grpc-server.ts';
 import { type JobsDatabase, migrated, startDatabase } from '../postgres/jobs-database.ts';
+import { isObject } from '../edge/proto-json.ts';
 import type { ClaimsInPostgres } from './children.ts';
 import type { OpenDesk } from './desk.ts';
 import { isTold } from './log-line.ts';
@@ -215,22 +216,29 @@ function repointed(saved: SavedStack, urls: FunctionUrls, control: string): Save
   );
   const here = (endpoint: string): string =>
     endpoint.endsWith(deskEndpoint('')) ? deskEndpoint(control) : (moved.get(endpoint) ?? endpoint);
-  const text = JSON.stringify(saved.pubsub, (key, value: unknown) =>
-    key === 'pushEndpoint' && typeof value === 'string' ? here(value) : value,
-  );
-  return text === undefined ? saved : { ...saved, pubsub: JSON.parse(text) as object };
+  return withSubscriptions(saved, (each) => {
+    const { pushConfig } = each;
+    if (!isObject(pushConfig) || typeof pushConfig['pushEndpoint'] !== 'string') return each;
+    return { ...each, pushConfig: { ...pushConfig, pushEndpoint: here(pushConfig['pushEndpoint']) } };
+  });
 }
 
 /** The topology's subscriptions never expire, also those of a state that was saved when they still did. */
-function lasting(saved: SavedStack): SavedStack {
+const lasting = (saved: SavedStack): SavedStack =>
+  withSubscriptions(saved, (each) =>
+    SUBSCRIPTIONS.has(String(each['name'])) ? { ...each, ...NEVER_EXPIRES } : each,
+  );
+
+function withSubscriptions(
+  saved: SavedStack,
+  change: (each: Readonly<Record<string, unknown>>) => object,
+): SavedStack {
   const { pubsub } = saved;
   if (pubsub === undefined) return saved;
   const subscriptions: unknown = Reflect.get(pubsub, 'subscriptions');
   // Whatever else it is, the server refuses it and says where.
   if (!Array.isArray(subscriptions)) return saved;
-  const isOurs = (each: unknown): each is Readonly<{ name: string }> =>
-    typeof each === 'object' && each !== null && SUBSCRIPTIONS.has(String(Reflect.get(each, 'name')));
-  const changed = subscriptions.map((each: unknown) => (isOurs(each) ? { ...each, ...NEVER_EXPIRES } : each));
+  const changed = subscriptions.map((each: unknown) => (isObject(each) ? change(each) : each));
   return { ...saved, pubsub: { ...pubsub, subscriptions: changed } };
 }
 
