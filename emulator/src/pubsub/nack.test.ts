@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
 import { movableClock } from '../movable-clock.ts';
@@ -25,20 +26,21 @@ function open(
 }
 
 test('what a subscriber nacks while it closes comes to the next one, and not to the stream that it leaves', async (t) => {
-  const running = await testServer(t);
-  for (let round = 0; round < 20; round += 1) {
-    const id = `billing-${round}`;
-    await running.create(`orders-${round}`, id);
-    const first = open(t, running, id);
-    await running.publish(`orders-${round}`, message('a'));
-    await until(() => first.received.length === 1);
-    first.stream.write({ modifyDeadlineAckIds: [first.received[0]!.ackId], modifyDeadlineSeconds: [0] });
-    // As a client closes: the nack has been written, and the stream is left some milliseconds later.
-    await new Promise((resolve) => setTimeout(resolve, 10));
-    first.stream.cancel();
-    const next = open(t, running, id);
-    await until(() => next.received.length === 1);
-  }
+  const clock = manualClock();
+  const running = await testServer(t, clock);
+  await running.create('orders', SUB);
+  const first = open(t, running);
+  await running.publish('orders', message('a'));
+  await until(() => first.received.length === 1);
+  await nack(running, first.received[0]!);
+  // As a client closes: the stream is left some milliseconds after the nack.
+  clock.advance(20);
+  first.stream.end();
+  await once(first.stream, 'end');
+  assert.equal(first.received.length, 1);
+  const next = open(t, running);
+  clock.advance(30);
+  await until(() => next.received.length === 1);
 });
 
 test('what a cancelled stream had not sent yet comes to the next one', async (t) => {
