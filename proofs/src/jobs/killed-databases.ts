@@ -32,7 +32,8 @@ const [binaries] = postgresBinaries();
 
 export const DATABASES = [
   { name: 'Postgres', skip: binaries === undefined && 'no postgres on this machine', open: postgres },
-  { name: 'MongoDB', skip: !hasMongod() && NO_MONGOD, open: mongodb },
+  { name: 'MongoDB', skip: !hasMongod() && NO_MONGOD, open: () => mongodb(1) },
+  { name: 'the primary of three MongoDB servers', skip: !hasMongod() && NO_MONGOD, open: () => mongodb(3) },
 ] as const;
 
 async function postgres(): Promise<KilledDatabase> {
@@ -55,9 +56,9 @@ async function postgres(): Promise<KilledDatabase> {
   };
 }
 
-async function mongodb(): Promise<KilledDatabase> {
+async function mongodb(members: number): Promise<KilledDatabase> {
   // The transaction of a killed worker holds its job until the server aborts it, by default after a minute.
-  const server = await startMongodb('--setParameter=transactionLifetimeLimitSeconds=10');
+  const server = await startMongodb(['--setParameter=transactionLifetimeLimitSeconds=10'], members);
   const db = new MongoClient(server.url).db();
   await migrateMongodbJobs(db);
   const effect = await db.createCollection<{ id: string }>('effect');

@@ -4,6 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -14,15 +17,17 @@ import { countsAsAttempt } from '../../../shared/src/errors.ts';
 import { jobsContract } from '../../../shared/src/jobs/contract.ts';
 import { ERROR, jobKit, LEASE_MS, NOTHING } from '../../../shared/src/jobs/contract-kit.ts';
 import type { HeldJob } from '../../../shared/src/jobs/job-store.ts';
-import { mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
+import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
 import { type Database, databaseOf } from '../../../shared/src/jobs/mongodb-database.ts';
 import { leasesOf } from '../../../shared/src/jobs/mongodb-leases.ts';
+import { end as endProcess } from '../servers/child-processes.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
 import {
   hasMongod,
   mongodbUrl,
   NO_MONGOD,
   type RunningMongodb,
+  startMongod,
   startMongodb,
 } from '../servers/mongodb-server.ts';
 import { assertKeepsTrace } from './kept-trace.ts';
@@ -41,7 +46,7 @@ function suites(): void {
   let server: RunningMongodb;
   let subject: OpenMongodbJobs;
   before(async () => {
-    server = await startMongodb('--setParameter=enableTestCommands=1');
+    server = await startMongodb(['--setParameter=enableTestCommands=1']);
     subject = await openMongodbJobs(server.url);
   });
   after(() => subject.db.client.close().then(server.close));
@@ -55,6 +60,23 @@ function suites(): void {
     const client = new MongoClient(mongodbUrl(port), options);
     t.after(() => client.close());
     return client.db(subject.db.databaseName);
+  };
+
+  const node = (...args: string[]) =>
+    promisify(execFile)(process.execPath, ['--conditions=source', ...args], {
+      cwd: import.meta.dirname,
+      env: { ...process.env, DATABASE_URL: server.url.replace('/test', `/${subject.db.databaseName}`) },
+    });
+  /** Runs a program until `collection` has a document. Rejects where the program fails. */
+  const untilWritten = async (t: TestContext, collection: string, ...args: string[]) => {
+    const ended = node(...args);
+    t.after(() => endProcess(ended.child));
+    const written = () => subject.db.collection(collection).findOne({}, { projection: { _id: 0 } });
+    await Promise.race([
+      ended,
+      until(async () => ended.child.exitCode !== null || written(), 'the job is done'),
+    ]);
+    return { ended, written: await written() };
   };
 
   jobsContract('MongoDB', () => openMongodbJobs(server.url));
@@ -229,23 +251,52 @@ function suites(): void {
   });
 
   test('the command line shows, relaunches and lists a job', async () => {
-    const url = server.url.replace('/test', `/${subject.db.databaseName}`);
-    const command = async (...words: string[]): Promise<string> =>
-      (
-        await promisify(execFile)(process.execPath, [
-          '--conditions=source',
-          CLI,
-          'jobs',
-          ...words,
-          '--url',
-          url,
-        ])
-      ).stdout;
+    const command = async (...words: string[]) => (await node(CLI, 'jobs', ...words)).stdout;
     const run = await running({ payload: { $scene: 42 } });
     await settle(run, { kind: 'dead', error: ERROR });
     assert.match(await command('show', run.id), /state +dead.*\{"\$scene":42\}.*BROKEN/s);
     assert.match(await command('relaunch', run.id), /relaunched 1 of 1/);
     assert.match(await command('list', '--role', run.role), new RegExp(`${run.id} +${run.role} +k +ready`));
+  });
+
+  test('the command work runs the handlers of a module, and ends with SIGTERM and exit code 0', async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), 'jobs-work-'));
+    t.after(() => rm(folder, { recursive: true }));
+    const module = join(folder, 'handlers.mjs');
+    await writeFile(
+      module,
+      `import { ack } from '${import.meta.resolve('../../../shared/src/outcome.ts')}';
+      export function roles(db) {
+        async function k({ payload }, { transaction }) {
+          await db.collection('worked').insertOne({ payload }, { session: await transaction() });
+          return ack();
+        }
+        return { works: { runTimeout: '1m', handle: { k } } };
+      }`,
+    );
+    await enqueue(jobOf('works'));
+    const { ended, written } = await untilWritten(t, 'worked', CLI, 'jobs', 'work', module);
+    assert.deepEqual(written, { payload: 1 });
+    ended.child.kill('SIGTERM');
+    assert.match((await ended).stdout, /^stopped: /);
+  });
+
+  test('the example of docs/jobs-in-mongodb.md works its job', async (t) => {
+    const page = await readFile(new URL('../../../docs/jobs-in-mongodb.md', import.meta.url), 'utf8');
+    const [, example = ''] = /```ts\n(.*?)```/s.exec(page) ?? [];
+    const { written } = await untilWritten(t, 'results', '--input-type=module', '--eval', example);
+    assert.deepEqual(written, { scene: 42 });
+  });
+
+  test('a standalone server is refused, also where it has the restored collections of a replica set', async (t) => {
+    const standalone = await startMongod();
+    const db = connect(t, standalone.port);
+    t.after(() => standalone.close());
+    const refusal = { code: 'INVALID_OPTION', message: /standalone server.*accepted: a replica set/ };
+    await assert.rejects(migrateMongodbJobs(db), refusal);
+    const { numbers } = database();
+    await db.collection<{ _id: string }>(numbers.collectionName).insertMany(await numbers.find().toArray());
+    await assert.rejects(mongodbJobs(db, subject.options).look(), refusal);
   });
 
   test('T19, T28: after a kill of the server a claim stands, its lease is not judged at once, and listeners hear again', async (t) => {

@@ -1,5 +1,5 @@
 /**
- * A real MongoDB for a test: a replica set of one member, on a free port of the loopback interface, in a folder of its own.
+ * A real MongoDB for a test. Each server has a free port of the loopback interface and a folder of its own.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -10,11 +10,12 @@ import { freePort, until } from 'pubsub-guarantees-emulator';
 import { kill } from './kill.ts';
 
 export type RunningMongodb = Readonly<{
+  /** Of the first member. */
   port: number;
   url: string;
-  /** SIGKILL. */
+  /** SIGKILL for the primary. Of several members, another one is the primary when this resolves. */
   kill(): Promise<void>;
-  /** Starts the server again on the same data and port, and resolves when it is the primary. */
+  /** Starts the killed member again on the same data and port, and resolves when the set has a primary. */
   restart(): Promise<void>;
   close(): Promise<void>;
 }>;
@@ -24,40 +25,69 @@ export const hasMongod = (): boolean => spawnSync('mongod', ['--version'], { std
 
 export const mongodbUrl = (port: number): string => `mongodb://127.0.0.1:${port}/test?directConnection=true`;
 
-export async function startMongodb(...moreFlags: readonly string[]): Promise<RunningMongodb> {
+/** A fifth of the default, so that a test waits less for a failover. */
+const ELECTIONS = { electionTimeoutMillis: 2_000, heartbeatIntervalMillis: 400 };
+
+/** A replica set of `size` members. */
+export async function startMongodb(flags: readonly string[] = [], size = 1): Promise<RunningMongodb> {
+  const servers: Awaited<ReturnType<typeof startMongod>>[] = [];
+  const close = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.close())));
+  const primary = () =>
+    until(async () => {
+      const hellos = await Promise.all(servers.map((server) => server.hello()));
+      return servers.find((_, index) => hellos[index]?.['isWritablePrimary'] === true);
+    }, 'the replica set has a primary');
+  try {
+    const start = () => startMongod(['--replSet=test', ...flags]);
+    const { port, url } = (servers[0] = await start());
+    while (servers.length < size) servers.push(await start());
+    const hosts = servers.map((server) => `127.0.0.1:${server.port}`);
+    const members = hosts.map((host, _id) => ({ _id, host }));
+    await ask(url, { replSetInitiate: { _id: 'test', members, settings: ELECTIONS } }, 60_000);
+    let killed = await primary();
+    return {
+      port,
+      url: size === 1 ? url : `mongodb://${hosts.join(',')}/test?replicaSet=test`,
+      async kill() {
+        killed = await primary();
+        await killed.kill();
+        if (size > 1) await primary();
+      },
+      async restart() {
+        await killed.restart();
+        await primary();
+      },
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** One server, which is a standalone one unless `flags` name a replica set. */
+export async function startMongod(flags: readonly string[] = []) {
   const directory = await mkdtemp(join(tmpdir(), 'mongodb-'));
   const port = await freePort();
   const url = mongodbUrl(port);
-  const flags = [
+  const all = [
     `--dbpath=${directory}`,
     `--port=${port}`,
     '--bind_ip=127.0.0.1',
     '--nounixsocket',
-    '--replSet=test',
     '--wiredTigerCacheSizeGB=0.25',
     '--setParameter=diagnosticDataCollectionEnabled=false',
-    ...moreFlags,
+    ...flags,
   ];
   /** Undefined while the server does not answer. */
-  const ask = async (command: Document): Promise<Document | undefined> => {
-    const client = new MongoClient(url, { serverSelectionTimeoutMS: 1_000, minHeartbeatFrequencyMS: 100 });
-    const answer = await client
-      .db('admin')
-      .command(command)
-      .catch(() => undefined);
-    await client.close();
-    return answer;
-  };
+  const hello = () => ask(url, { hello: 1 }, 1_000).catch(() => undefined);
   const start = async (): Promise<ChildProcess> => {
-    const child = spawn('mongod', flags, { stdio: 'ignore' });
-    const isPrimary = async (): Promise<boolean> => {
+    const child = spawn('mongod', all, { stdio: 'ignore' });
+    const answers = () => {
       if (child.exitCode !== null || child.signalCode !== null) throw new Error('mongod ended at its start');
-      const hello = await ask({ hello: 1 });
-      const members = [{ _id: 0, host: `127.0.0.1:${port}` }];
-      if (hello?.['isreplicaset'] === true) await ask({ replSetInitiate: { _id: 'test', members } });
-      return hello?.['isWritablePrimary'] === true;
+      return hello();
     };
-    await until(isPrimary, 'mongod is the primary').catch(async (error: unknown) => {
+    await until(answers, 'mongod answers').catch(async (error: unknown) => {
       await kill(child);
       throw error;
     });
@@ -67,6 +97,7 @@ export async function startMongodb(...moreFlags: readonly string[]): Promise<Run
   return {
     port,
     url,
+    hello,
     kill: () => kill(server),
     async restart() {
       await kill(server);
@@ -77,4 +108,13 @@ export async function startMongodb(...moreFlags: readonly string[]): Promise<Run
       await rm(directory, { recursive: true, force: true });
     },
   };
+}
+
+async function ask(url: string, command: Document, serverSelectionTimeoutMS: number): Promise<Document> {
+  const client = new MongoClient(url, { serverSelectionTimeoutMS, minHeartbeatFrequencyMS: 100 });
+  try {
+    return await client.db('admin').command(command);
+  } finally {
+    await client.close();
+  }
 }

@@ -18,7 +18,8 @@ import type { Printed } from './usage.ts';
 
 /** What the module exports: the two arguments of `worker`, and for handlers that publish an outbox. */
 type WorkModule = Readonly<{
-  roles?: unknown;
+  /** Or a function of the database that returns them: a session of MongoDB works only with the client that made it. */
+  roles?: Roles | ((database: unknown) => Roles | Promise<Roles>);
   options?: WorkerOptions;
   /** Gets the pool of Postgres, or the database of MongoDB. */
   outbox?: (database: unknown) => JobOutboxOf<unknown>;
@@ -32,11 +33,16 @@ const OTHER_CONNECTIONS = 3;
 
 /** `say` is told when it begins. Resolves when all that it held has ended. Rejects with ConfigError, before a claim. */
 export async function workJobs(line: JobsLine, command: Work, say: (text: string) => void): Promise<Printed> {
-  const { roles, options = {}, outbox } = await moduleAt(command.module);
+  const { roles: exported, options = {}, outbox } = await moduleAt(command.module);
   const { concurrency = options.concurrency ?? 1, directUrl } = command;
-  const work = async <Tx>(store: JobStore<Tx>, close: () => Promise<void>): Promise<Printed> => {
+  const work = async <Tx>(
+    store: JobStore<Tx>,
+    database: unknown,
+    close: () => Promise<void>,
+  ): Promise<Printed> => {
     // A database that is not there, or not migrated, is said at once and not in a log.
     await store.look();
+    const roles = typeof exported === 'function' ? await exported(database) : exported;
     const running = worker(store, roles, { ...options, concurrency });
     const names = Object.keys(roles);
     say(`works ${names.join(', ')}, ${concurrency} at once; SIGTERM or Ctrl-C ends it`);
@@ -50,7 +56,7 @@ export async function workJobs(line: JobsLine, command: Work, say: (text: string
   if (isMongodb(line.url)) {
     const db = await openMongodb(line.url);
     const store = mongodbJobs(db, { collection: line.schema, ...(outbox && { outbox: outbox(db) }) });
-    return work(store, () => db.client.close());
+    return work(store, db, () => db.client.close());
   }
   const { pool, listenAt, close } = await openDatabase(line, concurrency + OTHER_CONNECTIONS);
   const store = postgresJobs(pool, {
@@ -58,7 +64,7 @@ export async function workJobs(line: JobsLine, command: Work, say: (text: string
     ...(outbox && { outbox: outbox(pool) }),
     ...(directUrl !== undefined && { listen: () => listenAt(directUrl) }),
   });
-  return work(store, close);
+  return work(store, pool, close);
 }
 
 /** The worker hears SIGTERM itself, a second one too: so does Ctrl-C come to it. */
@@ -78,7 +84,7 @@ function asked(stop: () => Promise<void>): Promise<void> {
 type Roles = Readonly<Record<string, RoleOptions<unknown>>>;
 
 /** A relative path is one from the folder in which the command runs. */
-async function moduleAt(module: string): Promise<Omit<WorkModule, 'roles'> & Readonly<{ roles: Roles }>> {
+async function moduleAt(module: string): Promise<WorkModule & Required<Pick<WorkModule, 'roles'>>> {
   let loaded: WorkModule;
   try {
     loaded = (await import(pathToFileURL(resolve(module)).href)) as WorkModule;
@@ -90,7 +96,7 @@ async function moduleAt(module: string): Promise<Omit<WorkModule, 'roles'> & Rea
     );
   }
   const { roles } = loaded;
-  if (typeof roles !== 'object' || roles === null)
+  if (typeof roles !== 'function' && (typeof roles !== 'object' || roles === null))
     throw refusedAs('MODULE', `${JSON.stringify(module)}, which exports no roles`, ACCEPTED);
-  return { ...loaded, roles: roles as Roles };
+  return { ...loaded, roles };
 }

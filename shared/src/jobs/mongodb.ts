@@ -111,6 +111,8 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
   const checkVersion = async (): Promise<void> => {
     // A client whose first connection has failed stays closed until it is told to connect.
     await db.client.connect();
+    // A standalone server may hold the collections too, restored from a dump.
+    await own.primary();
     const found = (await own.numbers.findOne({ _id: 'version' }))?.n ?? 0;
     if (found === DOCUMENTS_VERSION || found === DOCUMENTS_VERSION + 1) return;
     const text = `collection ${collection} has version ${found}; accepted: ${DOCUMENTS_VERSION} or ${DOCUMENTS_VERSION + 1}`;
