@@ -3,7 +3,7 @@
  * hash, so that it can stand in an object's name and an unchanged deployable is not deployed again.
  *
  * `--sagas FILE` packs the definitions of FILE into the functions, as `sagas.js`, for the function `saga`. `--postgres` packs the
- * client of Postgres, for `DEDUP_STORE=postgres`.
+ * client of Postgres, for `DEDUP_STORE=postgres` and for the desk's `DATABASE_URL`; `--mongodb` packs that of MongoDB for the latter.
  */
 import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,13 +14,13 @@ import { readWorkspaces } from './workspaces.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const all = process.argv.slice(2);
-const chosen = all.filter((word) => word === '--postgres');
-const given = all.filter((word) => word !== '--postgres');
+const chosen = all.filter((word) => ['--postgres', '--mongodb'].includes(word));
+const given = all.filter((word) => !chosen.includes(word));
 const [option, file, ...rest] = given.flatMap((word) => word.split(/(?<=^--sagas)=/));
 
 if (given.length > 0 && (option !== '--sagas' || file === undefined || rest.length > 0)) {
   const accepted =
-    'no arguments, --postgres, or --sagas FILE with a file whose default export is the list of sagas';
+    'no arguments, --postgres, --mongodb, or --sagas FILE with a file whose default export is the list of sagas';
   console.error(`error: ${JSON.stringify(given.join(' '))}; accepted: ${accepted}`);
   process.exit(2);
 }

@@ -50,6 +50,8 @@ export type Deployable = Readonly<{
   assets?: Readonly<Record<string, string>>;
 }>;
 
+const MONGODB = { '--mongodb': ['shared/src/desk/mongodb-database.ts'] };
+
 export const DEPLOYABLES: readonly Deployable[] = [
   {
     name: 'functions',
@@ -59,8 +61,9 @@ export const DEPLOYABLES: readonly Deployable[] = [
       '--postgres': [
         'functions/src/postgres-clients.ts',
         'shared/src/desk/diagnosis/postgres-claims.ts',
-        'shared/src/desk/postgres-jobs.ts',
+        'shared/src/desk/postgres-database.ts',
       ],
+      ...MONGODB,
     },
     engines: ENGINES,
     // Which function it serves is FUNCTION_TARGET, that the platform sets from the entry point.
@@ -83,7 +86,7 @@ export const DESK: Deployable = {
   name: 'desk',
   workspace: 'desk',
   entry: 'src/deployed/main.ts',
-  optional: {},
+  optional: MONGODB,
   engines: ENGINES,
   start: 'node index.js',
   files: { '.gcloudignore': GCLOUD_IGNORE },

@@ -67,21 +67,22 @@ test('App Engine starts the republisher on the port it gives, and never redirect
   assert.doesNotMatch(yaml, /secure: always|^env_variables:/m);
 });
 
-test('the client of Postgres is in a package where it was asked for, and nothing of it elsewhere', async () => {
+test('the client of a database is in a package where it was asked for, and nothing of it elsewhere', async () => {
   const functions = DEPLOYABLES.find(({ name }) => name === 'functions');
   assert.ok(functions !== undefined);
   const [plain, chosen] = await Promise.all([
     deployedFiles(ROOT, functions),
-    deployedFiles(ROOT, functions, ['--postgres']),
+    deployedFiles(ROOT, functions, ['--postgres', '--mongodb']),
   ]);
   const manifest = (files: typeof plain) => Buffer.from(files.get('package.json') ?? '').toString();
   const code = (files: typeof plain) =>
     [...files]
       .map(([path, content]) => (path.endsWith('.js') ? Buffer.from(content).toString() : ''))
       .join('\n');
-  assert.doesNotMatch(manifest(plain), /"pg|google-auth-library/);
+  assert.doesNotMatch(manifest(plain), /"pg|mongodb|google-auth-library/);
   assert.doesNotMatch(code(plain), /insert into|take_claim/i);
   assert.match(manifest(chosen), /"pg": "8\.\d+\.\d+"/);
+  assert.match(manifest(chosen), /"mongodb": "7\..*"overrides": \{\s+"mongodb"/s);
   assert.match(code(chosen), /take_claim\(/);
   assert.match(code(plain), /made without it; accepted: one of npm run package -- --postgres/);
 });

@@ -49,7 +49,8 @@ export async function deployedFiles(
     bundled.packages.map((name) => [name, lockedVersion(lock, name)] as const),
   );
   const { manifest, locked } = described(deployable, workspace, lock, dependencies);
-  const texts = { ...deployable.files, 'package.json': json(manifest), 'package-lock.json': json(locked) };
+  const whole = { ...manifest, overrides: await overridesOf(root, bundled.packages) };
+  const texts = { ...deployable.files, 'package.json': json(whole), 'package-lock.json': json(locked) };
   const encoder = new TextEncoder();
   return new Map([
     ['index.js', encoder.encode(START)],
@@ -57,6 +58,13 @@ export async function deployedFiles(
     ...(await assetsOf(root, deployable)),
     ...Object.entries(texts).map(([path, text]) => [path, encoder.encode(text)] as const),
   ]);
+}
+
+/** The lock file was made under the repository's overrides, and is not valid without those of the packed packages. */
+async function overridesOf(root: string, packages: readonly string[]): Promise<object | undefined> {
+  const { overrides = {} } = (await readJson(join(root, 'package.json'))) as Readonly<{ overrides?: object }>;
+  const used = Object.entries(overrides).filter(([name]) => packages.includes(name));
+  return used.length === 0 ? undefined : Object.fromEntries(used);
 }
 
 async function assetsOf(root: string, { assets = {} }: Deployable): Promise<Files> {

@@ -143,7 +143,7 @@ function wholeForm(
 
 const readerOf = ({ role }: Actor, { description }: Desk): Reader => ({
   may: ({ action }) => ROLES.indexOf(role) >= ROLES.indexOf(actionOf(action)?.role ?? 'editor'),
-  consumers: description.functions.map(({ consumer }) => consumer),
+  consumers: [...description.functions, ...description.orchestrators].map(({ consumer }) => consumer),
 });
 
 /** The entry of the navigation whose name begins with the same word. */

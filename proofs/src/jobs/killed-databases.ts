@@ -33,7 +33,13 @@ const [binaries] = postgresBinaries();
 export const DATABASES = [
   { name: 'Postgres', skip: binaries === undefined && 'no postgres on this machine', open: postgres },
   { name: 'MongoDB', skip: !hasMongod() && NO_MONGOD, open: () => mongodb(1) },
-  { name: 'the primary of three MongoDB servers', skip: !hasMongod() && NO_MONGOD, open: () => mongodb(3) },
+  {
+    name: 'the primary of three MongoDB servers',
+    skip: hasMongod()
+      ? process.env['TEST_KILLS'] === undefined && 'long: npm run test:kills runs it'
+      : NO_MONGOD,
+    open: () => mongodb(3),
+  },
 ] as const;
 
 async function postgres(): Promise<KilledDatabase> {

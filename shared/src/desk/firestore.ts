@@ -1,9 +1,7 @@
 /** `pubsub-guarantees/desk/firestore`: the ports of the desk over Google's clients. No client connects before its first call. */
 import { Firestore } from '@google-cloud/firestore';
-import { loadOnce } from '../async/load-once.ts';
 import { type Clock, systemClock } from '../clock.ts';
 import { emulators, type Environment, firestoreNames, optional } from '../environment.ts';
-import { ConfigError } from '../errors.ts';
 import { consoleLog, type Log } from '../log.ts';
 import * as is from '../options.ts';
 import { firestoreCounterStart, firestoreStreams } from '../order/firestore.ts';
@@ -15,6 +13,7 @@ import { firestoreLedger } from '../schedules/firestore.ts';
 import { firestoreCounters } from '../sequence/firestore.ts';
 import type { DescribedFunction, Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';
+import { lazyDatabase } from './database.ts';
 import { claimReaders } from './diagnosis/firestore-claims.ts';
 import { googleCloud, localCloud, type Send } from './diagnosis/rest-cloud.ts';
 import { firestoreRecords } from './firestore-records.ts';
@@ -24,7 +23,7 @@ export type DeskOptions = Readonly<{
   /**
    * The desk's own variables (default: none). `FIRESTORE_DATABASE` and `COLLECTION_PREFIX` say where it keeps its records,
    * by default where the first described function keeps its own. `REDIS_URL` and `POSTGRES_URL` lead to claims there,
-   * `DATABASE_URL` and `JOBS_SCHEMA` (default `jobs`) to jobs.
+   * `DATABASE_URL` to jobs in Postgres or MongoDB, under `JOBS_SCHEMA` (default `jobs`), and to sagas in Postgres.
    */
   environment?: Environment;
   /** Default: the machine's. */
@@ -63,7 +62,7 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   // The client of Pub/Sub has the caller's credentials, with the scope that every API of Google Cloud takes.
   const send: Send = async (url, request) =>
     fetch(url, { ...request, headers: await pubsub.auth.getRequestHeaders(url) });
-  const jobs = lazyJobs(environment);
+  const database = lazyDatabase(environment);
   return {
     description,
     clock,
@@ -75,30 +74,18 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
       const firestore = firestoreOf(described.firestore.database);
       return { ...storesIn(firestore, described, clock), ...claims.of(described, firestore) };
     },
-    jobs: jobs?.open,
+    jobs: database.jobs,
+    sagasOf: (orchestrator) =>
+      'schema' in orchestrator
+        ? database.sagasIn(orchestrator.schema)
+        : firestoreSagas(firestoreOf(own.database), { collection: orchestrator.collection, clock }),
     // A seek may take a minute to take effect: https://cloud.google.com/pubsub/docs/replay-overview#eventual_consistency
     retained: pubsubRetained(pubsub, clock, hosts.pubsub === undefined ? 60_000 : 500),
     async close() {
-      await Promise.all([publisher.close(), claims.close(), jobs?.close()]);
+      await Promise.all([publisher.close(), claims.close(), database.close()]);
       await Promise.all([pubsub.close(), ...[...databases.values()].map((client) => client.terminate())]);
     },
   };
-}
-
-function lazyJobs(environment: Environment) {
-  const url = optional(environment, 'DATABASE_URL');
-  if (url === undefined) return undefined;
-  let close: (() => Promise<void>) | undefined;
-  const open = loadOnce(async () => {
-    const { jobsAt } = await import('./postgres-jobs.ts').catch((cause: unknown) => {
-      const text = 'jobs need the package pg; accepted: npm install pg, or functions packed with --postgres';
-      throw new ConfigError('CLIENT_MISSING', text, { cause });
-    });
-    const jobs = jobsAt(url, optional(environment, 'JOBS_SCHEMA') ?? 'jobs');
-    close = jobs.close;
-    return jobs;
-  });
-  return { open, close: () => close?.() };
 }
 
 /** A client of an emulator that is not told its universe asks a metadata server, which a laptop does not have. */

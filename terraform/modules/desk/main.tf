@@ -17,7 +17,7 @@ locals {
   # For writers alone. IDs of secrets: by the variable that gets the value, and by the folder that gets it as ca.pem.
   secret_variables = merge(
     var.claims == null ? {} : { "${upper(var.claims.store)}_URL" = var.claims.url_secret },
-    var.jobs_url_secret == null ? {} : { DATABASE_URL = var.jobs_url_secret },
+    var.database_url_secret == null ? {} : { DATABASE_URL = var.database_url_secret },
   )
   certificates       = var.claims == null ? {} : var.claims.ca_secret == null ? {} : { "/etc/${var.claims.store}" = var.claims.ca_secret }
   writer_environment = merge(local.environment, contains(keys(local.certificates), "/etc/redis") ? { NODE_EXTRA_CA_CERTS = "/etc/redis/ca.pem" } : {})

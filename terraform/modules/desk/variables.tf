@@ -101,8 +101,8 @@ variable "claims" {
   }
 }
 
-variable "jobs_url_secret" {
-  description = "ID of a secret with the URL of the Postgres that has the jobs. The worker then needs the package of `npm run package -- --postgres`."
+variable "database_url_secret" {
+  description = "ID of a secret with the URL of the database that has jobs (Postgres or MongoDB) and sagas (Postgres). The desk then needs the packages of `npm run package -- --postgres` or `--mongodb`."
   type        = string
   default     = null
 }

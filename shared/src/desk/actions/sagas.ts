@@ -6,19 +6,26 @@ import { refusedAs } from '../../errors.ts';
 import { type CallAnswer, type Sagas, sagas } from '../../sagas/sagas.ts';
 import type { SagaView } from '../../sagas/view.ts';
 import { type Action, action, type Watch } from '../core/action.ts';
-import { CONSUMER, consumersWith, otherConsumerLinks } from '../core/consumers.ts';
-import type { DescribedFunction } from '../core/description.ts';
+import { CONSUMER, consumersAmong, otherConsumerLinks } from '../core/consumers.ts';
+import type { DescribedFunction, Orchestrator } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import { link, links, nextPage } from '../core/view.ts';
 
-const ORCHESTRATING = consumersWith((described) => described.kind === 'saga');
+const ORCHESTRATING = consumersAmong(({ description: { functions, orchestrators } }) => [
+  ...functions.filter((described) => described.kind === 'saga'),
+  ...orchestrators,
+]);
 
-function sagasOf({ storesOf, publisher, clock }: Desk, described: DescribedFunction): Sagas {
-  const { consumer, sourceTopic: topic } = described;
-  return sagas(storesOf(described).sagas, { consumer, topic, publisher, clock, answerTimeout: '10s' });
+function sagasOf(desk: Desk, described: DescribedFunction | Orchestrator): Sagas {
+  const { publisher, clock } = desk;
+  const [store, topic] =
+    'kind' in described
+      ? [desk.storesOf(described).sagas, described.sourceTopic]
+      : [desk.sagasOf(described), described.topic];
+  return sagas(store, { consumer: described.consumer, topic, publisher, clock, answerTimeout: '10s' });
 }
 
 /** The name of a saga has no slash, and the ID of an instance may have some. */

@@ -8,8 +8,12 @@ export const CONSUMER = parameter.text('the function, where the deployment has s
 
 type Named = Readonly<{ consumer: string | undefined }>;
 
-export function consumersWith(has: (described: DescribedFunction) => boolean) {
-  const among = ({ description }: Desk) => description.functions.filter(has);
+export const consumersWith = (has: (described: DescribedFunction) => boolean) =>
+  consumersAmong(({ description }) => description.functions.filter(has));
+
+export function consumersAmong<Described extends Pick<DescribedFunction, 'consumer'>>(
+  among: (desk: Desk) => readonly Described[],
+) {
   return {
     /** For a change or a single key, which must not go to a function by default. */
     named: (desk: Desk, { consumer }: Named) => functionOf(among(desk), consumer),

@@ -45,6 +45,16 @@ test('refuses a wrong file and names the field', () => {
   assert.throws(() => parse({}, {}), /another name for each function/);
 });
 
+test('an orchestrator of a program has one store, and a topic with its full name', () => {
+  const own = (place: object) => {
+    const orchestrators = [{ consumer: 'trips', topic: 'saga', ...place }];
+    return parseDescription(JSON.stringify({ version: 1, project: 'shop', functions: [], orchestrators }));
+  };
+  assert.equal(own({ schema: 'sagas' }).orchestrators[0]?.topic, 'projects/shop/topics/saga');
+  assert.throws(() => own({}), /orchestrators\[0\] is in 0 stores/);
+  assert.throws(() => own({ schema: 'a', collection: 'b' }), /is in 2 stores/);
+});
+
 test('refuses a secret without repeating it', () => {
   assert.throws(
     () => parse({ environment: { ...environment, REDIS_URL: 'redis://:hidden@host' } }),

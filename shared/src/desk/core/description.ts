@@ -9,6 +9,7 @@ import type { Duration } from '../../duration.ts';
 import * as variable from '../../environment.ts';
 import { ConfigError, refused, refusedAs } from '../../errors.ts';
 import * as is from '../../options.ts';
+import { checkIdentifier } from '../../postgres/names.ts';
 
 const KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
 type Variables = Readonly<Record<string, string>>;
@@ -48,11 +49,20 @@ type FunctionEntry = Service &
     sweep?: Readonly<{ every: Duration; job?: string; account?: string }>;
   }>;
 
+/**
+ * An orchestrator of sagas in a program of yours, and the topic that it receives from. Its instances are in a `schema` of
+ * the Postgres at `DATABASE_URL`, or in a `collection` of the desk's own database in Firestore.
+ */
+export type Orchestrator = Readonly<
+  { consumer: string; topic: string } & ({ schema: string } | { collection: string })
+>;
+
 type DescriptionFile = Readonly<{
   version: 1;
   project: string;
   projectNumber?: string;
   functions: readonly FunctionEntry[];
+  orchestrators?: readonly Orchestrator[];
   republisher?: Service;
   /** The control address of the local stack, which then answers in place of Google's admin APIs. */
   localStack?: string;
@@ -80,8 +90,8 @@ export type DescribedFunction = FunctionEntry &
   }>;
 
 /** What is deployed, as `parseDescription` reads it from `guarantees.json`. */
-export type Description = Omit<DescriptionFile, 'functions'> &
-  Readonly<{ functions: readonly DescribedFunction[] }>;
+export type Description = Omit<DescriptionFile, 'functions' | 'orchestrators'> &
+  Readonly<{ functions: readonly DescribedFunction[]; orchestrators: readonly Orchestrator[] }>;
 
 /**
  * Reads the text of `guarantees.json`. A field that is `null` counts as absent, which is how Terraform writes one. Throws
@@ -103,10 +113,19 @@ export function parseDescription(text: string): Description {
       throw error;
     }
   });
-  const consumers = functions.map(({ consumer }) => consumer);
+  const orchestrators = (file.orchestrators ?? []).map((entry, index) => ({
+    ...entry,
+    topic: variable.fullName(
+      file.project,
+      'topics',
+      `description.orchestrators[${index}].topic`,
+      entry.topic,
+    ),
+  }));
+  const consumers = [...functions, ...orchestrators].map(({ consumer }) => consumer);
   const repeated = consumers.find((consumer, index) => consumers.indexOf(consumer) !== index);
   if (repeated !== undefined) throw refused('CONSUMER', repeated, 'another name for each function');
-  return { ...file, functions };
+  return { ...file, functions, orchestrators };
 }
 
 function parseJson(text: string): unknown {
@@ -205,11 +224,24 @@ const FUNCTION: is.Shape<Required<FunctionEntry>> = {
   }),
 };
 
+const orchestrator: is.Check = (path, value) => {
+  const named = { consumer: is.required(is.text), topic: is.required(is.text) };
+  is.checkOptions(value, { ...named, schema: checkIdentifier, collection: is.text }, path);
+  const places = ['schema', 'collection'].filter((field) => field in (value as object));
+  if (places.length !== 1)
+    throw refusedAs(
+      path,
+      `in ${places.length} stores`,
+      'either a schema of Postgres or a collection of Firestore',
+    );
+};
+
 const FILE: is.Shape<Required<DescriptionFile>> = {
   version: is.required(is.whole(1, 1)),
   project: is.required(resource(/^[\w:.-]+$/, 'the project ID')),
   projectNumber: resource(/^\d+$/, 'the project number, as a text'),
   functions: is.required(is.listOf(is.objectOf<FunctionEntry>(FUNCTION))),
+  orchestrators: is.listOf(orchestrator),
   republisher: is.objectOf<Service>(SERVICE),
   localStack: is.text,
   thresholds: is.objectOf<NonNullable<DescriptionFile['thresholds']>>({

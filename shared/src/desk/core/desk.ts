@@ -15,7 +15,7 @@ import type { Publisher } from '../../publish/publisher.ts';
 import type { SagaStore } from '../../sagas/saga-store.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
 import type { CounterStore } from '../../sequence/counter-store.ts';
-import type { DescribedFunction, Description } from './description.ts';
+import type { DescribedFunction, Description, Orchestrator } from './description.ts';
 import type { Cloud } from './cloud.ts';
 import type { ReadStores } from './deployment.ts';
 import type { Records } from './records.ts';
@@ -41,6 +41,7 @@ export type Desk = Readonly<{
   records: Records;
   publisher: Publisher;
   storesOf(described: DescribedFunction): Stores;
+  sagasOf(orchestrator: Orchestrator): Stores['sagas'];
   /** Undefined where the desk knows no database of jobs. */
   jobs:
     | (() => Promise<
@@ -65,10 +66,10 @@ export const streamRefOf = ({ consumer, source, streams }: DescribedFunction, ke
 });
 
 /** The function of that consumer. Where `among` has one function only, the caller need not name it. */
-export function functionOf(
-  among: readonly DescribedFunction[],
+export function functionOf<Described extends Pick<DescribedFunction, 'consumer'>>(
+  among: readonly Described[],
   consumer: string | undefined,
-): DescribedFunction {
+): Described {
   const [found, other] = among.filter((one) => consumer === undefined || one.consumer === consumer);
   if (found !== undefined && other === undefined) return found;
   if (among.length === 0) throw notFound('function of this kind in the description');

@@ -1,16 +1,18 @@
-/** The jobs of the desk. The client `pg` is an optional peer, so the first action on jobs loads this file. */
+/** Jobs and sagas in Postgres. The client `pg` is an optional peer, so the first action that needs it loads this file. */
 import pg from 'pg';
 import { jobs } from '../jobs/jobs.ts';
 import { postgresJobs } from '../jobs/postgres.ts';
 import { postgresJobViews } from '../jobs/postgres-views.ts';
+import { postgresSagas } from '../sagas/postgres.ts';
 
-export function jobsAt(connectionString: string, schema: string) {
+export function open(connectionString: string, jobsSchema: string) {
   const pool = new pg.Pool({ connectionString, max: 2, application_name: 'pubsub-guarantees desk' });
   // The pool replaces an idle connection that breaks; without a listener Node would end the process.
   pool.on('error', () => undefined);
   return {
-    queue: jobs(postgresJobs(pool, { schema })),
-    views: postgresJobViews(pool, schema),
+    queue: jobs(postgresJobs(pool, { schema: jobsSchema })),
+    views: postgresJobViews(pool, jobsSchema),
+    sagasIn: (schema: string) => postgresSagas(pool, { schema }),
     close: () => pool.end(),
   };
 }

@@ -1,0 +1,47 @@
+/** The database of `DATABASE_URL`, where programs keep jobs and sagas. The first call loads its client and connects. */
+import { loadOnce } from '../async/load-once.ts';
+import { type Environment, optional } from '../environment.ts';
+import { ConfigError, refusedAs } from '../errors.ts';
+import type { Desk, Stores } from './core/desk.ts';
+
+const CLIENTS = {
+  postgres: { name: 'pg', load: () => import('./postgres-database.ts') },
+  mongodb: { name: 'mongodb', load: () => import('./mongodb-database.ts') },
+} as const;
+
+type Database = Pick<Desk, 'jobs'> &
+  Readonly<{ sagasIn(schema: string): Stores['sagas']; close(): Promise<void> }>;
+
+export function lazyDatabase(environment: Environment): Database {
+  const url = optional(environment, 'DATABASE_URL');
+  let close: (() => Promise<void>) | undefined;
+  const open = loadOnce(async () => {
+    if (url === undefined) throw refusedAs('DATABASE_URL', 'not set', FOR_SAGAS);
+    const kind = url.startsWith('mongodb') ? 'mongodb' : 'postgres';
+    const { name, load } = CLIENTS[kind];
+    const client = await load().catch((cause: unknown) => {
+      const text = `DATABASE_URL needs the package ${name}; accepted: npm install ${name}, or a package of npm run package -- --${kind}`;
+      throw new ConfigError('CLIENT_MISSING', text, { cause });
+    });
+    const opened = client.open(url, optional(environment, 'JOBS_SCHEMA') ?? 'jobs');
+    close = opened.close;
+    return opened;
+  });
+  return {
+    jobs: url === undefined ? undefined : open,
+    sagasIn(schema) {
+      const store = loadOnce(async () => {
+        const opened = await open();
+        if ('sagasIn' in opened) return opened.sagasIn(schema);
+        throw refusedAs('DATABASE_URL', 'a URL of MongoDB', FOR_SAGAS);
+      });
+      return {
+        read: async (ref) => (await store()).read(ref),
+        list: async (query) => (await store()).list(query),
+      };
+    },
+    close: async () => close?.(),
+  };
+}
+
+const FOR_SAGAS = 'the URL of the Postgres that has these sagas';
