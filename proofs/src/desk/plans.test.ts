@@ -13,6 +13,7 @@ import type { AuditRecord } from '../../../shared/src/desk/core/audit.ts';
 import { recordsContract } from '../../../shared/src/desk/contract.ts';
 import type { DeadLetter } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
+import type { Diagnosis } from '../../../shared/src/desk/diagnosis/doctor.ts';
 import { type OpenedDesk, openDesk } from '../../../shared/src/desk/firestore.ts';
 import { firestoreRecords } from '../../../shared/src/desk/firestore-records.ts';
 import { ACTIONS } from '../../../shared/src/desk/perform.ts';
@@ -66,11 +67,11 @@ const publish = (topic: string, data: string | Buffer, attributes: Attributes = 
 async function take(id: string): Promise<string[]> {
   const path = `/v1/${PROJECT}/subscriptions/${id}`;
   const { receivedMessages: all = [] } = await json<{
-    receivedMessages?: { ackId: string; message: { data: string } }[];
+    receivedMessages?: { ackId: string; message: { data?: string } }[];
   }>(`${path}:pull`, { maxMessages: 1_000, returnImmediately: true });
   if (all.length === 0) return [];
   await json(`${path}:acknowledge`, { ackIds: all.map(({ ackId }) => ackId) });
-  return [...all.map(({ message }) => atob(message.data)), ...(await take(id))];
+  return [...all.map(({ message }) => atob(message.data ?? '')), ...(await take(id))];
 }
 
 async function shows(path: string, what: RegExp): Promise<void> {
@@ -98,6 +99,32 @@ test('a dead letter is stored, edited and relaunched to its function, and to no 
   await apply(await api('dead-letters/edit', { consumer: 'dedup', unset: ['delay'] }));
   assert.equal(progressOf(await apply(await api('dead-letters/relaunch', { consumer: 'dedup' }))), '1 done');
   assert.deepEqual([await take('dedup-out-sub'), await take('bystander')], [['pay'], []]);
+});
+
+test('every function answers a probe by page, API and command, and no subscriber gets one', async () => {
+  const groups = await text('/desk/api/v1/dead-letters/groups');
+  const { findings } = await api<Diagnosis>('doctor/probe', { waitSeconds: 120 });
+  assert.deepEqual(
+    findings.map(({ consumers, status }) => `${consumers.join()} ${status}`),
+    ['dedup ok', 'delay ok', 'fifo ok', 'pipeline ok', 'saga ok'],
+  );
+  const body = new URLSearchParams({ consumer: 'delay', waitSeconds: '120' });
+  assert.match(
+    await (await request('/desk/doctor/probe', { method: 'POST', body })).text(),
+    /wrote the probe/,
+  );
+  const line = readDeskLine(['doctor', 'probe', '--consumer=dedup', '--wait-seconds=120'], () =>
+    assert.fail(),
+  );
+  assert.ok(typeof line !== 'string');
+  const output = { isTerminal: false, write() {}, progress() {} };
+  assert.equal(
+    await runDesk(desk, { name: 'prober', how: 'command line', role: 'operator' }, line, output),
+    0,
+  );
+  for (const name of ['dedup', 'delay', 'fifo', 'pipeline'])
+    assert.deepEqual(await take(`${name}-out-sub`), []);
+  assert.equal(await text('/desk/api/v1/dead-letters/groups'), groups);
 });
 
 type Door = (

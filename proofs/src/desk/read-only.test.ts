@@ -1,6 +1,7 @@
 /**
  * A desk under a viewer's account, used by an editor, so that no role of ours refuses anything. The stack enforces the
  * policies of Pub/Sub. It has none for Firestore, whose answer to `roles/datastore.viewer` is a plan of faults here.
+ * terraform/checks/src/desk.test.ts shows that the deployed account has only such roles, and no secret.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -9,6 +10,7 @@ import { PubSub } from '@google-cloud/pubsub';
 import { startStack } from 'pubsub-guarantees-emulator';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
+import { memoryRecords } from '../../../shared/src/desk/memory.ts';
 import { ACTIONS, perform } from '../../../shared/src/desk/perform.ts';
 import { silent } from '../../../shared/src/log.ts';
 import { descriptionOf, healthyWorld } from './google-answers.ts';
@@ -37,6 +39,9 @@ stack.faults.set({
   })),
 });
 
+/** The audit is the first write of every change. With its records in memory a change gets to the next service. */
+const unaudited = { ...desk, records: memoryRecords(desk.clock) };
+
 const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;
 const isDenied = (error: unknown): boolean => /PERMISSION_DENIED/.test(inspect(error, { depth: 5 }));
 
@@ -59,13 +64,24 @@ test('Firestore refuses every change at its first write', async (t) => {
   t.diagnostic(`${changes.length} changes were refused`);
 });
 
-test('Pub/Sub refuses the publisher of the desk', async (t) => {
+test('past the audit, Pub/Sub refuses what the desk publishes and the subscription of a replay', async (t) => {
   const pubsub = new PubSub({ projectId: 'shop' });
   t.after(() => pubsub.close());
-  const [topic] = await pubsub.createTopic('orders-return');
-  await topic.iam.setPolicy({ bindings: [{ role: 'roles/pubsub.viewer', members: [caller] }] });
-  await assert.rejects(
-    desk.publisher.publish({ topic: topic.name, data: Buffer.from('again'), attributes: {} }),
-    isDenied,
-  );
+  const as = (role: string) => ({ bindings: [{ role: `roles/pubsub.${role}`, members: [caller] }] });
+  for (const name of ['orders', 'return']) {
+    const [topic] = await pubsub.createTopic({ name, messageRetentionDuration: { seconds: 86_400 } });
+    await topic.iam.setPolicy(as('admin'));
+    const [subscription] = await topic.createSubscription(`${name}-sub`);
+    for (const { iam } of [topic, subscription]) await iam.setPolicy(as('viewer'));
+  }
+  const { result } = await perform(unaudited, EDITOR, 'doctor probe', {});
+  assert.match(JSON.stringify(result), /"skipped".*PERMISSION_DENIED/);
+  const [from, to] = [120_000, 60_000].map((agoMs) => new Date(Date.now() - agoMs).toISOString());
+  await assert.rejects(perform(unaudited, EDITOR, 'replay', { consumer: 'orders', from, to }), isDenied);
+  assert.equal((await pubsub.getSubscriptions())[0].length, 2);
+});
+
+test('past the audit, no change reaches jobs, because a viewer has no password of their database', async () => {
+  for (const name of ['jobs relaunch', 'jobs discard'])
+    await assert.rejects(perform(unaudited, EDITOR, name, { ids: ['1'] }), /no DATABASE_URL/);
 });

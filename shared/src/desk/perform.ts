@@ -11,6 +11,7 @@ import { JOB_LISTS } from './actions/jobs.ts';
 import { OUTBOX_ACTIONS } from './actions/outbox.ts';
 import { parseInput } from './core/parameters.ts';
 import { DRAFTS, PLAN_ACTIONS } from './actions/plans.ts';
+import { probe } from './actions/probe.ts';
 import { SAGA_LISTS } from './actions/sagas.ts';
 import { SCHEDULE_LISTS } from './actions/schedules.ts';
 import { STREAM_LISTS } from './actions/streams.ts';
@@ -31,6 +32,7 @@ export const ACTIONS: readonly Action[] = [
   traffic,
   windows,
   doctor,
+  probe,
   audit,
 ];
 

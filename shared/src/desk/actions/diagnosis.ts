@@ -153,7 +153,10 @@ export const doctor = action({
         ]),
       empty: 'No check was skipped.',
     },
-    links(!input.all && link('Show all checks', 'doctor', { ...input, all: true })),
+    links(
+      !input.all && link('Show all checks', 'doctor', { ...input, all: true }),
+      link('Probe the functions', 'doctor probe', { consumer: input.consumer }),
+    ),
   ],
   exitCode: (diagnosis) => (hasPassed(diagnosis) ? 0 : 1),
 });

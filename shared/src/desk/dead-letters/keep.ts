@@ -15,6 +15,7 @@ import { ack } from '../../outcome.ts';
 import { decodeMessage } from '../../stored-message.ts';
 import { parseTimestamp } from '../../timestamp.ts';
 import type { Desk } from '../core/desk.ts';
+import { keepReceipt, probeKeyOf } from './probe-message.ts';
 import { asRepeatable } from './resend.ts';
 import { storeParts } from '../core/stored-messages.ts';
 import {
@@ -53,6 +54,8 @@ export function keepDeadLetters(desk: Desk): Handler {
     const copy = `${delivered.id}/${delivered.publishTime.getTime()}`;
     const message = asRepeatable(unwrap(delivered), `dead-letter/${copy}`);
     const cause = causeOf(desk, delivered.attributes, context.consumer);
+    const probe = probeKeyOf(message);
+    if (probe !== undefined) return keepReceipt(desk, probe, cause).then(() => ack());
     const id = deadLetterId(cause.consumer, message);
     const arrival = { ...cause, group: groupOf(cause), state: 'open', lastSeenMs: nowMs } as const;
     const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + ENDED_KEPT_MS } as const;

@@ -77,10 +77,13 @@ async function collect(check: AsyncIterable<Judgement>): Promise<readonly Judgem
   try {
     for await (const judgement of check) judgements.push(judgement);
   } catch (error) {
-    judgements.push((isNotReadable(error) ? skipped : unanswered)(textOf(error)));
+    judgements.push(judgeError(error));
   }
   return judgements;
 }
+
+export const judgeError = (error: unknown): Judgement =>
+  (isNotReadable(error) ? skipped : unanswered)(textOf(error));
 
 const unanswered = (why: string): Judgement =>
   fail(

@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { guarded } from '../../guarded.ts';
+import { forward } from '../../publish/forward.ts';
+import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
+import { newProbe } from '../dead-letters/probe-message.ts';
+import type { Diagnosis } from '../diagnosis/doctor.ts';
+import { perform } from '../perform.ts';
+
+async function probe({ desk, clock }: DeskWorld, consumer: string): Promise<string> {
+  const { result, exitCode } = await clock.until(perform(desk, EDITOR, 'doctor probe', { consumer }));
+  const [{ status, text } = assert.fail()] = (result as Diagnosis).findings;
+  return `${exitCode} ${status} ${text}`;
+}
+
+function serveWithoutLedger({ subscribers, desk: { publisher } }: DeskWorld, consumer: string): void {
+  const handler = guarded(forward(topicOf('out')), { publisher, deadLetterTopic: topicOf('dead') });
+  subscribers.set(topicOf(`${consumer}-return`), [consumer, handler]);
+}
+
+test('a probe is answered, is not forwarded, and leaves neither a dead letter nor a schedule', async () => {
+  const world = deskWorld();
+  serveWithoutLedger(world, 'plain');
+  assert.match(await probe(world, 'shop'), /^0 ok .*ledger/);
+  assert.match(await probe(world, 'plain'), /^0 ok .*dead-letter topic/);
+  assert.deepEqual(
+    world.published.map(({ topic }) => topic),
+    ['shop-return', 'plain-return', 'dead'].map(topicOf),
+  );
+  const { schedules } = await world.ask<{ schedules: unknown[] }>('schedules list');
+  assert.deepEqual([world.effects, await world.list(), schedules], [[], [], []]);
+});
+
+test('a probe fails where the function is down or not as described, and where dead letters are not stored', async () => {
+  const world = deskWorld();
+  world.subscribers.delete(topicOf('shop-return'));
+  assert.match(await probe(world, 'shop'), /^1 fail .*did not answer the probe within 30 s/);
+  serveWithoutLedger(world, 'shop');
+  assert.match(await probe(world, 'shop'), /^1 fail .*SCHEDULE_KEY_UNSUPPORTED/);
+  serveWithoutLedger(world, 'plain');
+  world.subscribers.delete(topicOf('dead'));
+  assert.match(await probe(world, 'plain'), /^1 fail .*did not answer/);
+});
+
+test('a function without a return topic is sent nothing, and does not pass', async () => {
+  const world = deskWorld();
+  Object.assign(world.desk.description.functions[0]!, { returnTopic: undefined });
+  assert.match(await probe(world, 'shop'), /^1 skipped /);
+  assert.deepEqual(world.published, []);
+});
+
+test('a dead letter with data is stored although it has the attributes of a probe', async () => {
+  const world = deskWorld();
+  await world.publish('dead', 'an order', newProbe('-').message.attributes);
+  assert.equal((await world.list()).length, 1);
+});

@@ -1,0 +1,76 @@
+/**
+ * Sends one message to each function through its return topic, and waits until a store shows that the function has
+ * handled it. The doctor infers from settings that a delivery would work; this makes one.
+ */
+import { sleep } from '../../clock.ts';
+import { entryId } from '../../schedules/entry.ts';
+import { action } from '../core/action.ts';
+import { functionsOf } from '../core/deployment.ts';
+import type { DescribedFunction } from '../core/description.ts';
+import type { Desk } from '../core/desk.ts';
+import * as parameter from '../core/parameters.ts';
+import { rounded } from '../core/traffic.ts';
+import { findReceipt, newProbe } from '../dead-letters/probe-message.ts';
+import { fail, type Judgement, ok, skipped } from '../diagnosis/checks/check.ts';
+import { judgeError } from '../diagnosis/doctor.ts';
+import { problemBlocks, tallyOf } from './diagnosis.ts';
+
+const LOOK_AGAIN_MS = 250;
+
+export const probe = action({
+  name: 'doctor probe',
+  title: 'Probe the functions',
+  summary: 'Sends each function one message that it does not forward, and says whether it was handled.',
+  role: 'operator',
+  parameters: {
+    consumer: parameter.text('only this function'),
+    waitSeconds: parameter.withDefault(parameter.whole('how long a function has, up to 300', 1, 300), 30),
+  },
+  async run(desk, { consumer, waitSeconds }) {
+    const probing = functionsOf(desk.description, consumer).map(async (described) => ({
+      check: 'probe',
+      consumers: [described.consumer],
+      ...(await probeOne(desk, described, waitSeconds).catch(judgeError)),
+    }));
+    return { findings: await Promise.all(probing) };
+  },
+  view: ({ findings }) => [
+    ...problemBlocks(findings),
+    {
+      kind: 'table',
+      title: 'Probes',
+      columns: ['Function', 'Result', 'Found'],
+      rows: findings.map(({ consumers, status, text }) => [consumers.join(), status, text]),
+      empty: 'The description has no function.',
+    },
+  ],
+  outcome: ({ findings }) => tallyOf(findings),
+  exitCode: ({ findings }) => (findings.every(({ status }) => status === 'ok') ? 0 : 1),
+});
+
+async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: number): Promise<Judgement> {
+  const { clock } = desk;
+  const { consumer, source, returnTopic, delays } = described;
+  if (returnTopic === undefined)
+    return skipped(`${consumer} has no returnTopic, and its source topic may have other subscribers.`);
+  const ledger = delays && delays.ledger !== 'off' ? desk.storesOf(described).ledger : undefined;
+  const remedy = `Run the doctor, and read the log of ${consumer}${ledger ? '' : ' and of the function dead-letters'}.`;
+  const { key, message } = newProbe(returnTopic);
+  const beganAt = clock.monotonic();
+  const seconds = (): number => rounded((clock.monotonic() - beganAt) / 1_000);
+  await desk.publisher.publish(message);
+  do {
+    await sleep(clock, LOOK_AGAIN_MS);
+    if ((await ledger?.read(entryId({ consumer, source, key })))?.entry !== undefined)
+      return ok(`${consumer} wrote the probe to its ledger within ${seconds()} s.`);
+    const { reason } = (await findReceipt(desk, key)) ?? {};
+    if (reason === undefined) continue;
+    return ledger === undefined && EXPECTED_REASONS.includes(reason)
+      ? ok(`${consumer} returned the probe through its dead-letter topic within ${seconds()} s.`)
+      : fail(`The probe of ${consumer} ended with ${reason}.`, remedy);
+  } while (seconds() < waitSeconds);
+  return fail(`${consumer} did not answer the probe within ${waitSeconds} s.`, remedy);
+}
+
+/** The second is that of `fifo` under `STRICT_ATTRIBUTES`, which refuses a message without a number. */
+const EXPECTED_REASONS = ['SCHEDULE_KEY_UNSUPPORTED', 'ATTRIBUTE_REFUSED'];

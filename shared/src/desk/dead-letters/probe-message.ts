@@ -1,0 +1,34 @@
+/**
+ * The message of a probe: the cancel of a schedule that does not exist. By the wire contract no function forwards it. One
+ * that keeps schedules records it in its ledger, and any other one dead-letters it.
+ *
+ * Such a dead letter becomes a receipt, which no list shows, which opens no alert, and which expires.
+ */
+import { randomUUID } from 'node:crypto';
+import { ATTRIBUTE } from '../../attributes.ts';
+import type { Message, OutgoingMessage } from '../../message.ts';
+import type { Desk } from '../core/desk.ts';
+import { create } from '../core/stored-messages.ts';
+
+const KEY = /^desk-probe-[0-9a-f-]{36}$/;
+const KEPT_MS = 86_400_000;
+
+type Receipt = Readonly<{ reason: string }>;
+
+export function newProbe(topic: string): Readonly<{ key: string; message: OutgoingMessage }> {
+  const key = `desk-probe-${randomUUID()}`;
+  const attributes = { [ATTRIBUTE.scheduleKey]: key, [ATTRIBUTE.cancel]: 'true' };
+  return { key, message: { topic, data: new Uint8Array(), attributes } };
+}
+
+/** Undefined for any other message. One with data is never a probe, so the key cannot hide a real dead letter. */
+export function probeKeyOf({ attributes, data }: Message): string | undefined {
+  const key = attributes[ATTRIBUTE.scheduleKey] ?? '';
+  return KEY.test(key) && attributes[ATTRIBUTE.cancel] === 'true' && data.length === 0 ? key : undefined;
+}
+
+export const keepReceipt = ({ records, clock }: Desk, key: string, { reason }: Receipt): Promise<void> =>
+  create(records, { collection: 'plans', id: key, value: { reason }, expiresAtMs: clock.now() + KEPT_MS });
+
+export const findReceipt = async ({ records }: Desk, key: string): Promise<Receipt | undefined> =>
+  (await records.get<Receipt>('plans', key))?.value;
