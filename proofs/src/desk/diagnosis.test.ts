@@ -1,4 +1,4 @@
-/** Doctor, windows and traffic over the answers of Google's APIs: each check and each code is broken once. */
+/** Doctor, windows and traffic over hand-written answers of Google's APIs: each check and each code is broken once. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -6,6 +6,7 @@ import { CHECKS, diagnose, hasPassed } from '../../../shared/src/desk/diagnosis/
 import { readTraffic } from '../../../shared/src/desk/core/traffic.ts';
 import { proveWindows } from '../../../shared/src/desk/diagnosis/windows.ts';
 import { storeUnavailable } from '../../../shared/src/errors.ts';
+import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
 import { type Change, deploymentAfter, NOW } from './google-answers.ts';
 
 const without =
@@ -23,22 +24,39 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['subscription.expiry', /^warn .*dead-sub/, (w) => (w.deadLetters.expirationPolicy = { ttl: '2678400s' })],
   ['subscription.push', /^fail .*no endpoint/, (w) => (w.subscription.pushConfig.pushEndpoint = '')],
   ['subscription.push', /^fail .*audience/, (w) => (w.subscription.pushConfig.oidcToken.audience = 'x')],
+  [
+    'subscription.push',
+    /^fail .*bare data/,
+    (w) => Object.assign(w.subscription.pushConfig, { noWrapper: {} }),
+  ],
+  ['subscription.exists', /^fail .*no longer/, (w) => Object.assign(w.subscription, { detached: true })],
   ['subscription.settings', /^warn .*120s instead of 90s/, (w) => (w.subscription.ackDeadlineSeconds = 120)],
   ['topic.subscribed', /^fail .*out does not exist/, (w) => (w.refusal = [/out\/subscriptions/, 404])],
   ['topic.subscribed', /^fail .*dead has no subscription/, (w) => (w.refusal = [/dead\/subscriptions/, 200])],
   ['topic.ordering', /^warn .*loses the order/, (w) => (w.subscriber.enableMessageOrdering = false)],
   ['function.serving', /^fail .*not ready/, (w) => (w.service.terminalCondition.state = 'CONDITION_FAILED')],
+  [
+    'function.serving',
+    /^fail .*0 instances/,
+    (w) => Object.assign(w.service, { scaling: { scalingMode: 'MANUAL', manualInstanceCount: 0 } }),
+  ],
+  ['function.serving', /^warn .*100 % .*orders-2/, (w) => (w.service.latestReadyRevision += '0')],
   ['function.variables', /^fail .*in DEDUP_RETENTION/, set({ DEDUP_RETENTION: '9d' })],
   ['queue.running', /^fail .*paused/, (w) => (w.queue.state = 'PAUSED')],
   ['queue.running', /^fail .*no answer/, (w) => (w.refusal = [/queues\/delay$/, 503])],
+  ['queue.running', /^fail .*no answer/, (w) => (w.refusal = [/cloudtasks/, 403, 'BILLING_DISABLED'])],
+  ['queue.retries', /^fail /, (w) => Object.assign(w.queue.retryConfig, { maxRetryDuration: '60s' })],
   ['queue.retries', /^fail .*limits/, (w) => (w.queue.retryConfig.maxAttempts = 100)],
   ['republisher.serving', /^fail .*disabled/, (w) => (w.application.servingStatus = 'USER_DISABLED')],
+  ['republisher.answers', /^warn .*delay fail/, (w) => (w.metrics['task_attempt_count'] = [0.5])],
   ['republisher.accepts', /^fail .*ALLOWED_TOPICS/, (w) => (w.republisher.ALLOWED_TOPICS = 'out')],
   ['republisher.accepts', /^fail .*DELAY_QUEUES/, (w) => (w.republisher.DELAY_QUEUES += '-2')],
   ['republisher.accepts', /^fail .*OIDC_AUDIENCE/, set({ REPUBLISHER_URL: 'https://example.com' })],
   ['sweep.running', /^fail .*paused/, (w) => (w.job.state = 'PAUSED')],
   ['sweep.running', /^fail .*not run since/, (w) => (w.job.lastAttemptTime = '2030-01-31T07:00:00Z')],
   ['sweep.running', /^fail .*code 4/, (w) => (w.job.status = { code: 4 })],
+  ['sweep.running', /^fail .*deployment again/, (w) => (w.job.state = 'UPDATE_FAILED')],
+  ['alerts', /^warn No alert/, (w) => Object.assign(w.alert, { validity: { code: 3 } })],
   ['alerts', /^warn No alert/, (w) => (w.alert.enabled = false)],
   ['alerts', /^warn .*channel/, (w) => (w.alert.notificationChannels = [])],
   ['claims.answer', /^fail .*is down/, (w) => (w.claim = () => Promise.reject(storeUnavailable('is down')))],
@@ -56,14 +74,31 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['redis.flushed', /^fail /, (w) => (w.redis.markedAtMs = undefined)],
   ['redis.flushed', /^warn .*before 2030-01-31T08/, (w) => (w.redis.markedAtMs = NOW)],
   ['iam.invoke', /^fail .*sweep@.* call orders/, (w) => w.grants.service.members.pop()],
+  [
+    'iam.invoke',
+    /^fail .*tasks@.* call republisher/,
+    (w) => {
+      w.republisherService = 'projects/shop/locations/us-west1/services/republisher';
+      w.environment['REPUBLISHER_SERVICE_ACCOUNT'] = 'tasks@shop.iam.gserviceaccount.com';
+    },
+  ],
   ['iam.publish', /^fail .*publish to out/, (w) => w.grants.target.members.pop()],
   ['iam.publish', /^warn .*custom role/, (w) => (w.grants.target.role = 'projects/shop/roles/own')],
   ['iam.store', /^fail .*Firestore/, (w) => (w.grants.project.role = 'roles/datastore.viewer')],
-  ['iam.enqueue', /^fail .*enqueue/, (w) => w.grants.queue.members.pop()],
+  ['iam.store', /^fail .*Firestore in other/, set({ FIRESTORE_DATABASE: 'other' })],
+  ['iam.store', /^fail .*republisher@/, (w) => w.grants.project.members.pop()],
+  ['iam.enqueue', /^fail .*run@.*enqueue/, (w) => w.grants.queue.members.shift()],
+  ['iam.enqueue', /^fail .*in wake/, set({ WAKE_QUEUE: 'projects/shop/locations/us-west1/queues/wake' })],
+  ['iam.enqueue', /^fail .*republisher@.*enqueue/, (w) => w.grants.queue.members.pop()],
   ['iam.enqueue', /^fail .*act as/, (w) => w.grants.account.members.pop()],
   ['iam.dead-lettering', /^fail .*acknowledge/, (w) => w.grants.subscription.members.pop()],
+  ['iam.callers', /^fail .*not check/, (w) => Object.assign(w.service, { invokerIamDisabled: true })],
   ['iam.callers', /^fail allUsers/, (w) => w.grants.service.members.push('allUsers')],
-  ['iam.callers', /^warn .*run@/, (w) => (w.grants.project.role = 'roles/run.invoker')],
+  [
+    'iam.callers',
+    /^warn .*run@/,
+    (w) => Object.assign(w.grants.project, { role: 'roles/run.invoker', condition: {} }),
+  ],
   ['topic.return', /^fail .*out-sub/, (w) => w.returns.push('projects/shop/subscriptions/out-sub')],
   ['dead-letters.taken', /^warn .*dead-sub/, (w) => (w.metrics['oldest_unacked_message_age'] = [601])],
   [
@@ -98,6 +133,42 @@ test('each check finds what is broken, and says what to do', async (t) => {
   t.diagnostic(`${Object.keys(CHECKS).length} checks, broken in ${BREAKS.length} ways`);
 });
 
+test("every request only reads, and requests and answers fit Google's discovery documents", {
+  skip: NO_DOCUMENTS,
+}, async (t) => {
+  const healthy = deploymentAfter();
+  const deployments = [healthy, ...BREAKS.map(([, , change]) => deploymentAfter(change))];
+  await Promise.all([readTraffic(healthy), ...deployments.map((deployment) => diagnose(deployment))]);
+  const distinct = new Map(
+    deployments.flatMap(({ answered }) => answered).map((one) => [JSON.stringify(one), one]),
+  );
+  const methods = new Set([...distinct.values()].map(assertDescribed));
+  for (const id of methods) assert.match(id, /\.(get|list|getIamPolicy)$/);
+  t.diagnostic(`${distinct.size} different answers of ${methods.size} methods`);
+
+  const queue = healthy.answered.find(({ url }) => url.endsWith('queues/delay'))!;
+  assert.throws(() => assertDescribed({ ...queue, answer: { state: 'STOPPED' } }), /cannot be STOPPED/);
+  assert.throws(() => assertDescribed({ ...queue, answer: { status: 'PAUSED' } }), /is not described/);
+});
+
+test('without any permission each check that reads something is skipped', async () => {
+  const denied = () => Promise.reject(storeUnavailable('may not read', { code: 7 }));
+  const { findings } = await diagnose({
+    ...deploymentAfter((w) => (w.refusal = [/./, 403, 'IAM_PERMISSION_DENIED'])),
+    storesOf: () => ({
+      claim: denied,
+      redis: denied,
+      counters: { read: denied },
+      ledger: { read: denied },
+      streams: { read: denied, held: denied, list: denied },
+    }),
+  });
+  assert.deepEqual(
+    new Set(findings.map(({ check, status }) => `${check} ${status}`)),
+    new Set(Object.keys(CHECKS).map((id) => `${id} ${id === 'republisher.accepts' ? 'ok' : 'skipped'}`)),
+  );
+});
+
 test('without the permission for an API its checks are skipped, and the others go on', async () => {
   const healthy = deploymentAfter();
   await diagnose(healthy);
@@ -118,10 +189,13 @@ test('without the permission for an API its checks are skipped, and the others g
 });
 
 test('what the doctor cannot verify is not ok: a condition, an old sample, a run without any permission', async () => {
-  const conditional = deploymentAfter((w) => (w.grants.project.role += '_withcond_2b17cc25'));
+  const conditional = deploymentAfter((w) => {
+    w.grants.project.condition.expression += ' && request.time.getHours() < 8';
+    w.grants.target.role += '_withcond_2b17cc25';
+  });
   const later = await diagnose({ ...conditional, clock: { ...conditional.clock, now: () => NOW + 360_000 } });
   const skipped = later.findings.filter(({ status }) => status === 'skipped').map(({ check }) => check);
-  assert.deepEqual(skipped, ['dead-letters.taken', 'iam.store']);
+  assert.deepEqual(skipped, ['dead-letters.taken', 'iam.publish', 'iam.store', 'iam.store']);
   assert.equal(hasPassed(later), true);
   assert.equal(hasPassed(await diagnose(deploymentAfter((w) => (w.refusal = [/./, 403])))), false);
 });

@@ -1,6 +1,8 @@
 /**
- * A healthy deployment, as its description and as the answers of Google's REST APIs by URL. The answers are written after
- * the API references; the fields of Firestore are those that the Terraform module declares. A test breaks one thing.
+ * A healthy deployment, as its description and as the answers of Google's REST APIs by URL. A test breaks one thing.
+ *
+ * The answers are written by hand, not recorded, and have only the fields that the desk reads. diagnosis.test.ts holds them
+ * against Google's discovery documents. The fields of Firestore are those that the Terraform module declares.
  */
 import { readFileSync } from 'node:fs';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
@@ -9,6 +11,7 @@ import { googleCloud } from '../../../shared/src/desk/diagnosis/rest-cloud.ts';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import type { ListedStream } from '../../../shared/src/order/stream-store.ts';
+import type { Exchange } from './discovery.ts';
 
 export const NOW = Date.parse('2030-01-31T08:00:00Z');
 const P = 'projects/shop';
@@ -68,6 +71,7 @@ export function healthyWorld() {
     },
     sweep: { every: '1m', job: `${L}/jobs/orders-sweep`, account: email('sweep') },
     republisher: { ALLOWED_TOPICS: 'orders', DELAY_QUEUES: `${L}/queues/delay` },
+    republisherService: 'apps/shop/services/republisher',
     subscription: {
       topic: `${P}/topics/orders`,
       ackDeadlineSeconds: 90,
@@ -88,6 +92,8 @@ export function healthyWorld() {
     application: { servingStatus: 'SERVING' },
     service: {
       createTime: '2030-01-01T00:00:00Z',
+      latestReadyRevision: `${L}/services/orders/revisions/orders-2`,
+      traffic: [{ revision: 'orders-2', percent: 100 }],
       terminalCondition: { state: 'CONDITION_SUCCEEDED' },
       template: {
         containers: [
@@ -108,13 +114,16 @@ export function healthyWorld() {
       conditions: [{ conditionThreshold: { filter: 'resource.labels.subscription_id = "orders-sub"' } }],
     },
     grants: {
-      project: grant('datastore.user', 'run'),
+      project: {
+        ...grant('datastore.user', 'run', 'republisher'),
+        condition: { expression: `resource.name == "${P}/databases/(default)"` },
+      },
       service: grant('run.invoker', 'push', 'sweep'),
       source: grant('pubsub.publisher', 'republisher'),
       target: grant('pubsub.publisher', 'run'),
       dead: grant('pubsub.publisher', 'run', AGENT),
       subscription: grant('pubsub.subscriber', AGENT),
-      queue: grant('cloudtasks.enqueuer', 'run'),
+      queue: grant('cloudtasks.enqueuer', 'run', 'republisher'),
       account: grant('iam.serviceAccountUser', 'run'),
     },
     /** By the last part of a metric's type, in its own unit; one value a minute, the newest first. */
@@ -123,8 +132,8 @@ export function healthyWorld() {
       task_attempt_delays: [300],
       oldest_unacked_message_age: [0],
     } as Record<string, number[]>,
-    /** URLs that are answered with this status. */
-    refusal: undefined as readonly [RegExp, number] | undefined,
+    /** URLs that are answered with this status, and this reason of `google.rpc.ErrorInfo`. */
+    refusal: undefined as readonly [RegExp, number, string?] | undefined,
     ref,
     stream: { ref, state: { ...freshStream(8), epoch: 'e' }, version: '1', nowMs: NOW } as ListedStream,
     counter: { next: 8, epoch: 'e' },
@@ -139,9 +148,13 @@ export function healthyWorld() {
 function answersOf(world: World, query: URLSearchParams): Readonly<Record<string, object>> {
   const policy = (of: keyof World['grants']) => ({ bindings: [world.grants[of]] });
   const [, metric = ''] = /\/(\w+)"/.exec(query.get('filter') ?? '') ?? [];
-  const points = world.metrics[metric]?.map((doubleValue, minutes) => ({
+  const points = world.metrics[metric]?.map((value, minutes) => ({
     interval: { endTime: new Date(NOW - minutes * 60_000).toISOString() },
-    value: { doubleValue },
+    // The maximum of an integer metric is an integer, which JSON gives as a text.
+    value:
+      query.get('aggregation.perSeriesAligner') === 'ALIGN_MAX'
+        ? { int64Value: String(value) }
+        : { doubleValue: value },
   }));
   return {
     [`GET pubsub/v1/${P}/subscriptions/orders-sub`]: world.subscription,
@@ -164,6 +177,8 @@ function answersOf(world: World, query: URLSearchParams): Readonly<Record<string
     [`GET monitoring/v3/${P}/timeSeries`]: points === undefined ? {} : { timeSeries: [{ points }] },
     [`POST cloudresourcemanager/v1/${P}:getIamPolicy`]: policy('project'),
     [`GET run/v2/${L}/services/orders:getIamPolicy`]: policy('service'),
+    [`GET run/v2/${L}/services/republisher:getIamPolicy`]: {},
+    [`POST cloudtasks/v2/${L}/queues/wake:getIamPolicy`]: {},
     [`GET pubsub/v1/${P}/topics/orders:getIamPolicy`]: policy('source'),
     [`GET pubsub/v1/${P}/topics/out:getIamPolicy`]: policy('target'),
     [`GET pubsub/v1/${P}/topics/dead:getIamPolicy`]: policy('dead'),
@@ -173,14 +188,20 @@ function answersOf(world: World, query: URLSearchParams): Readonly<Record<string
   };
 }
 
-export const descriptionOf = ({ environment, planned, sweep, republisher }: World): string =>
+export const descriptionOf = ({
+  environment,
+  planned,
+  sweep,
+  republisher,
+  republisherService,
+}: World): string =>
   JSON.stringify({
     version: 1,
     project: 'shop',
     projectNumber: '1',
     republisher: {
       environment: republisher,
-      service: 'apps/shop/services/republisher',
+      service: republisherService,
       account: email('republisher'),
     },
     functions: [
@@ -202,27 +223,32 @@ export const descriptionOf = ({ environment, planned, sweep, republisher }: Worl
 
 export type Change = (world: World) => unknown;
 
-/** `calls` has each request that Google was sent. */
+/** `calls` has each request that Google was sent, and `answered` those that it did not refuse. */
 export function deploymentAfter(
   change: Change = () => undefined,
-): Deployment & Readonly<{ calls: string[] }> {
+): Deployment & Readonly<{ calls: string[]; answered: Exchange[] }> {
   const world = healthyWorld();
   change(world);
   const calls: string[] = [];
+  const answered: Exchange[] = [];
   const unasked = () => Promise.reject(new Error('only a look-up reads this'));
   return {
     calls,
+    answered,
     description: parseDescription(descriptionOf(world)),
     clock: { ...systemClock(), now: () => NOW },
-    cloud: googleCloud(async (url, { method }) => {
+    cloud: googleCloud(async (url, request) => {
       calls.push(url);
       const { hostname, pathname, searchParams } = new URL(url);
-      if (world.refusal?.[0].test(url))
-        return Response.json({ error: { message: 'refused' } }, { status: world.refusal[1] });
-      const body = answersOf(world, searchParams)[
-        `${method} ${hostname.replace('.googleapis.com', '')}${pathname}`
+      const [refused, status = 400, reason] = world.refusal ?? [];
+      if (refused?.test(url))
+        return Response.json({ error: { message: 'refused', details: [{ reason }] } }, { status });
+      const answer = answersOf(world, searchParams)[
+        `${request.method} ${hostname.replace('.googleapis.com', '')}${pathname}`
       ];
-      return Response.json(body ?? {}, { status: body === undefined ? 400 : 200 });
+      if (answer === undefined) return Response.json({}, { status: 400 });
+      answered.push({ ...request, url, answer });
+      return Response.json(answer);
     }),
     storesOf: () => ({
       claim: world.claim,

@@ -10,6 +10,7 @@ import { firestoreClaims } from '../../../shared/src/dedup/firestore.ts';
 import { identify } from '../../../shared/src/dedup/identity.ts';
 import { redisClaims } from '../../../shared/src/dedup/redis.ts';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
+import { diagnose } from '../../../shared/src/desk/diagnosis/doctor.ts';
 import { lookUp } from '../../../shared/src/desk/diagnosis/lookup.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
 import type { Message } from '../../../shared/src/message.ts';
@@ -97,6 +98,18 @@ async function followLife(
   }
 }
 
+/** The store itself refuses the desk's account, and the doctor does not take that for an outage. */
+async function assertSkipped(desk: ReturnType<typeof deskOver>): Promise<void> {
+  const cloud = { read: async () => undefined, series: async () => [] };
+  const { findings } = await diagnose({ ...desk, cloud });
+  const ofStore = findings.filter(({ check }) => /^(claims|redis)\./.test(check));
+  assert.deepEqual(
+    new Set(ofStore.map(({ status }) => status)),
+    new Set(['skipped']),
+    JSON.stringify(ofStore),
+  );
+}
+
 test('tells each state of a claim in Firestore', async (t) => {
   const firestore = new Firestore({ projectId: project });
   t.after(() => firestore.terminate());
@@ -115,6 +128,9 @@ test('tells each state of a claim in Redis, whose records are packed', {
     for (const key of await redis.keys('*')) await redis.pexpire(key, (await redis.pttl(key)) - ms);
   };
   await followLife(desk, redisClaims(redis, { clock }), pass, 'no record');
+
+  await redis.acl('SETUSER', 'stranger', 'on', 'nopass', '+@connection', '+info');
+  await assertSkipped(deskOver(t, 'redis', { REDIS_URL: `redis://stranger:any@127.0.0.1:${port}` }));
 });
 
 test('tells each state of a claim in Postgres', {
@@ -126,6 +142,11 @@ test('tells each state of a claim in Postgres', {
   const database = await claimsDatabase(config, close);
   t.after(database.close);
   await followLife(desk, database.open({ clock }), database.pass);
+
+  await database.pool.query('create role stranger login');
+  await assertSkipped(
+    deskOver(t, 'postgres', { POSTGRES_URL: url.replace(`//${config.user}`, '//stranger') }),
+  );
 });
 
 test('answers unknown for a store that it cannot reach, and refuses what is no question', async (t) => {

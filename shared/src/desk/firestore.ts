@@ -60,8 +60,11 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   const publisher = pubsubPublisher(pubsub);
   const claims = claimReaders(environment, clock);
   // The client of Pub/Sub has the caller's credentials, with the scope that every API of Google Cloud takes.
-  const send: Send = async (url, request) =>
-    fetch(url, { ...request, headers: await pubsub.auth.getRequestHeaders(url) });
+  const send: Send = async (url, request) => {
+    const headers = new Headers(await pubsub.auth.getRequestHeaders(url));
+    if (request.body !== undefined) headers.set('content-type', 'application/json');
+    return fetch(url, { ...request, headers });
+  };
   const database = lazyDatabase(environment);
   return {
     description,

@@ -14,7 +14,11 @@ type Subscription = Readonly<{
   expirationPolicy?: { ttl?: string };
   retryPolicy?: { minimumBackoff?: string; maximumBackoff?: string };
   deadLetterPolicy?: { deadLetterTopic?: string; maxDeliveryAttempts?: number };
-  pushConfig?: { pushEndpoint?: string; oidcToken?: { serviceAccountEmail?: string; audience?: string } };
+  pushConfig?: {
+    pushEndpoint?: string;
+    oidcToken?: { serviceAccountEmail?: string; audience?: string };
+    noWrapper?: { writeMetadata?: boolean };
+  };
 }>;
 
 type Field = Readonly<{
@@ -38,6 +42,10 @@ export type Resources = Readonly<{
   /** Of Cloud Run. */
   service: {
     createTime?: string;
+    invokerIamDisabled?: boolean;
+    scaling?: { scalingMode?: string; manualInstanceCount?: number };
+    latestReadyRevision?: string;
+    traffic?: readonly { revision?: string; percent?: number }[];
     terminalCondition?: { state?: string; message?: string };
     template?: { containers?: readonly { env?: readonly { name: string; value?: string }[] }[] };
   };
@@ -48,15 +56,25 @@ export type Resources = Readonly<{
   alerts: {
     alertPolicies?: readonly {
       enabled?: boolean;
+      validity?: { code?: number };
       notificationChannels?: readonly string[];
       conditions?: unknown;
     }[];
   };
   /** By the name of a project, topic, subscription, queue, service or service account. */
-  policy: { bindings?: readonly { role: string; members?: readonly string[] }[] };
+  policy: {
+    bindings?: readonly { role: string; members?: readonly string[]; condition?: { expression?: string } }[];
+  };
 }>;
 
-export type SeriesName = 'backlog' | 'oldest' | 'acknowledged' | 'retried' | 'handling' | 'lateness';
+export type SeriesName =
+  | 'backlog'
+  | 'oldest'
+  | 'acknowledged'
+  | 'retried'
+  | 'handling'
+  | 'lateness'
+  | 'failedTasks';
 export type Point = readonly [atMs: number, value: number];
 export type Period = Readonly<{ fromMs: number; toMs: number; stepMs: number }>;
 
@@ -64,7 +82,7 @@ export type Period = Readonly<{ fromMs: number; toMs: number; stepMs: number }>;
 export type Cloud = Readonly<{
   /** Undefined where the resource does not exist. */
   read<Kind extends keyof Resources>(kind: Kind, name: string): Promise<Resources[Kind] | undefined>;
-  /** Of a subscription, `lateness` of a queue; the oldest point first. Times are in seconds, rates per second. */
+  /** Of a subscription, `lateness` and `failedTasks` of a queue; the oldest point first. Times are in seconds, rates per second. */
   series(series: SeriesName, name: string, period: Period): Promise<readonly Point[]>;
 }>;
 

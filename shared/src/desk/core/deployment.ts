@@ -62,6 +62,9 @@ const PERMISSION_DENIED = 7;
 
 export const isNotReadable = (error: unknown): boolean =>
   codeOf(error) === 'NOT_READABLE' ||
+  codeOf(error) === 'STORE_DENIED' ||
+  // The first word of an error of Redis is its code.
+  (error instanceof Error && error.message.startsWith('NOPERM ')) ||
   propertyOf(error, 'code') === PERMISSION_DENIED ||
   (error instanceof Error && isNotReadable(error.cause));
 

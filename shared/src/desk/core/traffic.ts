@@ -84,7 +84,7 @@ export async function pointsOf(
 ): Promise<readonly Point[]> {
   const [toMs, lengthMs] = [clock.now(), toMilliseconds(period)];
   const stepMs = Math.ceil(lengthMs / MOST_POINTS / MINUTE_MS) * MINUTE_MS;
-  const names = series === 'lateness' ? (delays?.queues ?? []) : [source];
+  const names = series === 'lateness' || series === 'failedTasks' ? (delays?.queues ?? []) : [source];
   const all = await Promise.all(
     names.map((name) => cloud.series(series, name, { fromMs: toMs - lengthMs, toMs, stepMs })),
   );

@@ -7,18 +7,19 @@ import { propertyOf } from '../../shown-value.ts';
 import type { Cloud, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
 import { idOf, notReadable } from '../core/deployment.ts';
 
-/** `fetch`, with the caller's credentials where the server needs them. */
+/** `fetch`, with the caller's credentials where the server needs them. A body is JSON. */
 export type Send = (
   url: string,
-  request: Readonly<{ method: string; signal: AbortSignal }>,
+  request: Readonly<{ method: string; signal: AbortSignal; body?: string }>,
 ) => Promise<Response>;
 
-type Call = readonly [method: 'GET' | 'POST', url: string];
+type Call = readonly [method: 'GET' | 'POST', url: string, body?: object];
 type Body = Readonly<Record<string, unknown>>;
 
 const CALL_MS = 10_000;
 const google = (api: string, path: string): string => `https://${api}.googleapis.com/${path}`;
 const OWN_SETTINGS = encodeURIComponent('indexConfig.usesAncestorConfig=false OR ttlConfig:*');
+const WITH_CONDITIONS = { options: { requestedPolicyVersion: 3 } };
 
 const CALLS: Readonly<Record<keyof Resources, (name: string) => Call>> = {
   subscription: (name) => ['GET', google('pubsub', `v1/${name}`)],
@@ -37,7 +38,8 @@ const CALLS: Readonly<Record<keyof Resources, (name: string) => Call>> = {
   policy(name) {
     const path = `${name}:getIamPolicy`;
     const collection = name.split('/').at(-2);
-    if (collection === 'projects') return ['POST', google('cloudresourcemanager', `v1/${path}`)];
+    if (collection === 'projects')
+      return ['POST', google('cloudresourcemanager', `v1/${path}`), WITH_CONDITIONS];
     if (collection === 'serviceAccounts') return ['POST', google('iam', `v1/${path}`)];
     if (collection === 'queues') return ['POST', google('cloudtasks', `v2/${path}`)];
     return ['GET', collection === 'services' ? google('run', `v2/${path}`) : google('pubsub', `v1/${path}`)];
@@ -65,6 +67,12 @@ const METRICS: Readonly<Record<SeriesName, Metric>> = {
     align: 'DELTA',
     reduce: 'PERCENTILE_95',
     perSecond: 1e3,
+  },
+  failedTasks: {
+    type: 'cloudtasks.googleapis.com/queue/task_attempt_count',
+    align: 'RATE',
+    reduce: 'SUM',
+    only: 'metric.labels.response_code != "ok"',
   },
 };
 
@@ -129,8 +137,9 @@ function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: 
 }
 
 /** One body in which the lists of all pages are joined. */
-async function allPages(send: Send, [method, url]: Call, what: string): Promise<Body | undefined> {
-  const page = await onePage(send, [method, url], what);
+async function allPages(send: Send, call: Call, what: string): Promise<Body | undefined> {
+  const [method, url] = call;
+  const page = await onePage(send, call, what);
   const token = page?.['nextPageToken'];
   if (page === undefined || typeof token !== 'string' || token === '') return page;
   const next = new URL(url);
@@ -142,12 +151,23 @@ async function allPages(send: Send, [method, url]: Call, what: string): Promise<
   return joined;
 }
 
-async function onePage(send: Send, [method, url]: Call, what: string): Promise<Body | undefined> {
-  const response = await send(url, { method, signal: AbortSignal.timeout(CALL_MS) });
+/** Google answers 403 for these too, and they are outages, not missing permissions: google/api/error_reason.proto. */
+const SWITCHED_OFF: readonly unknown[] = ['SERVICE_DISABLED', 'BILLING_DISABLED', 'CONSUMER_SUSPENDED'];
+
+const isSwitchedOff = (error: unknown): boolean =>
+  [propertyOf(error, 'details')].flat().some((detail) => SWITCHED_OFF.includes(propertyOf(detail, 'reason')));
+
+async function onePage(send: Send, [method, url, body]: Call, what: string): Promise<Body | undefined> {
+  const response = await send(url, {
+    method,
+    signal: AbortSignal.timeout(CALL_MS),
+    ...(body && { body: JSON.stringify(body) }),
+  });
   if (response.ok) return (await response.json()) as Body;
-  const said = propertyOf(propertyOf(await response.json().catch(() => ({})), 'error'), 'message');
+  const error = propertyOf(await response.json().catch(() => ({})), 'error');
+  const said = propertyOf(error, 'message');
   const why = typeof said === 'string' ? said : `HTTP ${response.status}`;
   if (response.status === 404) return undefined;
-  if (response.status === 403) throw notReadable(`may not read ${what}: ${why}`);
+  if (response.status === 403 && !isSwitchedOff(error)) throw notReadable(`may not read ${what}: ${why}`);
   throw response.status === 501 ? notReadable(why) : storeUnavailable(`no answer about ${what}: ${why}`);
 }

@@ -1,11 +1,13 @@
 /**
  * May each account do what a message needs of it, and may no stranger call? The doctor reads the policies of the resource and
- * of its project. It cannot see into groups, custom roles and folders, and it evaluates no conditions.
+ * of its project. It cannot see into groups, custom roles and folders, and the only condition that it evaluates is
+ * `resource.name == "…"`, by which a deployment narrows a grant to its database.
  */
 import type { Cloud } from '../../core/cloud.ts';
 import { idOf, notReadable } from '../../core/deployment.ts';
-import { type Checks, fail, type Judgement, ok, skipped, undescribed, warn } from './check.ts';
-import { collectionsOf } from './stores.ts';
+import { type Checks, fail, type Judgement, locationOf, ok, skipped, undescribed, warn } from './check.ts';
+import { wakeQueueOf } from './processes.ts';
+import { collectionsOf, databaseOf } from './stores.ts';
 
 /** The predefined roles that allow each, the narrowest first. Owner and editor allow all of them. */
 const ROLES = {
@@ -20,10 +22,13 @@ const ROLES = {
 const PUBLIC = ['allUsers', 'allAuthenticatedUsers'];
 
 export const ACCESS: Checks = {
-  async *'iam.invoke'({ pushAccount, sweep, service }, { cloud }) {
+  async *'iam.invoke'({ pushAccount, sweep, service, environment }, { cloud, description }) {
     if (service === undefined) return yield undescribed('the service');
     yield* may(cloud, pushAccount, 'call', [service]);
     if (sweep !== undefined) yield* may(cloud, sweep.account, 'call', [service]);
+    const caller = environment['REPUBLISHER_SERVICE_ACCOUNT'];
+    const republisher = description.republisher?.service;
+    if (caller && republisher?.startsWith('projects/')) yield* may(cloud, caller, 'call', [republisher]);
   },
 
   async *'iam.publish'({ account, targetTopic, deadLetterTopic, delays }, { cloud, description }) {
@@ -31,15 +36,21 @@ export const ACCESS: Checks = {
     yield* may(cloud, description.republisher?.account, 'publish to', [delays?.topic]);
   },
 
-  async *'iam.store'(described, { cloud, description }) {
-    if (collectionsOf(described).length === 0) return;
-    yield* may(cloud, described.account, 'use Firestore in', [`projects/${description.project}`]);
+  async *'iam.store'(described, deployment) {
+    const { cloud, description } = deployment;
+    const [collections, database] = [collectionsOf(described), databaseOf(described, deployment)];
+    if (collections.length > 0) yield* may(cloud, described.account, 'use Firestore in', [database]);
+    if (collections.includes('schedules'))
+      yield* may(cloud, description.republisher?.account, 'use Firestore in', [database]);
   },
 
   async *'iam.enqueue'({ account, delays, environment }, { cloud, description }) {
+    const queues = delays?.queues ?? [];
     const callers = [environment['REPUBLISHER_SERVICE_ACCOUNT'], environment['WAKE_SERVICE_ACCOUNT']];
     const names = callers.map((email) => email && `projects/${description.project}/serviceAccounts/${email}`);
-    yield* may(cloud, account, 'enqueue in', delays?.queues ?? []);
+    yield* may(cloud, account, 'enqueue in', [...queues, wakeQueueOf(environment, description.project)]);
+    // A delay beyond the reach of one task goes in hops, and the republisher creates the next one.
+    yield* may(cloud, description.republisher?.account, 'enqueue in', queues);
     yield* may(cloud, account, 'act as', names);
   },
 
@@ -51,6 +62,11 @@ export const ACCESS: Checks = {
 
   async *'iam.callers'({ service, pushAccount, sweep }, { cloud, description }) {
     if (service === undefined) return yield undescribed('the service');
+    if ((await cloud.read('service', service))?.invokerIamDisabled)
+      return yield fail(
+        `${idOf(service)} does not check its callers, so any of them can hand it a message.`,
+        `gcloud run services update ${idOf(service)} --region=${locationOf(service)} --invoker-iam-check`,
+      );
     // Owners and editors can do worse than call, and every project has some.
     const inherited = (await bindingsOf(cloud, `projects/${description.project}`)).filter(({ role }) =>
       /^roles\/run\.\w*invoker$/i.test(role),
@@ -79,16 +95,22 @@ export const ACCESS: Checks = {
 
 type Binding = Readonly<{ role: string; members: readonly string[]; isConditional: boolean }>;
 
-/** A policy of version 1 shows a condition as a suffix of the role: https://cloud.google.com/iam/docs/troubleshooting-withcond */
-async function bindingsOf(cloud: Cloud, resource: string): Promise<readonly Binding[]> {
-  const policy = await cloud.read('policy', resource);
-  if (policy === undefined) throw notReadable(`${resource} does not exist.`);
-  return (policy.bindings ?? []).map(({ role, members = [] }) => ({
-    role: role.replace(/_withcond_.*/, ''),
-    members,
-    isConditional: role.includes('_withcond_'),
-  }));
+/**
+ * The bindings in the policy of `owner` that may apply to `resource`. A policy of version 1 shows a condition only as a
+ * suffix of the role: https://cloud.google.com/iam/docs/troubleshooting-withcond
+ */
+async function bindingsOf(cloud: Cloud, owner: string, resource = owner): Promise<readonly Binding[]> {
+  const policy = await cloud.read('policy', owner);
+  if (policy === undefined) throw notReadable(`${owner} does not exist.`);
+  return (policy.bindings ?? []).flatMap(({ role, members = [], condition }) => {
+    const [, database] = ONE_DATABASE.exec(condition?.expression ?? '') ?? [];
+    if (database !== undefined) return database === resource ? { role, members, isConditional: false } : [];
+    const isConditional = condition !== undefined || role.includes('_withcond_');
+    return { role: role.replace(/_withcond_.*/, ''), members, isConditional };
+  });
 }
+
+const ONE_DATABASE = /^resource\.name *== *"(projects\/[^/"]+\/databases\/[^/"]+)"$/;
 
 function holders(bindings: readonly Binding[], action: keyof typeof ROLES): readonly string[] {
   const roles = [...ROLES[action], 'editor', 'owner'].map((role) => `roles/${role}`);
@@ -111,11 +133,13 @@ async function* may(
   for (const resource of resources) {
     if (!resource) continue;
     if (account === undefined) return yield undescribed('an account, or the projectNumber');
-    const own = await bindingsOf(cloud, resource);
     const project = resource.split('/', 2).join('/');
-    const all = isCertain(own) ? own : [...own, ...(await bindingsOf(cloud, project))];
+    // A database has no policy of its own.
+    const owner = resource.startsWith(`${project}/databases/`) ? project : resource;
+    const own = await bindingsOf(cloud, owner, resource);
+    const all = isCertain(own) ? own : [...own, ...(await bindingsOf(cloud, project, resource))];
     const what = `${action} ${idOf(resource)}`;
-    const remedy = `Grant it roles/${ROLES[action][0]} on ${resource}.`;
+    const remedy = `Grant it roles/${ROLES[action][0]} on ${owner}.`;
     const isUnclear =
       all.some(({ role, members }) => !role.startsWith('roles/') && members.includes(member)) ||
       holders(all, action).some((holder) => holder.startsWith('group:'));

@@ -40,7 +40,7 @@ export const MESSAGING: Checks = {
     const found = await cloud.read('subscription', source);
     if (url === undefined) return yield undescribed('the url');
     if (found === undefined) return;
-    const { pushEndpoint = '', oidcToken } = found.pushConfig ?? {};
+    const { pushEndpoint = '', oidcToken, noWrapper } = found.pushConfig ?? {};
     const it = `The subscription ${idOf(source)}`;
     if (!isSameUrl(pushEndpoint, url)) {
       // The query of an endpoint may hold a token.
@@ -52,6 +52,8 @@ export const MESSAGING: Checks = {
       yield fail(`${it} does not push as ${pushAccount}.`, DEPLOY_AGAIN);
     } else if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url)) {
       yield fail(`${it} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
+    } else if (noWrapper && noWrapper.writeMetadata !== true) {
+      yield fail(`${it} pushes bare data, without the ID and the attributes of a message.`, DEPLOY_AGAIN);
     } else yield ok(`${it} pushes to ${url}.`);
   },
 

@@ -11,6 +11,7 @@ import {
 } from '../../../environment.ts';
 import { type Cloud, millisecondsOf } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
+import { presentValue } from '../../core/traffic.ts';
 import {
   type Checks,
   DEPLOY_AGAIN,
@@ -49,8 +50,7 @@ export const PROCESSES: Checks = {
   },
 
   async *'queue.running'({ delays, environment }, { cloud, description }) {
-    const wake =
-      optional(environment, 'WAKE_QUEUE') && taskQueue(environment, description.project, 'WAKE_QUEUE');
+    const wake = wakeQueueOf(environment, description.project);
     for (const name of [...(delays?.queues ?? []), ...(wake ? [wake] : [])]) {
       const found = await cloud.read('queue', name);
       const it = `The queue ${idOf(name)}`;
@@ -95,6 +95,17 @@ export const PROCESSES: Checks = {
           `The App Engine application ${found ? 'is disabled' : 'does not exist'}: delayed messages are not delivered.`,
           'Enable it in the settings of App Engine: docs/incidents/app-engine-disabled.md.',
         );
+  },
+
+  async *'republisher.answers'(described, deployment) {
+    if (described.delays === undefined) return;
+    const queues = described.delays.queues.map(idOf).join(', ');
+    yield ((await presentValue(deployment, described, 'failedTasks')) ?? 0) > 0
+      ? warn(
+          `Tasks of ${queues} fail: delayed messages are late.`,
+          'Read the log of the republisher. If it has no lines, its version is stopped or the queue may not call it.',
+        )
+      : ok(`Cloud Monitoring reports no failing task of ${queues}.`);
   },
 
   async *'republisher.accepts'(
@@ -146,7 +157,10 @@ export const PROCESSES: Checks = {
     if (job === undefined) return yield fail(`The sweep does not exist: ${effect}.`, DEPLOY_AGAIN);
     const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
     if (state !== 'ENABLED')
-      yield fail(`The sweep is ${state?.toLowerCase()}: ${effect}.`, command('resume'));
+      yield fail(
+        `The sweep is ${state?.toLowerCase()}: ${effect}.`,
+        state === 'PAUSED' ? command('resume') : DEPLOY_AGAIN,
+      );
     else if (lastAttemptTime === undefined) yield skipped(`${it} has not run yet.`);
     else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + LONGEST_SWEEP_MS) {
       yield fail(`${it} has not run since ${lastAttemptTime}: ${effect}.`, command('run'));
@@ -163,7 +177,8 @@ export const PROCESSES: Checks = {
     // The name stands in quotes in a filter, which is a text within the JSON.
     const quoted = `\\"${idOf(source)}\\"`;
     const watching = alertPolicies.filter(
-      ({ enabled, conditions = [] }) => enabled === true && JSON.stringify(conditions).includes(quoted),
+      ({ enabled, validity, conditions = [] }) =>
+        enabled === true && !validity?.code && JSON.stringify(conditions).includes(quoted),
     );
     if (watching.length === 0)
       yield warn(`No alert watches ${idOf(source)}.`, 'Deploy the module monitoring.');
@@ -182,6 +197,9 @@ const OURS = /^(DEDUP|ORDER|DELAY|OUTBOX|HANDLER|SOURCE|COLLECTION|CONSUMER)/;
 /** Cloud Scheduler starts no run while one is in flight, and `HANDLER_TIMEOUT` may be 600 s. */
 const LONGEST_SWEEP_MS = 600_000;
 
+export const wakeQueueOf = (environment: Environment, project: string): string | undefined =>
+  optional(environment, 'WAKE_QUEUE') && taskQueue(environment, project, 'WAKE_QUEUE');
+
 const listIn = (environment: Environment, variable: string): readonly string[] =>
   optional(environment, variable)?.split(/\s*,\s*/) ?? [];
 
@@ -190,7 +208,21 @@ async function serving(cloud: Cloud, service: string): Promise<Judgement> {
   const it = `The service ${idOf(service)}`;
   if (found === undefined) return fail(`${it} does not exist.`, DEPLOY_AGAIN);
   const { state, message = 'it gives no reason' } = found.terminalCondition ?? {};
-  if (state === 'CONDITION_SUCCEEDED') return ok(`${it} is ready.`);
+  const { scaling, traffic = [], latestReadyRevision = '' } = found;
+  // This is how a service is switched off: https://cloud.google.com/run/docs/configuring/services/manual-scaling
+  if (scaling?.scalingMode === 'MANUAL' && !scaling.manualInstanceCount)
+    return fail(`${it} is disabled: it is scaled to 0 instances.`, 'Set its scaling to automatic.');
+  if (state === 'CONDITION_SUCCEEDED') {
+    const older = traffic.find(
+      ({ revision, percent }) => percent && revision && idOf(revision) !== idOf(latestReadyRevision),
+    );
+    return older === undefined
+      ? ok(`${it} is ready.`)
+      : warn(
+          `${it} sends ${older.percent} % of its requests to ${older.revision}, which is not its latest revision.`,
+          'Finish the rollout or the rollback: the doctor checks the variables of the latest revision only.',
+        );
+  }
   return state === 'CONDITION_FAILED'
     ? fail(`${it} is not ready: ${message}`, 'Look for "cannot start" in its log.')
     : warn(`${it} is being deployed.`, 'Ask again in a minute.');

@@ -197,7 +197,7 @@ export const STORES: Checks = {
 /** From the creation of a service to its first connection, with its build. */
 const FIRST_START_MS = 900_000;
 
-const databaseOf = ({ firestore }: DescribedFunction, { description }: Deployment): string =>
+export const databaseOf = ({ firestore }: DescribedFunction, { description }: Deployment): string =>
   `projects/${description.project}/databases/${firestore.database}`;
 
 async function fieldsOf(described: DescribedFunction, deployment: Deployment, suffix: Suffix) {
