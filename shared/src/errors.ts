@@ -47,6 +47,8 @@ export class ConfigError extends CodedError {
   constructor(code: string, message: string, options: Options & Readonly<{ option?: RefusedOption }> = {}) {
     super(code, message, options);
     this.option = options.option;
+    // The message says the same, and Node prints every enumerable property of an error.
+    Object.defineProperty(this, 'option', { enumerable: false });
   }
 }
 
@@ -55,10 +57,24 @@ export const refused = (path: string, value: unknown, accepted: string): ConfigE
   refusedAs(path, shownValue(value), accepted);
 
 /** As `refused`, for a value that is a secret, or that another text says better. `value` follows on "is". */
-export const refusedAs = (path: string, value: string, accepted: string): ConfigError =>
-  new ConfigError('INVALID_OPTION', `${path} is ${value}; accepted: ${accepted}`, {
-    option: { path, value, accepted },
-  });
+export function refusedAs(path: string, value: string, accepted: string): ConfigError {
+  const option = { path, value, accepted };
+  const error = new ConfigError('INVALID_OPTION', `${path} is ${value}; accepted: ${accepted}`, { option });
+  if (typeof error.stack === 'string') error.stack = withCallersOnly(error.stack);
+  return error;
+}
+
+/**
+ * A stack trace that begins in this file, without the frames of the library and of Node: the mistake is the caller's.
+ * The trace stays whole where no frame would be left, and in a bundle, whose frames cannot be told apart.
+ */
+function withCallersOnly(stack: string): string {
+  const [message, ...frames] = stack.split(/(?=\n {4}at )/);
+  const library = /\((.+[/\\])errors\.[jt]s:/.exec(frames[0] ?? '')?.[1];
+  if (library === undefined) return stack;
+  const callers = frames.filter((frame) => !frame.includes(library) && !/node:|\(<anonymous>\)/.test(frame));
+  return callers.length === 0 ? stack : [message, ...callers].join('');
+}
 
 export const inProgressElsewhere = (message: string): TransientError =>
   new TransientError('IN_PROGRESS_ELSEWHERE', message);

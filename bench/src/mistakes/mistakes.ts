@@ -32,7 +32,8 @@ export async function mistakes(print: (line: string) => void): Promise<object> {
       seconds[mistake.name] = Math.round((performance.now() - begun) / 100) / 10;
       const line = written.find((each) => mistake.says.test(each));
       if (line === undefined) unexplained.push(mistake.name);
-      print(`${mistake.name}: ${seconds[mistake.name]} s\n  ${line ?? written.join('\n  ')}`);
+      const place = line === undefined ? '' : `, line ${written.indexOf(line) + 1} of ${written.length}`;
+      print(`${mistake.name}: ${seconds[mistake.name]} s${place}\n  ${line ?? written.join('\n  ')}`);
     }
   } finally {
     await stack.close();
@@ -46,7 +47,7 @@ async function publish({ attributes = {} }: Mistake, { control, project }: Stack
   await fetch(`${control}/v1/projects/${project}/topics/dedup-out:publish`, { method: 'POST', body });
 }
 
-/** The lines of standard error, up to the one that is looked for. */
+/** The lines of standard error. The process is killed when it has written the one that is looked for. */
 async function run(node: string, mistake: Mistake, addresses: StackAddresses): Promise<readonly string[]> {
   const { args = ['--input-type=module-typescript', '-e', firstHandler(mistake)], env, says } = mistake;
   const child = spawn(node, ['--conditions=source', ...args], {
@@ -67,10 +68,9 @@ async function run(node: string, mistake: Mistake, addresses: StackAddresses): P
   const exited = once(child, 'exit');
   const written: string[] = [];
   for await (const line of createInterface(child.stderr)) {
-    written.push(line);
-    if (says.test(line)) break;
+    if (line !== '') written.push(line);
+    if (says.test(line)) child.kill('SIGKILL');
   }
-  child.kill('SIGKILL');
   await exited;
   return written;
 }
