@@ -42,3 +42,17 @@ export function loadLazily(require: NodeJS.Require, path: string, known: Known =
   );
   require.cache[path] = stand;
 }
+
+/**
+ * Each module resolves `request` once. Node remembers a resolution only for the folder that loaded the file; for any
+ * other it searches node_modules again at each `require`.
+ */
+export function resolveOnce(request: string): void {
+  const original = Reflect.get(Module.prototype, 'require');
+  const answers = new WeakMap<Module, unknown>();
+  Module.prototype.require = function (this: Module, id: string): unknown {
+    if (id !== request) return original.call(this, id);
+    if (!answers.has(this)) answers.set(this, original.call(this, id));
+    return answers.get(this);
+  };
+}

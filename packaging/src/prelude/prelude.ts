@@ -7,8 +7,8 @@
  * What it gains: 0.17 s of CPU time until the first message is answered (medians of nine starts on two shared cores:
  * dedup 0.37 s with it and 0.54 s without, fifo 0.41 s and 0.58 s). `COLD_START=plain` turns it off.
  *
- * It replaces one public method of google-gax, which is pinned. What it cannot read or find is left as it was: a process
- * then starts more slowly, and works as well.
+ * It replaces one public method of google-gax, which is pinned, and wraps `require` for one name. What it cannot read
+ * or find is left as it was: a process then starts more slowly, and works as well.
  */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';

@@ -68,3 +68,15 @@ test("what is taken from the other transport without loading it is that transpor
     classes: 'function',
   });
 });
+
+test('what Firestore’s client requires in each commit is searched for once', async () => {
+  const searched = await behindPrelude(`
+    const commit = () => firestore('google-gax/fallback').RetryOptions;
+    commit();
+    const searched = [];
+    const resolve = (name, context, next) => (searched.push(name), next(name, context));
+    require('node:module').registerHooks({ resolve });
+    commit();
+    console.log(JSON.stringify(searched));`);
+  assert.deepEqual(searched, []);
+});

@@ -7,7 +7,8 @@
  */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { type Known, loadLazily } from './lazy-module.ts';
+import { type Known, loadLazily, resolveOnce } from './lazy-module.ts';
+import { once } from './lazy-services.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -30,7 +31,7 @@ const ALSO_IN_GAX = ['constructSettings', 'createDefaultBackoffSettings', 'Googl
 
 /** And what google-gax itself takes from it while it is loaded. */
 function known(path: string): Known {
-  const gax = (): object => require('google-gax') as object;
+  const gax = once(() => require('google-gax') as object);
   type Without = Readonly<{ GrpcClient: Readonly<{ protobufFromJSON(...given: unknown[]): unknown }> }>;
   const protobufFromJSON = (...given: unknown[]): unknown =>
     (require(path) as Without).GrpcClient.protobufFromJSON(...given);
@@ -43,6 +44,8 @@ function known(path: string): Known {
 function transportWithoutGrpc(): void {
   const path = require.resolve('google-gax/fallback');
   loadLazily(require, path, known(path));
+  // Firestore's client requires it in each commit.
+  resolveOnce('google-gax/fallback');
 }
 
 /** `COLD_START=plain`: Google's clients load everything as they do by themselves. */
