@@ -7,7 +7,10 @@
  * next delivery of the message runs at once and not after the lease. After that the process ends whatever is left; that
  * is a crash as any other, and its messages come again.
  *
- * The framework's own listeners answer the newest request with 500 and end the process with the signal, so they are
+ * An unhandled rejection stops the process in the same way, with exit code 1: one forgotten promise then costs the
+ * deliveries in flight nothing. An uncaught exception may have left state half changed, so it stays a crash.
+ *
+ * The framework's own listeners answer the newest request with 500 and end the process at once, so they are
  * taken off as they are put on. Requests are counted from their first byte to their last by Node's own channel.
  */
 import { subscribe } from 'node:diagnostics_channel';
@@ -38,9 +41,10 @@ export function stopOnSignal(log: Log): Stopping {
   const works: (() => Promise<void>)[] = [];
   const servers = new Set<Server>();
   let hasBegun = false;
+  let exitCode = 0;
 
   const endWhenIdle = (): void => {
-    if (hasBegun && busy.size === 0) process.exit(0);
+    if (hasBegun && busy.size === 0) process.exit(exitCode);
   };
   const done = (what: object): void => {
     busy.delete(what);
@@ -72,9 +76,17 @@ export function stopOnSignal(log: Log): Stopping {
   };
 
   for (const signal of SIGNALS) process.on(signal, begin);
+  process.on('unhandledRejection', (error) => {
+    log.error('stopping after an unhandled rejection', {
+      event: 'unhandled_rejection',
+      error: error instanceof Error ? error.stack : String(error),
+    });
+    exitCode = 1;
+    begin();
+  });
   process.on('newListener', (name: string, listener: () => void) => {
     // The listener is put on only after this event.
-    if (SIGNALS.some((signal) => signal === name)) queueMicrotask(() => process.off(name, listener));
+    if ([...SIGNALS, 'unhandledRejection'].includes(name)) queueMicrotask(() => process.off(name, listener));
   });
   subscribe('http.server.request.start', (event) => {
     const started = event as Readonly<{ request: IncomingMessage; response: ServerResponse; server: Server }>;

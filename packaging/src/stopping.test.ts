@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, before, describe, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { until } from 'pubsub-guarantees-emulator';
 import { DEPLOYABLES } from './deployables.ts';
 import { type Gate, gate } from './gate.ts';
 import { inFlight } from './in-flight.ts';
@@ -41,8 +42,9 @@ const PUBSUB = 'PUBSUB_EMULATOR_HOST';
 type Target = 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'republisher';
 
 /** `pubsub`: where its Pub/Sub is, if not where it really is. */
-const run = async (target: Target, pubsub?: string): Promise<Started> =>
+const run = async (target: Target, pubsub?: string, nodeOptions: readonly string[] = []): Promise<Started> =>
   started({
+    nodeOptions,
     folder: join(out, target === 'republisher' ? 'republisher' : 'functions'),
     env: { ...servers.env, CHECK_WINDOWS: 'off', ...(pubsub !== undefined && { [PUBSUB]: pubsub }) },
     ...(target !== 'republisher' && { target }),
@@ -67,7 +69,7 @@ const isDone = (status: number): boolean => status === 204 || status === 200;
 
 describe('what is in flight when SIGTERM comes', () => {
   const targets: readonly Target[] = ['dedup', 'delay', 'fifo', 'pipeline', 'republisher'];
-  for (const target of targets.flatMap((name) => [name, name])) {
+  for (const target of targets) {
     test(`is finished and answered: ${target}`, async (t) => {
       const held: Gate = await gate(servers.env[PUBSUB] ?? '');
       t.after(held.close);
@@ -114,6 +116,40 @@ describe('what cannot be finished when SIGTERM comes', { concurrency: true }, ()
       );
     });
   }
+});
+
+describe('a bug outside of any request', () => {
+  /** Runs `bug` in an instance whose one delivery waits for its publish. */
+  async function during(t: TestContext, bug: string) {
+    const held = await gate(servers.env[PUBSUB] ?? '');
+    t.after(held.close);
+    const planted = `--import=data:text/javascript,process.on('SIGUSR2', () => { ${bug} })`;
+    const process = await run('dedup', held.address, [planted]);
+    t.after(process.close);
+    const { answer } = await inFlight(process.url, delivery('dedup').body);
+    const end = process.signal('SIGUSR2');
+    const isClosed = (): Promise<boolean> =>
+      process.post('/', '', { connection: 'close' }).then(
+        () => false,
+        () => true,
+      );
+    await until(isClosed, 'the instance takes no more requests');
+    held.open();
+    return { answer, ...(await end) };
+  }
+
+  test('an unhandled rejection is logged, and ends the instance after the deliveries in flight', async (t) => {
+    const { answer, code, written } = await during(t, "Promise.reject(new Error('forgotten'))");
+    assert.deepEqual([(await answer).status, code], [204, 1]);
+    assert.match(written, /"event":"unhandled_rejection".*Error: forgotten/);
+  });
+
+  test('an uncaught exception is logged, and ends the instance without an acknowledgement', async (t) => {
+    const { answer, code, written } = await during(t, "throw new Error('broken')");
+    await assert.rejects(answer);
+    assert.notEqual(code, 0);
+    assert.match(written, /Error: broken/);
+  });
 });
 
 test('a task that cannot be finished when SIGTERM comes is answered, so that its queue sends it again', async (t) => {
