@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
+import { parseEnv, promisify } from 'node:util';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { type Lock, lockedVersion, prunedLock } from '../pruned-lock.ts';
 import { packTarballs, type Tarball } from './pack.ts';
@@ -31,7 +31,8 @@ let tarballs: readonly Tarball[];
 let missing: string | undefined;
 
 before(async () => {
-  await run(process.execPath, [TSC, '-b', 'shared', 'emulator'], { cwd: ROOT });
+  // `npm run check` checks the sources; a test below checks the declarations.
+  await run(process.execPath, [TSC, '-b', 'shared', 'emulator', '--noCheck'], { cwd: ROOT });
   scratch = await mkdtemp(join(tmpdir(), 'packaging-npm-'));
   tarballs = await packTarballs(ROOT, scratch);
   project = join(scratch, 'project');
@@ -176,6 +177,15 @@ test('every entry point loads by import, and by require', async (t) => {
   await run(process.execPath, ['--conditions=source', 'all.mjs'], { cwd: project });
 });
 
+test('a refused option that ends a program shows its message once, and only the program’s own frame', async (t) => {
+  if (!needsProject(t)) return;
+  const program = "import { dedup } from 'pubsub-guarantees/dedup';\ndedup(Promise.resolve());";
+  await writeFile(join(project, 'wrong.mjs'), program);
+  await assert.rejects(run(process.execPath, ['wrong.mjs'], { cwd: project }), {
+    stderr: /\nConfigError: store is a promise.*\n +at .*wrong\.mjs:2:1 \{\n +code: 'INVALID_OPTION'\n\}/,
+  });
+});
+
 test('the README’s first handler charges once beside the packed local stack', async (t) => {
   if (!needsProject(t)) return;
   await writeFile(join(project, 'subscriber.ts'), await firstHandler());
@@ -246,6 +256,11 @@ test('the files of “Your first project” compile, and print what the page say
   );
   assert.deepEqual(shop.lines.toSorted(), expected.toSorted(), shop.errors.join(''));
   assert.ok(shop.lines.indexOf('step 1') < shop.lines.indexOf('step 2'));
+
+  const control = parseEnv(await readFile(join(project, 'local.env'), 'utf8'))['LOCAL_STACK_CONTROL'];
+  const [, path, body = ''] = /^curl .*:8703(\S+) -d '(.*)'$/m.exec(page)!;
+  assert.equal((await fetch(`${control}${path}`, { method: 'POST', body })).status, 200);
+  await until(() => shop.lines.includes('three days later'), 'the move of the clock brings the reminder');
 });
 
 test('a package that is installed later leaves the library in its place, as files and not as a link', async (t) => {

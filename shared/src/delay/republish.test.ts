@@ -114,7 +114,7 @@ test('a final task that wakes up to 5 s early waits in the process and is not ea
 });
 
 test('L9 (b): a final task that seems earlier rests for 5 s and makes the next hop', async () => {
-  const { answer, clock, delayed, published, queue } = republisher();
+  const { answer, clock, delayed, lines, published, queue } = republisher();
   const dueTimeMs = START + 20_000;
   const task = delayed({ dueTimeMs, hop: 3 });
   assert.deepEqual(await answer(task, { etaMs: dueTimeMs }), { status: 204 });
@@ -122,6 +122,7 @@ test('L9 (b): a final task that seems earlier rests for 5 s and makes the next h
   assert.equal(published.length, 0);
   const next = decodeDelayed(queue.created[0]!.body);
   assert.deepEqual(next, { ...task, hop: 4 });
+  assert.match(lines.join(), /a task came early.*"earlyMs":20000/);
   assert.notEqual(queue.created[0]!.name, taskFor(task).name);
 });
 
@@ -293,7 +294,7 @@ test('no line of the log holds a payload or an attribute value', async () => {
   for (const body of bodies) await run({ body: Buffer.from(body, 'latin1') });
   publishWith(() => Promise.reject(new Error('the topic’s schema')));
   await answer(delayed({ message: secret }));
-  assert.equal(lines.length, 9);
+  assert.equal(lines.length, 10);
   assert.doesNotMatch(lines.join('\n'), /SECRET|PAYLOAD/);
 });
 

@@ -213,6 +213,11 @@ export function republish(
       const step = nextStep({ ...wake, nowMs: clock.now() });
       if (step.kind === 'publish') return loadAndPublish(delayed, log);
       const pauseMs = step.kind === 'wait' ? step.milliseconds : step.restMs;
+      if (step.kind === 'reschedule' && pauseMs > 0) {
+        log.warn('a task came early and is put back: compare the clocks of this process and the queue', {
+          earlyMs: dueTimeMs - clock.now(),
+        });
+      }
       if (pauseMs > 0) await sleep(clock, pauseMs, stop);
       if (stop.aborted) throw new TransientError('STOPPING', 'the republisher is stopping');
       if (step.kind === 'reschedule') return reschedule(delayed, etaMs, log);
