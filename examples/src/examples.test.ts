@@ -8,7 +8,7 @@ import { problemsIn } from './problems.ts';
 let stack: Toolkit;
 
 before(async () => {
-  stack = await startToolkit();
+  stack = await startToolkit({ swept: ['saga'] });
 });
 after(() => stack.close());
 

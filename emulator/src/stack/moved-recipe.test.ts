@@ -1,14 +1,15 @@
-/** The recipe of docs/local.md at a size that a shop has: a delay of 40 days, and a move of 45, beside a subscriber. */
+/** The recipe of docs/local.md: a delay of 40 days, and a move of 45, beside a subscriber. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { until } from '../until.ts';
 import { startToolkit } from './toolkit.ts';
 
-const COUNT = 600;
+/** 600 in `npm run test:deep`: each message is a step of the move. */
+const COUNT = Math.ceil(Number(process.env['TEST_SCHEDULES'] ?? 300) / 5);
 const DAY_MS = 86_400_000;
 
-test('600 messages with a delay of 40 days arrive once each in a move of 45 days', async (t) => {
+test(`${COUNT} messages with a delay of 40 days arrive once each in a move of 45 days`, async (t) => {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const toolkit = await startToolkit({ swept: ['delay'] });
   const pubsub = new PubSub({ apiEndpoint: toolkit.addresses.pubsub, projectId: toolkit.addresses.project });

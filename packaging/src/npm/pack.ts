@@ -5,8 +5,9 @@
  * Writing replaces what was there before. A crash in between leaves a folder that is not whole; the next run replaces it.
  */
 import { execFile } from 'node:child_process';
-import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { cpSync, existsSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { readJson } from '../workspaces.ts';
 import { type Manifest, publishedManifest } from './published.ts';
@@ -26,26 +27,24 @@ export async function packTarballs(root: string, out: string): Promise<readonly 
 async function packed(root: string, workspace: string, out: string): Promise<Tarball> {
   const from = join(root, workspace);
   const manifest = publishedManifest((await readJson(join(from, 'package.json'))) as Manifest);
-  const listed = await npmPack(['--dry-run'], from);
-  const paths = listed.files.map(({ path }) => path);
-  if (!paths.includes('dist/index.js'))
+  if (!existsSync(join(from, 'dist/index.js')))
     throw new Error(`${workspace} is not built; accepted: npm run build before`);
   const staged = join(out, manifest.name);
   await rm(staged, { recursive: true, force: true });
-  for (const path of paths) {
-    await mkdir(dirname(join(staged, path)), { recursive: true });
-    await cp(join(from, path), join(staged, path));
-  }
-  await cp(join(root, 'LICENSE'), join(staged, 'LICENSE'));
+  // npm applies the exclusions when it packs. The asynchronous `cp` takes several times the CPU time.
+  const included = (manifest['files'] as readonly string[]).filter((path) => !path.startsWith('!'));
+  for (const path of [...included, 'README.md'])
+    cpSync(join(from, path), join(staged, path), { recursive: true });
+  cpSync(join(root, 'LICENSE'), join(staged, 'LICENSE'));
   await writeFile(join(staged, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
-  const { filename, size, files } = await npmPack(['--pack-destination', out], staged);
+  const { filename, size, files } = await npmPack(staged, out);
   return { manifest, path: join(out, filename), bytes: size, files: files.length };
 }
 
 type Listed = Readonly<{ filename: string; size: number; files: readonly Readonly<{ path: string }>[] }>;
 
-async function npmPack(args: readonly string[], cwd: string): Promise<Listed> {
-  const all = ['pack', '--json', '--ignore-scripts', ...args];
+async function npmPack(cwd: string, out: string): Promise<Listed> {
+  const all = ['pack', '--json', '--ignore-scripts', '--pack-destination', out];
   const { stdout } = await run('npm', all, { cwd, maxBuffer: 64 * 1_048_576 });
   // A list, and from npm 12 on an object by name.
   const [listed] = Object.values(JSON.parse(stdout) as Record<string, Listed>);

@@ -4,10 +4,9 @@
  */
 import { parseArgs } from 'node:util';
 import { systemClock } from 'pubsub-guarantees';
-import { onOrphaned } from 'pubsub-guarantees-emulator';
 import { progressOn } from '../../demo/progress.ts';
 import { holds, judge } from './judge.ts';
-import { type RunFacts, runSagas } from './run.ts';
+import type { RunFacts } from './run.ts';
 
 const USAGE = `npm run demo:saga -- [options]
 
@@ -53,6 +52,9 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
+  // Only now: a wrong option is answered without the second that the servers and Google's clients take to load.
+  const { onOrphaned } = await import('pubsub-guarantees-emulator');
+  const { runSagas } = await import('./run.ts');
   const clock = systemClock();
   const began = clock.monotonic();
   const progress = progressOn(process.stderr, clock.monotonic);

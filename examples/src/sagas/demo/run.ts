@@ -56,7 +56,7 @@ export async function runSagas({ orders, kills, signal, show }: RunOptions): Pro
   const closers: (() => Promise<unknown>)[] = [async () => rmSync(folder, { recursive: true })];
   try {
     show('starting the local stack');
-    const stack = await startToolkit();
+    const stack = await startToolkit({ swept: [ORCHESTRATOR] });
     closers.push(() => stack.close());
     const { project: projectId, pubsub: pubsubAddress, firestore: firestoreAddress } = stack.addresses;
     const [host = '', port] = firestoreAddress.split(':');
@@ -72,7 +72,7 @@ export async function runSagas({ orders, kills, signal, show }: RunOptions): Pro
     const participants = await startParticipants({
       env: {
         PATH: process.env['PATH'],
-        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(tmpdir(), 'node-compile-cache'),
         METADATA_SERVER_DETECTION: 'none',
         PUBSUB_EMULATOR_HOST: pubsubAddress,
         FIRESTORE_EMULATOR_HOST: firestoreAddress,
