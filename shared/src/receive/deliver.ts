@@ -39,8 +39,8 @@ export type DeliverOptions = Readonly<{
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
   /**
-   * How long a handler may take (at least `1ms`, above what a part of it needs to begin). Keep it below the
-   * subscription's ack deadline (at most 600 s for push).
+   * How long a handler may take (at least `1ms`, above the `minimumHandlerTime` of `dedup` or `inbox`). Keep it
+   * below the subscription's ack deadline (at most 600 s for push).
    */
   handlerTimeout: Duration;
   /** Ends the delivery before its deadline: the process that received the message is about to end (default: never). */

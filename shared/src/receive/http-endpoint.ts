@@ -50,8 +50,8 @@ export type HttpEndpointOptions = Readonly<{
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
   /**
-   * How long a handler may take (at least `1ms`, above what a part of it needs to begin); below the subscription's
-   * ack deadline and the platform's request timeout.
+   * How long a handler may take (at least `1ms`, above the `minimumHandlerTime` of `dedup` or `inbox`); below the
+   * subscription's ack deadline and the platform's request timeout.
    */
   handlerTimeout: Duration;
   /** Publishes deliveries that cannot be read. Without it they are refused with 503, so that Pub/Sub keeps them. */

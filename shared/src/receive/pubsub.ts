@@ -64,8 +64,8 @@ export type ReceiveOptions = Readonly<{
    */
   log?: Log;
   /**
-   * How long a handler may take (default `60s`, at least `1ms`, at most `maxExtension`, above what a part of it needs
-   * to begin).
+   * How long a handler may take (default `60s`, at least `1ms`, at most `maxExtension`, and
+   * above the `minimumHandlerTime` of `dedup` or `inbox`).
    */
   handlerTimeout?: Duration;
   /** How many handlers run at once (default 100, at least 1). */
