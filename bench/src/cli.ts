@@ -54,6 +54,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'desk-replay': {
     what: 'p95 of live messages beside a replay, against the same without one',
     run: deskReplay,
+    hasSizes: true,
   },
   'end-to-end': {
     what: 'CPU time for each message and messages a second of each function, against one that only forwards',

@@ -1,9 +1,10 @@
 /**
- * What a replay at its default rate does to live messages: their time from the publish to the subscriber behind `dedup`.
+ * What a replay does to live messages: their time from the publish to the subscriber behind `dedup`.
  * Three kinds of period take turns: live messages alone, beside the replay, and beside as many further messages that are
  * simply published. The last shows what the function's own work on those messages costs on this machine.
  *
- * The function `dead-letters` drives the plan in a process of its own, as in a deployment.
+ * The function `dead-letters` drives the plan in a process of its own, as in a deployment. `--size` is the share of
+ * the default rate.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, until } from 'pubsub-guarantees-emulator';
@@ -13,10 +14,11 @@ const ROUNDS = 4;
 const PERIOD_MS = 4_000;
 /** No divisor of a second, so that live messages meet every phase of a plan's round. */
 const LIVE_EVERY_MS = 23;
-const REPLAYED_EVERY_MS = 50;
-/** Those that are done also warm the processes up. The missed ones outlast the canary and all rounds. */
-const [DONE, MISSED] = [500, 800];
-const CANARY = 111;
+const DEFAULT_RATE = 20;
+/** Those that are done also warm the processes up. */
+const DONE = 500;
+/** Outlasts all rounds, and what each resume does before its round begins. */
+const REPLAY_SECONDS = 38;
 
 async function delaysOf({ publish, effects }: Rig, name: string, everyMs: number): Promise<number[]> {
   const sent: number[] = [];
@@ -33,7 +35,7 @@ const p95 = (all: readonly number[]): number =>
   all.toSorted((one, other) => one - other)[Math.floor(all.length * 0.95)] ?? NaN;
 
 /** Answers an hour in which the function has done some messages and missed the others. */
-async function missMessages({ publish, pubsub, effects, toolkit }: Rig) {
+async function missMessages({ publish, pubsub, effects, toolkit }: Rig, missed: number) {
   const publishAll = (name: string, length: number) =>
     Promise.all(Array.from({ length }, (_, index) => publish('dedup-in', `${name} ${index}`)));
   await pubsub.topic('dedup-in').setMetadata({ messageRetentionDuration: { seconds: 86_400 } });
@@ -42,7 +44,7 @@ async function missMessages({ publish, pubsub, effects, toolkit }: Rig) {
   // A seek to the present purges the backlog, as a slip of an operator does.
   const source = pubsub.subscription('dedup-in-sub');
   await source.modifyPushConfig({});
-  await publishAll('missed', MISSED);
+  await publishAll('missed', missed);
   // The client's seek is exact to a second only.
   await sleep(1_100);
   const to = new Date();
@@ -51,7 +53,9 @@ async function missMessages({ publish, pubsub, effects, toolkit }: Rig) {
   return { from: new Date(to.getTime() - 3_600_000).toISOString(), to: to.toISOString() };
 }
 
-export async function deskReplay(print: (line: string) => void): Promise<object> {
+export async function deskReplay(print: (line: string) => void, size: number): Promise<object> {
+  const rate = Math.ceil(DEFAULT_RATE * size);
+  const missed = rate * REPLAY_SECONDS;
   const rig = await startRig();
   const { ask, effects } = rig;
   const port = await freePort();
@@ -60,10 +64,15 @@ export async function deskReplay(print: (line: string) => void): Promise<object>
   const replayed = (): number => [...effects.keys()].filter((data) => data.startsWith('missed')).length;
   const live = () => delaysOf(rig, 'live', LIVE_EVERY_MS);
   try {
-    const { id, counts } = await ask('replay', { consumer: 'dedup', ...(await missMessages(rig)) });
+    const { id, counts } = await ask('replay', {
+      consumer: 'dedup',
+      rate,
+      ...(await missMessages(rig, missed)),
+    });
     await ask('plans apply', { id, reason: 'benchmark' });
     let driving = sweep();
-    while (replayed() <= CANARY && (await ask('plans show', { id })).state === 'running') await live();
+    // A period that warms the driver up.
+    await live();
     const delays = { alone: [] as number[], replay: [] as number[], published: [] as number[] };
     for (let round = 1; round <= ROUNDS; round += 1) {
       const before = replayed();
@@ -72,7 +81,7 @@ export async function deskReplay(print: (line: string) => void): Promise<object>
       await ask('plans pause', { id });
       await driving;
       delays.alone.push(...(await live()));
-      const [beside] = await Promise.all([live(), delaysOf(rig, 'further', REPLAYED_EVERY_MS)]);
+      const [beside] = await Promise.all([live(), delaysOf(rig, 'further', 1_000 / rate)]);
       delays.published.push(...beside);
       await ask('plans resume', { id });
       driving = sweep();
@@ -81,13 +90,13 @@ export async function deskReplay(print: (line: string) => void): Promise<object>
     const [aloneMs, replayMs, publishedMs] = [p95(delays.alone), p95(delays.replay), p95(delays.published)];
     const against = (ms: number): string => `${ms.toFixed(1)} ms (${(ms / aloneMs).toFixed(2)})`;
     print(
-      `dry run: ${counts.pending} of ${DONE + MISSED} would run; ${replayed()} ran; ${rig.repeats()} effects twice`,
+      `dry run: ${counts.pending} of ${DONE + missed} would run; ${replayed()} ran; ${rig.repeats()} effects twice`,
     );
     print(
       `live p95: ${aloneMs.toFixed(1)} ms alone, ${against(replayMs)} beside the replay, ${against(publishedMs)} beside as many publishes`,
     );
     const figures = { aloneMs, replayMs, publishedMs, ratio: replayMs / aloneMs };
-    return { planned: counts.pending, replayed: replayed(), repeats: rig.repeats(), ...figures };
+    return { rate, planned: counts.pending, replayed: replayed(), repeats: rig.repeats(), ...figures };
   } finally {
     driver.kill('SIGKILL');
     await rig.close();
