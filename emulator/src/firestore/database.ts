@@ -59,7 +59,7 @@ export type Database = Readonly<{
   /** What is committed now, for as long as nothing is awaited. */
   current(): Readonly<{ view: View; readTime: Microseconds }>;
   /** The same without a read time: for a look that no later commit has to be behind. */
-  committed: View & Pick<Documents, 'all'>;
+  committed: View & Pick<Documents, 'all' | 'countIn'>;
   feed: ChangeFeed;
   stats(): DatabaseStats;
   /** Removes every document and ends every transaction. */

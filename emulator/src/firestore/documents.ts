@@ -32,6 +32,8 @@ export type Documents = View &
     /** What is committed now, collection by collection. */
     all(): readonly (readonly Doc[])[];
     count(): number;
+    /** How many documents one collection has. */
+    countIn(path: string): number;
     /** How many replaced documents open snapshots keep. */
     replaced(): number;
     clear(): void;
@@ -107,6 +109,7 @@ export function documents(): Documents {
     before: (past) => viewBefore(current, undone(past, undefined)),
     all: () => Array.from(collections.values(), ({ docs }) => docs.toArray()),
     count: () => groups.values().reduce((sum, { size }) => sum + size, 0),
+    countIn: (path) => collections.get(path)?.docs.size() ?? 0,
     replaced: replaced.kept,
     clear() {
       collections.clear();

@@ -36,12 +36,16 @@ export function firestoreLook(databases: ReadonlyMap<string, Database>): Firesto
       [...databases].flatMap(([database, each]) => {
         const { committed } = each;
         return [...committed.collections()]
-          .map((path) => ({ database, path, documents: count(committed.collection(path)) }))
+          .map((path) => ({ database, path, documents: committed.countIn(path) }))
           .toSorted((a, b) => (a.path < b.path ? -1 : 1));
       }),
     documents(database, path, limit, after = '') {
       const docs = databases.get(database)?.committed.collection(path) ?? [];
-      return firstOf(behind(docs, after), limit, (one, other) => idOf(one) < idOf(other)).map(lookOf);
+      return firstOf(
+        after === '' ? docs : behind(docs, after),
+        limit,
+        (one, other) => idOf(one) < idOf(other),
+      ).map(lookOf);
     },
     document(database, path, id) {
       const name = {
@@ -67,12 +71,6 @@ function* behind(docs: Iterable<Doc>, after: string): Iterable<Doc> {
 }
 
 const idOf = ({ name }: Doc): string => name.segments.at(-1) ?? '';
-
-function count(items: Iterable<unknown>): number {
-  let counted = 0;
-  for (const _ of items) counted += 1;
-  return counted;
-}
 
 const plainFields = (fields: Fields): Readonly<Record<string, unknown>> =>
   Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, plain(value)]));
