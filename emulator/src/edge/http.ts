@@ -4,6 +4,7 @@
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { refusedForeign } from '../web-guard.ts';
 import { forEach, runInTurns } from '../steps.ts';
 import { type RestAnswer, restError } from './rest-error.ts';
@@ -59,6 +60,8 @@ export async function readBody(request: IncomingMessage, limit: number): Promise
     size += (chunk as Buffer).length;
     // The rest is read and thrown away, so that the answer can be sent.
     if (size <= limit) chunks.push(chunk as Buffer);
+    // Node reads dozens of chunks in a turn, and V8 may answer each with milliseconds of garbage collection.
+    if (chunks.length > 1) await nextTurn();
   }
   if (size > limit) return undefined;
   // Buffer.concat would copy a saved state of hundreds of megabytes in one turn.
