@@ -1,5 +1,5 @@
 /**
- * `npm run differential -- [--programs N] [--seed N]`: random programs against the local servers and Google's emulators,
+ * `npm run differential -- [--programs N] [--seed N] [--only SERVICE]`: random programs against the local servers and Google's emulators,
  * half of them for each service. Prints how often each decided difference occurred, and the shortest programs of the first
  * undecided ones; ends with 1 if there is one. Skipped in a line where Google's emulators are not installed.
  */
@@ -38,12 +38,22 @@ const START = {
   firestore: { ours: startFirestore, google: startOfficialFirestore, programsPerStart: 2_500 },
 };
 
-const { values } = parseArgs({
-  options: { programs: { type: 'string', default: '300' }, seed: { type: 'string', default: '1' } },
+const {
+  values: { only, ...values },
+} = parseArgs({
+  options: {
+    programs: { type: 'string', default: '300' },
+    seed: { type: 'string', default: '1' },
+    only: { type: 'string' },
+  },
 });
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9]\d{0,8}$/.test(value)) continue;
   console.error(`error: --${name} is ${JSON.stringify(value)}; accepted: a whole number from 1`);
+  process.exit(2);
+}
+if (only !== undefined && !Object.hasOwn(START, only)) {
+  console.error(`error: --only is ${JSON.stringify(only)}; accepted: ${Object.keys(START).join(', ')}`);
   process.exit(2);
 }
 
@@ -53,6 +63,7 @@ async function fuzz<Step>(
   session: (client: Caller, project: string, now: () => number) => Session<Step>,
   rules: Rules<Step>,
 ): Promise<void> {
+  if (only !== undefined && only !== service) return;
   const programs = fc.sample(arbitrary, {
     seed: Number(values.seed),
     numRuns: Math.ceil(Number(values.programs) / 2),

@@ -130,6 +130,9 @@ const HOPELESS_ALTERNATIVE =
 
 const namesIn = (answer: unknown): unknown => JSON.stringify(answer).match(/"name":"[^"]*"/g);
 
+const doubleIn = (answer: unknown): number =>
+  Number(/"doubleValue":([^}]*)/.exec(JSON.stringify(answer))?.[1]);
+
 export const FIRESTORE_RULES: Rules<FirestoreStep> = {
   isReadOnly: (step) => ['query', 'aggregate', 'list'].includes(step.do),
   decisions: [
@@ -150,6 +153,15 @@ export const FIRESTORE_RULES: Rules<FirestoreStep> = {
         Array.isArray(google) &&
         'query' in step &&
         HOPELESS_ALTERNATIVE.test(JSON.stringify(step.query.where)),
+    },
+    {
+      what: 'differs in the last bit of a sum or an average with an integer that no double holds',
+      why: 'The local server adds exactly and rounds once; query.proto, Aggregation.Sum, leaves the rounding open',
+      covers({ step, ours, google }) {
+        const size = Math.abs(doubleIn(ours));
+        const gap = Math.abs(doubleIn(ours) - doubleIn(google));
+        return step.do === 'aggregate' && size > 2 ** 48 && gap > 0 && gap <= size * Number.EPSILON;
+      },
     },
     {
       what: 'refuses two filters on array elements with FAILED_PRECONDITION',
