@@ -106,13 +106,13 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
 
     test('T6: a retry is due by the store alone: not before its delay, and then at once', async () => {
       const { id, token, role } = await running();
-      assert.deepEqual(await settle({ id, token }, fail(20_000)), { kind: 'settled', state: 'waiting' });
+      assert.deepEqual(await settle({ id, token }, fail(200_000)), { kind: 'settled', state: 'waiting' });
       await rescueAll();
       assert.deepEqual(await claim(role), []);
-      await subject.age(15_000);
+      await subject.age(150_000);
       await rescueAll();
       assert.deepEqual(await claim(role), []);
-      await subject.age(6_000);
+      await subject.age(51_000);
       await rescueAll();
       const [again] = await claim(role);
       assert.deepEqual([again?.id, again?.attempt, again?.crashes], [id, 2, 0]);
@@ -120,14 +120,16 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
 
     test('a job with a later time waits for it, and one with a time that has passed does not', async () => {
       const role = roleOf();
-      const later = await one({ role, kind: 'k', payload: 1, after: '20s' });
+      const later = await one({ role, kind: 'k', payload: 1, after: '200s' });
       const past = await one({ role, kind: 'k', payload: 2, at: new Date(0) });
       await rescueAll();
+      const first = await claim(role);
       assert.deepEqual(
-        (await claim(role)).map(({ id }) => id),
+        first.map(({ id }) => id),
         [idOf(past)],
       );
-      await subject.age(21_000);
+      for (const run of first) await settle(run, { kind: 'done' });
+      await subject.age(201_000);
       await rescueAll();
       assert.deepEqual(
         (await claim(role)).map(({ id }) => id),
