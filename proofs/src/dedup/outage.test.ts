@@ -46,8 +46,11 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
       async takeDown() {
         await faults.restart('firestore', { state: 'kept', downMs: DOWN_MS });
         up = pause(DOWN_MS);
+        // On a busy machine the port opens again before the load has ended its outage.
+        const action = { type: 'fail', code: 'UNAVAILABLE' };
+        faults.set({ rules: [{ service: 'firestore', method: '*', action }] });
       },
-      bringUp: () => up,
+      bringUp: () => up.then(() => void faults.set({ rules: [] })),
     });
   } finally {
     await firestore.terminate();
@@ -55,7 +58,7 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
   }
 }
 
-/** Longer than the load treats the store as down, so that it is down for all of that time. */
+/** For so long the port is closed: longer than the outage of the load on a quiet machine. */
 const DOWN_MS = 2_000;
 
 function check(policy: Policy, result: LoadResult, keepsRecords: boolean): void {
