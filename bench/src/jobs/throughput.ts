@@ -159,7 +159,10 @@ function theirs(ground: Ground, name: string, options: RunnerOptions): Side {
     async work(count) {
       await pool.query('truncate graphile_worker._private_jobs');
       await pool.query(
-        `select graphile_worker.add_job('k', json_build_object('n', n)) from generate_series(1, $1::integer) n`,
+        `select count(*) from graphile_worker.add_jobs(array(
+           select json_populate_record(null::graphile_worker.job_spec,
+             json_build_object('identifier', 'k', 'payload', json_build_object('n', n)))
+           from generate_series(1, $1::integer) n))`,
         [count],
       );
       await pool.query('vacuum analyze graphile_worker._private_jobs');
