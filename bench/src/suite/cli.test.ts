@@ -11,7 +11,7 @@ import { leaked, MARK } from './leaks.ts';
 const CLI = fileURLToPath(new URL('./cli.ts', import.meta.url));
 const IMPORTS = "import assert from 'node:assert/strict';\nimport { test } from 'node:test';\n";
 const PASSES = `${IMPORTS}test('passes', () => {});\n`;
-const SOCKETS = "import 'node:net';\n";
+const ALONE = 'Error.stackTraceLimit = 5;\n';
 
 type Ended = Readonly<{ status: number | null; lines: readonly string[]; out: string }>;
 
@@ -33,11 +33,11 @@ function suite(t: TestContext, files: Readonly<Record<string, string>>, ...args:
 }
 
 test('passes and skips are counted, and the exit code is 0', (t) => {
-  const skips = `${SOCKETS}${IMPORTS}test('needs more', { skip: 'no curl on the PATH' }, () => {});\n`;
+  const skips = `${ALONE}${IMPORTS}test('needs more', { skip: 'no curl on the PATH' }, () => {});\n`;
   const ended = suite(t, {
     'a.test.ts': PASSES,
     'b.test.ts': PASSES,
-    'c.test.ts': SOCKETS + PASSES,
+    'c.test.ts': ALONE + PASSES,
     'd.test.ts': skips,
   });
   assert.deepEqual([ended.status, ended.lines.at(-1)], [0, '3 passed, 0 failed, 1 skipped']);
@@ -67,7 +67,7 @@ const planted: readonly (readonly [what: string, text: string, said: RegExp])[] 
 for (const [what, text, said] of planted) {
   for (const [lane, imports] of [
     ['in a shared process', ''],
-    ['in its own process', SOCKETS],
+    ['in its own process', ALONE],
   ] as const) {
     test(`${what} makes the exit code 1, ${lane}`, (t) => {
       const { status, lines, out } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': imports + text });
@@ -79,7 +79,6 @@ for (const [what, text, said] of planted) {
 }
 
 const leaves: readonly (readonly [what: string, left: string, said: RegExp])[] = [
-  ['a variable of the environment', "process.env['LEFT'] = 'behind';", /variable LEFT=behind/],
   ['a global', 'Object.assign(globalThis, { left: 1 });', /global left/],
   [
     'a timer',
@@ -98,8 +97,20 @@ for (const [what, left, said] of leaves) {
   });
 }
 
+test('a file in a shared process finds the environment as it was before the last one', (t) => {
+  const text = `${IMPORTS}test('sets', () => { assert.ok(process.env.PATH && !process.env.LEFT); process.env.LEFT = 'behind'; delete process.env.PATH; });\n`;
+  const { lines, out } = suite(t, { 'a.test.ts': text, 'b.test.ts': text });
+  assert.equal(lines.at(-1), '2 passed, 0 failed, 0 skipped', out);
+});
+
+test('what a hook of the file closes is not left behind', (t) => {
+  const text = `${PASSES}import { after, before } from 'node:test';\nlet timer;\nbefore(() => { timer = setTimeout(() => {}, 30_000); });\nafter(() => clearTimeout(timer));\n`;
+  const { lines, out } = suite(t, { 'a.test.ts': text });
+  assert.equal(lines.at(-1), '1 passed, 0 failed, 0 skipped', out);
+});
+
 test('a file that dies in the middle is a failure', (t) => {
-  const text = `${SOCKETS}${IMPORTS}test('x', () => {});\ntest('dies', () => process.kill(process.pid, 'SIGKILL'));\n`;
+  const text = `${ALONE}${IMPORTS}test('x', () => {});\ntest('dies', () => process.kill(process.pid, 'SIGKILL'));\n`;
   const { status, lines, out } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': text });
   assert.equal(status, 1, out);
   assert.match(lines.at(-1) ?? '', /^[12] passed, 1 failed, 0 skipped$/, out);
@@ -167,7 +178,13 @@ test('a suite that is skipped counts as skipped, and not as a file without a tes
 });
 
 test('the slowest files are printed on request, with their tests', (t) => {
-  const { out } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': SOCKETS + PASSES }, '--slowest');
+  const { out } = suite(
+    t,
+    { 'a.test.ts': PASSES, 'b.test.ts': ALONE + PASSES },
+    '--slowest',
+    'one/src/a.test.ts',
+    'one/src/b.test.ts',
+  );
   for (const name of ['a', 'b'])
     assert.match(out, new RegExp(`^ +\\d+\\.\\d +\\d+\\.\\d +1 {2}one/src/${name}.test.ts$`, 'm'));
 });

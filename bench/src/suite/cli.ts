@@ -1,8 +1,15 @@
 /**
  * `npm test`: the test files, in lanes by what they import (`lanes.ts`). `npm test -- FILE…` runs these alone, and
+<<<<<<< HEAD
  * `--slowest` prints where the time went. `--searches` (`npm run test:deep`, with a larger TEST_SCHEDULES) runs the files
  * that search random schedules, and those that `npm test` leaves to it: mutants and kill runs. The last line is `N passed, N failed, N skipped`.
  * `--full` then runs 10,000 random programs against the local servers and Google's emulators.
+=======
+ * `--slowest` prints where the time went, as the whole suite does when it passes.
+ * `--searches` (`npm run test:deep`, with a larger TEST_SCHEDULES) runs the files
+ * that search random schedules, and those that `npm test` leaves to it: mutants and kill runs.
+ * The last line is `N passed, N failed, N skipped`.
+>>>>>>> f6f35fe (Let test files with sockets and children share processes)
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -11,7 +18,7 @@ import { join } from 'node:path';
 import { spec } from 'node:test/reporters';
 import { parseArgs } from 'node:util';
 import { fileURLToPath } from 'node:url';
-import { units } from './lanes.ts';
+import { apart, units } from './lanes.ts';
 import { leaked } from './leaks.ts';
 import { type Ran, runUnits } from './run.ts';
 import { countsOf, type FileRow, rowsOf } from './tally.ts';
@@ -72,7 +79,8 @@ function ended(ran: Ran): void {
 
 const cores = availableParallelism();
 const mark = `${process.pid}.${Date.now()}:`;
-await runUnits(units(root, chosen), {
+const planned = units(root, chosen);
+await runUnits(values.searches ? planned.flatMap(apart) : planned, {
   root,
   // Files that start processes mostly wait for them, so that as many others run beside them.
   slots: { waiting: cores, working: cores },
@@ -83,7 +91,7 @@ await runUnits(units(root, chosen), {
 const wrong = [...silent, ...(await leaked(mark))];
 await new Promise((resolve) => reporter.on('end', resolve).end());
 
-if (values.slowest) {
+if (values.slowest || (positionals.length === 0 && total.failed === 0)) {
   console.log(`\n${'seconds'.padStart(8)}${'CPU s'.padStart(8)}${'tests'.padStart(7)}  file`);
   for (const row of rows.toSorted((left, right) => right.seconds - left.seconds).slice(0, ROWS)) {
     const numbers = [row.seconds.toFixed(1).padStart(8), row.cpuSeconds.toFixed(1).padStart(8)];

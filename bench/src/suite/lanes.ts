@@ -1,44 +1,50 @@
 /**
- * Which test files share a process. The rule looks at what a file reaches through its imports, never at its name:
+ * Which test files share a process. The rule looks at what a file reaches through its imports, never at its name.
  *
- * - `children`: it can start other processes. It has a process of its own, and mostly waits for them.
- * - `sockets`: it can open sockets or threads, or it changes its process when it is loaded (a variable of the
- *   environment, the length of stack traces, hooks, a search before the first test). A process of its own.
- * - `together`: everything else. Some twenty such files share a process, which saves its start.
+ * Files share a process, which saves its start and the loading of Google's clients, unless a file changes its process
+ * when it is loaded (the length of stack traces, hooks in a shared module, a search before the first test). There are
+ * three lanes, and files of different lanes never share:
+ *
+ * - `children`: the file can start other processes, and mostly waits for them.
+ * - `sockets`: it can open sockets or threads.
+ * - `memory`: everything else.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { importReader, type Reached } from './imports.ts';
 
-export type Lane = 'children' | 'sockets' | 'together';
+export type Lane = 'children' | 'sockets' | 'memory';
 
 /** What one process runs. */
-export type Unit = Readonly<{ lane: Lane; files: readonly string[] }>;
+export type Unit = Readonly<{ lane: Lane; isShared: boolean; files: readonly string[] }>;
 
 const CHILDREN = /^node:(?:child_process|cluster)$/;
 const SOCKETS =
   /^(?:node:(?:net|tls|https?|http2|dgram|worker_threads|inspector(?:\/promises)?)|@google-cloud\/.+|@grpc\/.+|google-.+|ioredis)$/;
 /** At the beginning of a line, thus when the file is loaded. */
 const AT_LOAD =
-  /^(?:process\.|globalThis\.|Error\.|await |(?:const|let) .*= await |before(?:Each)?\(|after(?:Each)?\()/m;
+  /^(?:(?:Object\.assign\()?process\.|globalThis\.|Error\.|await |(?:const|let) .*= await |before(?:Each)?\(|after(?:Each)?\()/m;
 const HOOKS_OF_A_TEST = /^(?:before|after)(?:Each)?\(/gm;
+/** A shared process has this variable anyway: it keeps Google's clients from looking for a metadata server. */
+const NO_METADATA_SERVER = /^process\.env\['METADATA_SERVER_DETECTION'\]/m;
 /** A process takes at most so many files, so that the processors have equal shares. */
-const TOGETHER = 20;
+const MOST_FILES: Readonly<Record<Lane, number>> = { children: 6, sockets: 12, memory: 20 };
 
-/** The lane of one file, by what it reaches and by the text of its sources. */
-export function laneOf(reached: Reached, read: (file: string) => string): Lane {
-  const modules = [...reached.modules];
-  if (modules.some((name) => CHILDREN.test(name))) return 'children';
-  if (modules.some((name) => SOCKETS.test(name))) return 'sockets';
-  const changes = reached.sources.some((file) => {
-    // Hooks of the test file itself belong to its suite; those of a file that several load would be the first one's.
-    const text = file.endsWith('.test.ts') ? read(file).replaceAll(HOOKS_OF_A_TEST, '') : read(file);
-    return AT_LOAD.test(text);
-  });
-  return changes ? 'sockets' : 'together';
+export function laneOf({ modules }: Reached): Lane {
+  if (modules.values().some((name) => CHILDREN.test(name))) return 'children';
+  return modules.values().some((name) => SOCKETS.test(name)) ? 'sockets' : 'memory';
 }
 
-/** Every file in exactly one unit: first those that wait longest for others. */
+/** Whether loading the file leaves its process fit for others, judged by the text of its sources. */
+export function canShare({ sources }: Reached, read: (file: string) => string): boolean {
+  return !sources.some((file) => {
+    const text = read(file).replace(NO_METADATA_SERVER, '');
+    // Hooks of the test file itself belong to its suite; those of a file that several load would be the first one's.
+    return AT_LOAD.test(file.endsWith('.test.ts') ? text.replaceAll(HOOKS_OF_A_TEST, '') : text);
+  });
+}
+
+/** Every file in exactly one unit. In each lane the shared ones come first, because they take longest. */
 export function units(root: string, files: readonly string[]): readonly Unit[] {
   const reachedFrom = importReader();
   const texts = new Map<string, string>();
@@ -47,15 +53,24 @@ export function units(root: string, files: readonly string[]): readonly Unit[] {
     texts.set(file, text);
     return text;
   };
-  const lanes = Map.groupBy(files, (file) => laneOf(reachedFrom(join(root, file)), read));
-  const alone = (lane: Lane): Unit[] => (lanes.get(lane) ?? []).map((file) => ({ lane, files: [file] }));
-  return [...alone('children'), ...alone('sockets'), ...shared(lanes.get('together') ?? [])];
+  const lanes = Map.groupBy(files, (file) => laneOf(reachedFrom(join(root, file))));
+  return (['children', 'sockets', 'memory'] as const).flatMap((lane) => {
+    const { shared = [], alone = [] } = Object.groupBy(lanes.get(lane) ?? [], (file) =>
+      canShare(reachedFrom(join(root, file)), read) ? 'shared' : 'alone',
+    );
+    return [
+      ...dealt(shared, MOST_FILES[lane]).map((group) => ({ lane, isShared: true, files: group })),
+      ...alone.map((file) => ({ lane, isShared: false, files: [file] })),
+    ];
+  });
 }
 
-function shared(files: readonly string[]): readonly Unit[] {
-  const count = Math.ceil(files.length / TOGETHER);
-  return Array.from({ length: count }, (_, unit) => ({
-    lane: 'together',
-    files: files.filter((_file, index) => index % count === unit),
-  }));
+/** A process for each file of the unit: long searches would only wait for each other. */
+export const apart = ({ lane, files }: Unit): readonly Unit[] =>
+  files.map((file) => ({ lane, isShared: false, files: [file] }));
+
+/** In turn, so that the slow files of one folder do not wait for each other. */
+function dealt(files: readonly string[], most: number): readonly (readonly string[])[] {
+  const count = Math.ceil(files.length / most);
+  return [...Map.groupBy(files, (_file, index) => index % count).values()];
 }

@@ -72,8 +72,8 @@ async function runUnit(unit: Unit, running: Running, folder: string): Promise<Ra
   const started = performance.now();
   const stream = run({
     cwd: running.root,
-    files: unit.lane === 'together' ? [TOGETHER] : files,
-    argv: unit.lane === 'together' ? files : [],
+    files: unit.isShared ? [TOGETHER] : files,
+    argv: unit.isShared ? [unit.lane, ...files] : [],
     execArgv: [`--test-timeout=${running.testTimeoutMs}`, '--import', USAGE_FILE],
     env: { ...process.env, [USAGE]: usage, [MARK]: `${running.mark}${unit.files.join(' ')}` },
     timeout: UNIT_TIMEOUTS * running.testTimeoutMs,

@@ -35,7 +35,7 @@ const isSkipped = (skip: string | boolean | undefined): boolean => skip !== unde
 export function rowsOf({ unit, events, seconds, cpuSeconds }: Ran, root: string): readonly FileRow[] {
   const ended = events.filter(({ type }) => type === 'test:pass' || type === 'test:fail');
   const [only = ''] = unit.files;
-  if (unit.lane !== 'together') {
+  if (!unit.isShared) {
     return [{ file: only, seconds, cpuSeconds, tests: ended.filter(isTest).length }];
   }
   const owners = new Map(ended.map(({ data }) => [data.testId, data.parentId]));
