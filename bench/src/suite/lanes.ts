@@ -31,8 +31,8 @@ const NO_METADATA_SERVER = /^process\.env\['METADATA_SERVER_DETECTION'\]/m;
 const MOST_FILES: Readonly<Record<Lane, number>> = { children: 6, sockets: 12, memory: 20 };
 
 export function laneOf({ modules }: Reached): Lane {
-  if (modules.values().some((name) => CHILDREN.test(name))) return 'children';
-  return modules.values().some((name) => SOCKETS.test(name)) ? 'sockets' : 'memory';
+  if ([...modules].some((name) => CHILDREN.test(name))) return 'children';
+  return [...modules].some((name) => SOCKETS.test(name)) ? 'sockets' : 'memory';
 }
 
 /** Whether loading the file leaves its process fit for others, judged by the text of its sources. */

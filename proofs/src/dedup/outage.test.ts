@@ -50,7 +50,7 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
         const action = { type: 'fail', code: 'UNAVAILABLE' };
         faults.set({ rules: [{ service: 'firestore', method: '*', action }] });
       },
-      bringUp: () => up.then(() => void faults.set({ rules: [] })),
+      bringUp: () => up.then(() => faults.set({ rules: [] })),
     });
   } finally {
     await firestore.terminate();
