@@ -174,7 +174,11 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     async read(selector, reading, signal) {
       const clearsBefore = clears;
       const building = reading.range && buildIndexes(reading.range.query);
-      if (building !== undefined) await building;
+      if (building !== undefined) {
+        await (selector.kind === 'transaction'
+          ? open.during(open.get(selector.id), () => building)
+          : building);
+      }
       if (clears !== clearsBefore) throw new StatusError(status.UNAVAILABLE, 'The database was emptied.');
       switch (selector.kind) {
         case 'transaction':

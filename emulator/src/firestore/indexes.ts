@@ -50,7 +50,8 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
   /** During the build, by document: the version that the build may have read, and the current one. */
   const deferred = new Map<string, Change>();
   let isSorted = false;
-  const building = fill();
+  /** Dropped at its end: V8 keeps the variables of a finished generator, and so every document that it has read. */
+  let building: Steps | undefined = fill();
 
   function* fill(): Steps {
     const all: Entry[] = [];
@@ -74,8 +75,10 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
     else deferred.set(whole.name.full, whole);
   }
   function build(steps: number): boolean {
-    for (let taken = 0; taken < steps; taken += 1) if (building.next().done) return true;
-    return false;
+    for (let taken = 0; building !== undefined && taken < steps; taken += 1) {
+      if (building.next().done) building = undefined;
+    }
+    return building === undefined;
   }
   return {
     change,

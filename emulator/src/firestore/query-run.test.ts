@@ -1,11 +1,19 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
+import { manualClock } from '../manual-clock.ts';
+import { runAtOnce } from '../steps.ts';
+import { database } from './database.ts';
 import type { Doc } from './doc.ts';
 import { documents, type View } from './documents.ts';
 import { parseDocument } from './names.ts';
+import { readQuery } from './queries.ts';
 import { parseQuery, type WireQuery } from './query.ts';
 import { overlap, rangeOf, runQuery, stretchesOf } from './query-run.ts';
+import { IDLE_MS } from './transactions.ts';
 import { arrayOf, fieldsOf, type Value } from './values.ts';
 
 const root = 'projects/p/databases/d';
@@ -186,5 +194,40 @@ describe('a query', () => {
       overlap(range({ from: elsewhere }), range({ from: [{ collectionId: '', allDescendants: true }] })),
       true,
     );
+  });
+});
+
+describe('the build of an index', () => {
+  const asked = parse({ where: field('n', 'EQUAL', 1) });
+  const docOf = (i: number): Doc => ({
+    name: nameOf(i),
+    fields: fieldsOf([['n', integer(i)]]),
+    createTime: 1,
+    updateTime: 1,
+  });
+
+  test('does not count as idle time of the transaction that waits for it', async () => {
+    const clock = manualClock();
+    const filled = database(root, clock);
+    runAtOnce(filled.restore(Array.from({ length: 1_000 }, (_, i) => docOf(i))))(1);
+    const id = filled.begin({ mode: 'readOnly' });
+    const reading = filled.read(
+      { kind: 'transaction', id },
+      readQuery(asked, ({ docs }) => docs.length),
+    );
+    assert.equal(filled.building(), 1);
+    clock.advance(IDLE_MS);
+    assert.equal((await reading).result, 1);
+  });
+
+  test('keeps no document in memory that is deleted later', async () => {
+    const store = documents();
+    for (let i = 0; i < 300; i++) store.apply([{ name: nameOf(i), before: undefined, after: docOf(i) }]);
+    const deleted = new WeakRef(runQuery(store, asked).docs[0]!);
+    store.apply([{ name: nameOf(1), before: docOf(1), after: undefined }]);
+    await nextTurn();
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc()');
+    assert.deepEqual([deleted.deref(), store.count()], [undefined, 299]);
   });
 });
