@@ -51,3 +51,10 @@ test('parsing member by member accepts and refuses what JSON.parse does', () => 
     { numRuns: 500 },
   );
 });
+
+test('an error in a member says where in the whole text that member begins', () => {
+  assert.throws(() => runAtOnce(parseLargeJson(Buffer.from('[1, 2, 3, {"a" 1}]'), 10)), {
+    name: 'SyntaxError',
+    message: /^in the value at byte 10: /,
+  });
+});

@@ -84,7 +84,7 @@ export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
     yield;
     if (!isNested || end < start + whole) {
       at = end;
-      return JSON.parse(bytes.toString('utf8', start, end));
+      return parseValue(bytes, start, end);
     }
     at += 1;
     if (first === OPEN_LIST) return yield* members(value, CLOSE_LIST);
@@ -107,6 +107,16 @@ export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
   const parsed = yield* value();
   if (peek() !== undefined) throw unexpected();
   return parsed;
+}
+
+/** V8 counts the position and the line of an error from `start`. */
+function parseValue(bytes: Buffer, start: number, end: number): unknown {
+  try {
+    return JSON.parse(bytes.toString('utf8', start, end));
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new SyntaxError(`in the value at byte ${start}: ${error.message}`, { cause: error });
+  }
 }
 
 /** The place of the separator or closing bracket behind the value that begins at `start`, or `limit` if that comes first. */

@@ -10,7 +10,7 @@ import type { Servers } from './servers.ts';
 import { SERVICES, UnsupportedError } from './services.ts';
 import type { StackClock } from './stack-clock.ts';
 import { assertFaultsOf } from './stack-faults.ts';
-import { answerState, type StatePorts } from './state-api.ts';
+import { stateApi, type StatePorts } from './state-api.ts';
 
 export type HandlePorts = StatePorts &
   Readonly<{
@@ -38,7 +38,7 @@ export function controlHandles({
   );
   for (const { close } of rests) closers.add(async () => close());
   const handles: readonly RestHandler[] = [
-    (method, path, _, body) => answerState(state, method, path, body),
+    stateApi(state),
     (method, path, _, body) => answerClock(clock, method, path, body),
     async (method, path, _, body) => faultsRefused(servers, method, path, body),
     async (method, path, query, body) => answerFaults(faults, method, path, query, body),

@@ -9,6 +9,7 @@
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RestAnswer } from '../edge/rest-error.ts';
+import type { RestHandler } from '../edge/rest.ts';
 import { parseLargeJson } from '../large-json.ts';
 import { runInTurns } from '../steps.ts';
 import { UnsupportedError } from './services.ts';
@@ -23,8 +24,19 @@ const METHODS: Readonly<Record<string, 'GET' | 'POST'>> = {
   '/load': 'POST',
 };
 
+/** Loads and resets run in the order in which their bodies arrived: a reset would otherwise overtake a long parse. */
+export function stateApi(stack: StatePorts): RestHandler {
+  let last: Promise<RestAnswer | undefined> = Promise.resolve(undefined);
+  return (method, path, _, body) => {
+    const answer = () => answerState(stack, method, path, body);
+    if (METHODS[path] !== 'POST') return answer();
+    last = last.then(answer);
+    return last;
+  };
+}
+
 /** Undefined for a path that is none of these. Never rejects. */
-export async function answerState(
+async function answerState(
   stack: StatePorts,
   method: string,
   path: string,
