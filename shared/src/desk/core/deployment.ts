@@ -59,10 +59,12 @@ export type RedisState = Readonly<{
 export const notReadable = (text: string): PermanentError => new PermanentError('NOT_READABLE', text);
 
 const PERMISSION_DENIED = 7;
+/** Of Postgres. STORE_DENIED also covers a refused password, and the functions may have the same one. */
+const INSUFFICIENT_PRIVILEGE = '42501';
 
 export const isNotReadable = (error: unknown): boolean =>
   codeOf(error) === 'NOT_READABLE' ||
-  codeOf(error) === 'STORE_DENIED' ||
+  propertyOf(error, 'code') === INSUFFICIENT_PRIVILEGE ||
   // The first word of an error of Redis is its code.
   (error instanceof Error && error.message.startsWith('NOPERM ')) ||
   propertyOf(error, 'code') === PERMISSION_DENIED ||

@@ -1,0 +1,11 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { translate } from '../../postgres/errors.ts';
+import { judgeError } from './doctor.ts';
+
+const statusAfter = (code: string): string =>
+  judgeError(translate('a read', Object.assign(new Error('refused'), { code }))).status;
+
+test('a check is skipped where Postgres refuses a table, and fails where it refuses the login', () => {
+  assert.deepEqual(['42501', '28P01', '28000'].map(statusAfter), ['skipped', 'fail', 'fail']);
+});
