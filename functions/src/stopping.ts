@@ -15,6 +15,7 @@
  */
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { inspect } from 'node:util';
 import type { Handler, Log } from 'pubsub-guarantees';
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
@@ -79,7 +80,10 @@ export function stopOnSignal(log: Log): Stopping {
   process.on('unhandledRejection', (error) => {
     log.error('stopping after an unhandled rejection', {
       event: 'unhandled_rejection',
-      error: error instanceof Error ? error.stack : String(error),
+      // `String` throws for an object without a prototype, and the fields of an object may hold a payload.
+      ...(error instanceof Error
+        ? { error: error.message, stack_trace: error.stack }
+        : { error: inspect(error, { depth: -1 }) }),
     });
     exitCode = 1;
     begin();

@@ -141,7 +141,12 @@ describe('a bug outside of any request', () => {
   test('an unhandled rejection is logged, and ends the instance after the deliveries in flight', async (t) => {
     const { answer, code, written } = await during(t, "Promise.reject(new Error('forgotten'))");
     assert.deepEqual([(await answer).status, code], [204, 1]);
-    assert.match(written, /"event":"unhandled_rejection".*Error: forgotten/);
+    assert.match(written, /"event":"unhandled_rejection".*"stack_trace":"Error: forgotten/);
+  });
+
+  test('a rejection with a value that has no text lets the deliveries finish too', async (t) => {
+    const { answer, code } = await during(t, 'Promise.reject(Object.create(null))');
+    assert.deepEqual([(await answer).status, code], [204, 1]);
   });
 
   test('an uncaught exception is logged, and ends the instance without an acknowledgement', async (t) => {
