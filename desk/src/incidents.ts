@@ -11,8 +11,13 @@ import type { Html } from './page.ts';
 /** Of the packed desk, and of the repository. */
 const ROOTS = ['..', '../..'];
 
-/** The desk has no other page of the docs, so a link to one becomes its text. */
 const renderer: RendererObject = {
+  /** The pages link to each other's headings. */
+  heading({ depth, text, tokens }) {
+    const id = text.toLowerCase().replaceAll(/\W+/g, '-');
+    return `<h${depth} id="${id}">${this.parser.parseInline(tokens)}</h${depth}>`;
+  },
+  /** The desk has no other page of the docs, so a link to one becomes its text. */
   link({ href, tokens }) {
     return href.startsWith('../') && this.parser.parseInline(tokens);
   },

@@ -166,6 +166,13 @@ test('a desk is read-only unless it is told otherwise, also for an editor', asyn
   assert.equal(await setUp({ DESK_MODE: '' }).change(), 403);
 });
 
+test('the page of an incident needs an identity, and has the heading that others link to', async () => {
+  const { send } = setUp();
+  const path = '/desk/docs/incidents/README.md';
+  assert.equal((await send(path)).status, 401);
+  assert.match(await (await send(path, { headers: VALID })).text(), /<h2 id="rehearsing">/);
+});
+
 test('a person may make 30 changes a minute', async () => {
   const { change, time } = setUp();
   for (let count = 0; count < 30; count += 1) assert.equal(await change(), REACHED);

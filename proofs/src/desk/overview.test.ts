@@ -142,7 +142,7 @@ test('a look-up says that a schedule in the paused queue is overdue', async () =
 test('the overview says that App Engine is disabled, and links to the steps', async () => {
   await isToldAtOnce(/application is disabled/, () => post('/deployment/republisher:disable'));
   const [, path = ''] = /href="\/desk\/(docs\/incidents\/app-[^"]+)"/.exec(overview!) ?? [];
-  assert.match(await read(path), /<h1>.*App Engine.*<h2>Steps/s);
+  assert.match(await read(path), /<h1>.*App Engine.*<h2 id="steps">Steps/s);
   assert.equal((await fetch(`${control}/desk/docs/incidents/..%2Fdesk.md`)).status, 404);
 });
 
