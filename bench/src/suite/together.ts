@@ -18,23 +18,21 @@ const [lane, ...files] = process.argv.slice(2);
 
 /** What a file could leave behind for the next one, a line each. */
 function traces(): readonly string[] {
+  const settings = [`${Error.stackTraceLimit} lines of a stack trace`, `folder ${process.cwd()}`];
+  // Clients and parsers add globals and listeners when they are first used, and keep connections for a while after
+  // they are closed. With them the process only has to come to its end.
+  if (lane !== 'memory') return settings;
   return [
+    ...settings,
     ...Object.getOwnPropertyNames(globalThis).map((name) => `global ${name}`),
-    `${Error.stackTraceLimit} lines of a stack trace`,
-    `folder ${process.cwd()}`,
     ...process.eventNames().map((name) => `${process.listenerCount(name)} listeners to ${String(name)}`),
     ...[...Map.groupBy(open(), (name) => name)].map(([name, { length }]) => `${length}${OPEN}${name}`),
   ];
 }
 
-/**
- * Pipes are those of the process itself, and what is immediate ends by itself. Google's clients keep timers and
- * connections for a while after they are closed, so in the other lanes the process only has to come to its end.
- */
+/** Pipes are those of the process itself, and what is immediate ends by itself. */
 const open = (): readonly string[] =>
-  lane !== 'memory'
-    ? []
-    : process.getActiveResourcesInfo().filter((name) => !/^(?:Pipe|Immediate|TTY)/.test(name));
+  process.getActiveResourcesInfo().filter((name) => !/^(?:Pipe|Immediate|TTY)/.test(name));
 
 for (const file of files) {
   void describe(file, async () => {
