@@ -5,8 +5,16 @@ import { postgresJobs } from '../jobs/postgres.ts';
 import { postgresJobViews } from '../jobs/postgres-views.ts';
 import { postgresSagas } from '../sagas/postgres.ts';
 
+/** By default `pg` waits without end for a host that does not answer, and `close` with it. */
+const CONNECT_MS = 30_000;
+
 export function open(connectionString: string, jobsSchema: string) {
-  const pool = new pg.Pool({ connectionString, max: 2, application_name: 'pubsub-guarantees desk' });
+  const pool = new pg.Pool({
+    connectionString,
+    max: 2,
+    connectionTimeoutMillis: CONNECT_MS,
+    application_name: 'pubsub-guarantees desk',
+  });
   // The pool replaces an idle connection that breaks; without a listener Node would end the process.
   pool.on('error', () => undefined);
   return {

@@ -167,6 +167,16 @@ test('an old sample of the live traffic does not hold a plan back, and its note 
   assert.equal(progressOf(await world.finish(id)), '30 done');
 });
 
+test('a figure of the live traffic that cannot be read does not hide one that is too high', async () => {
+  const world = await afterIncident(30);
+  const { id } = await world.ask('dead-letters relaunch', ALL);
+  world.state.latenessSeconds = 6;
+  Object.defineProperty(world.state, 'oldestSeconds', {
+    get: () => assert.fail('Monitoring does not answer'),
+  });
+  assert.match((await world.ask('plans apply', { id, reason: 'mended' })).note!, /more than 5s late/);
+});
+
 test('two drivers at once publish each message once', async () => {
   const world = await afterIncident(30);
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 2 });

@@ -29,12 +29,18 @@ export function liveGuard(desk: Desk, { consumers, input }: Plan): () => Promise
     let verdict: Verdict = { mustWait: false };
     for (const described of watched) {
       const { consumer } = described;
-      const oldest = await presentValue(desk, described, 'oldest');
+      // A figure that cannot be read must not hide the others.
+      const read = (figure: 'oldest' | 'lateness'): Promise<number | undefined> =>
+        presentValue(desk, described, figure).catch((error: unknown) => {
+          verdict = unseen(textOf(error));
+          return 0;
+        });
+      const oldest = await read('oldest');
       if (oldest === undefined) verdict = unseen(`${consumer} has no recent sample`);
       else if (oldest * 1_000 > toMilliseconds(maxLiveAge))
         return waits(`the oldest live message of ${consumer} is older than ${maxLiveAge}`);
       // A queue has no sample while none of its tasks is due.
-      const lateness = (await presentValue(desk, described, 'lateness')) ?? 0;
+      const lateness = (await read('lateness')) ?? 0;
       if (lateness * 1_000 > toMilliseconds(maxLateness))
         return waits(`delayed messages of ${consumer} are more than ${maxLateness} late (p95)`);
     }
@@ -43,7 +49,7 @@ export function liveGuard(desk: Desk, { consumers, input }: Plan): () => Promise
   let latest: Readonly<{ atMs: number; verdict: Verdict }> | undefined;
   return async () => {
     if (latest === undefined || desk.clock.monotonic() - latest.atMs >= ASK_EVERY_MS) {
-      const verdict = await ask().catch((error: unknown) => unseen(textOf(error)));
+      const verdict = await ask();
       latest = { atMs: desk.clock.monotonic(), verdict };
     }
     return latest.verdict;
