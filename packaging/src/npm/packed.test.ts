@@ -261,6 +261,14 @@ test('the files of “Your first project” compile, and print what the page say
   const [, path, body = ''] = /^curl .*:8703(\S+) -d '(.*)'$/m.exec(page)!;
   assert.equal((await fetch(`${control}${path}`, { method: 'POST', body })).status, 200);
   await until(() => shop.lines.includes('three days later'), 'the move of the clock brings the reminder');
+
+  const timesOf = (text: string): number => shop.lines.filter((line) => line === text).length;
+  await run(process.execPath, ['--env-file=local.env', 'publish.ts'], { cwd: project });
+  await until(() => timesOf('reminder') === 2, 'the short reminder comes again');
+  assert.equal(timesOf('three days later'), 1, 'a reminder that is set after the move waits too');
+  assert.doesNotMatch(shop.errors.join(''), /publish_time_assumed/);
+  await fetch(`${control}${path}`, { method: 'POST', body });
+  await until(() => timesOf('three days later') === 2, 'the second move brings it');
 });
 
 test('a package that is installed later leaves the library in its place, as files and not as a link', async (t) => {
