@@ -238,9 +238,7 @@ test('the files of “Your first project” compile, and print what the page say
   assert.ok(page.includes(install), 'it installs what the README does');
   for (const [, name, text] of page.matchAll(/Save as `(\S+)`:\n\n```\w+\n(.*?)```/gs))
     await writeFile(join(project, name!), text!);
-  const flags =
-    '--ignoreConfig --noEmit --strict --skipLibCheck --allowImportingTsExtensions --module nodenext --types node';
-  await run(process.execPath, [TSC, ...flags.split(' '), 'shop.ts', 'publish.ts'], { cwd: project });
+  await run(process.execPath, [TSC], { cwd: project });
   const [command, ...args] = /^npx (.*)$/m.exec(page)![1]!.split(' ');
   const stack = started(t, [`node_modules/.bin/${command}`, ...args, '--port-base', '0'], {
     INIT_CWD: project,
