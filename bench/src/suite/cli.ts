@@ -1,15 +1,9 @@
 /**
  * `npm test`: the test files, in lanes by what they import (`lanes.ts`). `npm test -- FILE…` runs these alone, and
-<<<<<<< HEAD
- * `--slowest` prints where the time went. `--searches` (`npm run test:deep`, with a larger TEST_SCHEDULES) runs the files
- * that search random schedules, and those that `npm test` leaves to it: mutants and kill runs. The last line is `N passed, N failed, N skipped`.
- * `--full` then runs 10,000 random programs against the local servers and Google's emulators.
-=======
- * `--slowest` prints where the time went, as the whole suite does when it passes.
- * `--searches` (`npm run test:deep`, with a larger TEST_SCHEDULES) runs the files
- * that search random schedules, and those that `npm test` leaves to it: mutants and kill runs.
+ * `--slowest` prints where the time went, as the whole suite does when it passes. `--searches` (`npm run test:deep`, with a
+ * larger TEST_SCHEDULES) runs the files that search random schedules, and those that `npm test` leaves to it: mutants and
+ * kill runs. `--full` then runs 10,000 random programs against the local servers and Google's emulators.
  * The last line is `N passed, N failed, N skipped`.
->>>>>>> f6f35fe (Let test files with sockets and children share processes)
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
