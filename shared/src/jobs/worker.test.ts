@@ -23,10 +23,12 @@ function world(handle: Handle, options: WorkerOptions = {}, limits?: RoleLimits)
   const table = memoryJobTable();
   const lost = new Set<string>();
   const sent: string[] = [];
+  const beforeReply: (() => Promise<void>)[] = [];
   /** `lost` names requests whose reply is lost, once. */
   const network = async <Value>(request: string, send: () => Promise<Value>): Promise<Value> => {
     sent.push(request);
     const value = await send();
+    await beforeReply.shift()?.();
     if (lost.delete(request)) throw storeUnavailable(`${request}: the reply was lost`);
     return value;
   };
@@ -55,7 +57,7 @@ function world(handle: Handle, options: WorkerOptions = {}, limits?: RoleLimits)
     );
   const ends = (): string[] => table.log.map(({ state, attempts }) => `${state} ${attempts}`);
   const events = (): unknown[] => lines.map(({ event }) => event);
-  return { clock, table, store, other, running, enqueue, ends, events, lost, sent };
+  return { clock, table, store, other, running, enqueue, ends, events, lost, sent, beforeReply };
 }
 
 test('jobs are run once each, and no more at once than there are slots', async () => {
@@ -282,6 +284,19 @@ test('T19: without a listener a job is claimed with the next poll; with one, at 
   await other.wake('r');
   await clock.advance(0);
   assert.deepEqual(at.slice(1), [before]);
+  await running.stop();
+});
+
+test('T19: a wake-up that overtakes the reply to an empty claim causes another claim', async () => {
+  const { clock, other, enqueue, ends, running, beforeReply } = world(async () => ack());
+  await clock.advance(10_050);
+  beforeReply.push(async () => {
+    await enqueue({});
+    await other.wake('r');
+  });
+  await other.wake('r');
+  await clock.advance(0);
+  assert.deepEqual(ends(), ['done 1']);
   await running.stop();
 });
 

@@ -99,6 +99,8 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   const stopped = new AbortController();
   let calls = 0;
   let claimAtMs = clock.monotonic();
+  /** A reason to claim has come since the last call was sent: that call may not have seen it. */
+  let isWoken = false;
   /** When the last call was sent that the store did not answer. */
   let unansweredMs = -Infinity;
   /** Calls in a row that the store did not answer. */
@@ -117,6 +119,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
     isStopping && ((runs.size === 0 && unsettled.size === 0) || clock.monotonic() >= lastMs);
   const claimNow = (): void => {
     claimAtMs = Math.min(claimAtMs, clock.monotonic());
+    isWoken = true;
     nudge();
   };
   const pause = (milliseconds: number): Promise<void> =>
@@ -205,6 +208,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
     const query = claimQuery();
     if (due.length === 0 && settling.length === 0 && query === undefined) return false;
     calls += 1;
+    isWoken = false;
     const call = calls;
     const sent = momentOf(clock);
     try {
@@ -228,7 +232,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
       }
       if (query !== undefined) {
         const isFull = answer.claimed.length >= query.limit;
-        claimAtMs = clock.monotonic() + (isFull ? 0 : jittered(settings.pollMs, random()));
+        claimAtMs = clock.monotonic() + (isFull || isWoken ? 0 : jittered(settings.pollMs, random()));
       }
       if (settling.some(({ job }) => isLimited(job))) claimAtMs = clock.monotonic();
       for (const job of answer.claimed) start(job, counted);
