@@ -139,7 +139,7 @@ declare
 begin
   select array_agg(row(j.n, nextval('${s}.job_id_seq'), j.role, j.kind, j.payload,
       case when j.key is not null then sha256(convert_to(j.key, 'UTF8')) end,
-      sha256(convert_to(concat_ws(E'\\n', j.role, j.kind, j.payload::text), 'UTF8')),
+      case when j.key is not null then sha256(convert_to(concat_ws(E'\\n', j.role, j.kind, j.payload::text), 'UTF8')) end,
       coalesce(j.priority, 5),
       greatest(coalesce(j.at, clock_timestamp() + coalesce(j.after_ms, 0) * interval '1 ms'), clock_timestamp()),
       coalesce(j.max_attempts, 3), j.traceparent, j.limit_key)::${s}.new_job order by j.n)
@@ -169,9 +169,10 @@ begin
         i.priority, i.run_at, i.max_attempts, least(i.run_at, clock_timestamp()), i.limit_key, i.traceparent
       from unnest(items) i where i.key is null or i.id in (select job_id from taken) order by i.id returning id)
     select coalesce(array_agg(put.id), '{}') into fresh from put;
-    return query select i.n, 'enqueued', i.id, null from unnest(items) i where i.id = any(fresh);
+    -- In this form Postgres hashes the IDs. With "= any" it would walk the array for each job.
+    return query select i.n, 'enqueued', i.id, null from unnest(items) i where (i.id in (select unnest(fresh))) is true;
     if cardinality(fresh) = cardinality(items) then return; end if;
-    select array_agg(i) into items from unnest(items) i where i.id <> all(fresh);
+    select array_agg(i) into items from unnest(items) i where i.id not in (select unnest(fresh));
     return query select i.n, case when k.fingerprint = i.fingerprint then 'repeated' else 'conflict' end, k.job_id,
       case when k.fingerprint = i.fingerprint then ${s}.state_of_job(k.job_id) end
       from unnest(items) i join ${s}.job_key k on k.key = i.key;
