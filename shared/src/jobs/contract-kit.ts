@@ -24,7 +24,8 @@ export type JobsUnderTest<Tx> = Readonly<{
   close(): Promise<void>;
 }>;
 
-export const LEASE_MS = 30_000;
+/** A real server's clock runs on during a test, so the lease is far longer than any test takes. */
+export const LEASE_MS = 1_800_000;
 export const ERROR = { code: 'BROKEN', text: 'it broke' };
 export const NOTHING: Exchange = { renew: [], settle: [] };
 

@@ -162,13 +162,13 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
 
     test('a renewal moves the end of the lease', async () => {
       const { id, token } = await running();
-      await subject.age(20_000);
+      await subject.age(LEASE_MS * 0.6);
       const { renewed } = await store.exchange('w', 1, {
         renew: [{ id, token, leaseMs: LEASE_MS }],
         settle: [],
       });
       assert.deepEqual(renewed, [{ kind: 'renewed', cancelAsked: false }]);
-      await subject.age(20_000);
+      await subject.age(LEASE_MS * 0.6);
       await rescueAll();
       assert.deepEqual(await settle({ id, token }, { kind: 'done' }), { kind: 'settled', state: 'done' });
     });

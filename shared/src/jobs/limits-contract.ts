@@ -7,6 +7,8 @@ import { type JobKit, type JobsUnderTest, LEASE_MS } from './contract-kit.ts';
 import type { ClaimedJob, NewJob } from './job.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
 
+const HOUR_MS = 3_600_000;
+
 export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): void {
   const { roleOf, enqueue, one, claim, settle, expire } = kit;
   const within = (role: string, limits: ClaimLimits, change: Partial<ClaimQuery> = {}) =>
@@ -100,14 +102,14 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
 
   test('T36: over all processes no more jobs of a role start in a period than its limit says', async () => {
     const role = roleOf();
-    const limits = { starts: { most: 3, perMs: 60_000 } };
+    const limits = { starts: { most: 3, perMs: HOUR_MS } };
     await enqueue(...jobs(role, 9));
     const runs = await atOnce(role, limits);
     assert.equal(runs.length, 3);
     await end(runs);
-    await opened().age(50_000);
+    await opened().age(HOUR_MS * 0.9);
     assert.deepEqual(await within(role, limits), [], 'what has ended has started all the same');
-    await opened().age(11_000);
+    await opened().age(HOUR_MS * 0.1 + 1_000);
     const [again] = await atOnce(role, limits, 1);
     assert.ok(again !== undefined);
     await settle(again, { kind: 'released' });
@@ -116,13 +118,13 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
 
   test('T36: over all processes no more jobs of a key start in a period than its limit says', async () => {
     const role = roleOf();
-    const limits = { startsPerKey: { most: 2, perMs: 60_000 } };
+    const limits = { startsPerKey: { most: 2, perMs: HOUR_MS } };
     await enqueue(...ofKey(role, 'a', 5), ...ofKey(role, 'b', 5));
     const runs = [...(await atOnce(role, limits)), ...(await within(role, limits))];
     assert.deepEqual(keysOf(runs), ['a', 'a', 'b', 'b']);
     await end(runs);
     assert.deepEqual(await within(role, limits), []);
-    await opened().age(61_000);
+    await opened().age(HOUR_MS + 1_000);
     assert.deepEqual(keysOf(await within(role, limits)), ['a', 'a', 'b', 'b']);
   });
 

@@ -42,21 +42,22 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
 
   test('T27: priority goes first, until the other has waited longer by the ageing of the difference', async () => {
     const role = roleOf();
+    const ageingMs = 3_600_000;
     const low = await one({ role, kind: 'k', payload: 'low', priority: 2 });
-    await opened().age(6 * 60_000 - 10_000);
+    await opened().age(5.9 * ageingMs);
     await enqueue(...[1, 2].map((payload) => ({ role, kind: 'k', payload, priority: 8 as const })));
     assert.deepEqual(
-      (await claim(role, { limit: 1 }, opened().another())).map(({ payload }) => payload),
+      (await claim(role, { limit: 1, ageingMs }, opened().another())).map(({ payload }) => payload),
       [1],
     );
-    await opened().age(20_000);
+    await opened().age(0.2 * ageingMs);
     await enqueue({ role, kind: 'k', payload: 3, priority: 8 });
     assert.deepEqual(
       (await claim(role, { limit: 1, ageingMs: Infinity }, opened().another())).map(({ payload }) => payload),
       [2],
     );
     assert.deepEqual(
-      (await claim(role, { limit: 1 }, opened().another())).map(({ id }) => id),
+      (await claim(role, { limit: 1, ageingMs }, opened().another())).map(({ id }) => id),
       [idOf(low)],
     );
   });
