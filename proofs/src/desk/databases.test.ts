@@ -41,8 +41,9 @@ const DESCRIPTION = JSON.stringify({
 });
 
 /** The desk as a command opens it, with its own records in memory. */
-function deskAt(t: TestContext, url: string | undefined, ports: Partial<Desk> = {}) {
-  const opened = openDesk(parseDescription(DESCRIPTION), { environment: { DATABASE_URL: url }, log: silent });
+function deskAt(t: TestContext, url: string | undefined, ports: Partial<Desk> = {}, schema?: string) {
+  const environment = { DATABASE_URL: url, JOBS_SCHEMA: schema };
+  const opened = openDesk(parseDescription(DESCRIPTION), { environment, log: silent });
   t.after(opened.close);
   const desk = { ...opened, records: memoryRecords(opened.clock), ...ports };
   const ask = async <Result = Report>(name: string, input: object = {}) =>
@@ -120,6 +121,13 @@ test('parked sagas in Postgres are listed, settled and retried', { skip }, async
     [await parked(), await sagas.effect('ticket', 'a'), await sagas.effect('ticket', 'b')],
     [0, 0, 1],
   );
+});
+
+test('missing tables of jobs count as unknown, unless JOBS_SCHEMA is none', { skip }, async (t) => {
+  const overview = async (schema: string) =>
+    JSON.stringify(await deskAt(t, POSTGRES, {}, schema).ask('overview'));
+  assert.match(await overview('misspelt'), /Jobs are dead: unknown/);
+  assert.doesNotMatch(await overview('none'), /Jobs are dead/);
 });
 
 test('a DATABASE_URL that cannot serve is named, and its password is not', async (t) => {

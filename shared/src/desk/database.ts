@@ -14,6 +14,7 @@ type Database = Pick<Desk, 'jobs'> &
 
 export function lazyDatabase(environment: Environment): Database {
   const url = optional(environment, 'DATABASE_URL');
+  const jobsSchema = optional(environment, 'JOBS_SCHEMA') ?? 'jobs';
   let close: (() => Promise<void>) | undefined;
   const open = loadOnce(async () => {
     if (url === undefined) throw refusedAs('DATABASE_URL', 'not set', FOR_SAGAS);
@@ -23,12 +24,12 @@ export function lazyDatabase(environment: Environment): Database {
       const text = `DATABASE_URL needs the package ${name}; accepted: npm install ${name}, or a package of npm run package -- --${kind}`;
       throw new ConfigError('CLIENT_MISSING', text, { cause });
     });
-    const opened = client.open(url, optional(environment, 'JOBS_SCHEMA') ?? 'jobs');
+    const opened = client.open(url, jobsSchema);
     close = opened.close;
     return opened;
   });
   return {
-    jobs: url === undefined ? undefined : open,
+    jobs: url === undefined || jobsSchema === 'none' ? undefined : open,
     sagasIn(schema) {
       const store = loadOnce(async () => {
         const opened = await open();

@@ -23,7 +23,7 @@ export type DeskOptions = Readonly<{
   /**
    * The desk's own variables (default: none). `FIRESTORE_DATABASE` and `COLLECTION_PREFIX` say where it keeps its records,
    * by default where the first described function keeps its own. `REDIS_URL` and `POSTGRES_URL` lead to claims there,
-   * `DATABASE_URL` to jobs in Postgres or MongoDB, under `JOBS_SCHEMA` (default `jobs`), and to sagas in Postgres.
+   * `DATABASE_URL` to jobs in Postgres or MongoDB, under `JOBS_SCHEMA` (default `jobs`, or `none`), and to sagas in Postgres.
    */
   environment?: Environment;
   /** Default: the machine's. */

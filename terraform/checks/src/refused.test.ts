@@ -71,6 +71,10 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     /network must be set together with postgres/,
   ],
   'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must have durations/],
+  'jobs-schema': [
+    { ...deskWith({}), web: undefined, jobs_schema: 'a.b' },
+    /jobs_schema must be a plain name/,
+  ],
   'public-desk': [deskWith({ viewers: ['allUsers'] }), /the desk is never public/],
   'unknown-role': [
     deskWith({ viewers: ['domain:example.com'], roles: { 'example.com': 'admin' } }),

@@ -19,8 +19,12 @@ locals {
     var.claims == null ? {} : { "${upper(var.claims.store)}_URL" = var.claims.url_secret },
     var.database_url_secret == null ? {} : { DATABASE_URL = var.database_url_secret },
   )
-  certificates       = var.claims == null ? {} : var.claims.ca_secret == null ? {} : { "/etc/${var.claims.store}" = var.claims.ca_secret }
-  writer_environment = merge(local.environment, contains(keys(local.certificates), "/etc/redis") ? { NODE_EXTRA_CA_CERTS = "/etc/redis/ca.pem" } : {})
+  certificates = var.claims == null ? {} : var.claims.ca_secret == null ? {} : { "/etc/${var.claims.store}" = var.claims.ca_secret }
+  writer_environment = merge(
+    local.environment,
+    contains(keys(local.certificates), "/etc/redis") ? { NODE_EXTRA_CA_CERTS = "/etc/redis/ca.pem" } : {},
+    var.database_url_secret == null ? {} : { JOBS_SCHEMA = var.jobs_schema },
+  )
 
   secrets       = setunion(values(local.secret_variables), values(local.certificates))
   secret_grants = { for pair in setproduct(local.writers, local.secrets) : join(" ", pair) => pair }

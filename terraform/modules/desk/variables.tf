@@ -107,6 +107,18 @@ variable "database_url_secret" {
   default     = null
 }
 
+variable "jobs_schema" {
+  description = "Schema or collection of the jobs in that database; `none` where it has sagas alone."
+  type        = string
+  default     = "jobs"
+  nullable    = false
+
+  validation {
+    condition     = can(regex("^[A-Za-z_][A-Za-z0-9_]{0,62}$", var.jobs_schema))
+    error_message = "jobs_schema must be a plain name: letters, digits and _, at most 63."
+  }
+}
+
 variable "bundle" {
   description = "Bucket of sources, and path of the `functions.zip` that `npm run package` makes."
   type = object({

@@ -11,7 +11,7 @@ import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type R
 import type { Item } from '../plans/plan.ts';
 import { link, links, nextPage, type Values } from '../core/view.ts';
 
-const NO_DATABASE = 'database of jobs: the desk has no DATABASE_URL';
+const NO_DATABASE = 'database of jobs: the desk has no DATABASE_URL, or JOBS_SCHEMA is none';
 
 async function jobsOf({ jobs }: Desk) {
   if (jobs === undefined) throw notFound(NO_DATABASE);
