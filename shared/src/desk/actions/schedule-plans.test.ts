@@ -141,3 +141,21 @@ test('refuses a move without a selection or without one new time', async () => {
   await assert.rejects(ask('schedules move', { prefix: 'a', by: '1d', earlierBy: '1d' }), /exactly one of/);
   await assert.rejects(ask('schedules move', { prefix: 'a', by: '9999d' }), /within ten years/);
 });
+
+for (const hasFired of [false, true]) {
+  test(`a cancel${hasFired ? ' that is too late' : ''} leaves a newer schedule in the backlog alone`, async () => {
+    const world = scheduling();
+    await world.schedule('k', world.clock.now() + (hasFired ? 1_000 : DAY_MS), 'old');
+    const draft = await world.ask('schedules cancel', { keys: ['k'] });
+    await world.clock.advance(10_000);
+    await world.publish('backlog', 'new', { scheduleKey: 'k', delay: '86400' });
+    assert.equal(progressOf(await world.apply(draft)), hasFired ? '1 changed' : '1 done');
+    const [, shop] = world.subscribers.get(topicOf('shop'))!;
+    await world.clock.until(shop(world.published.at(-1)!, world.contextOf('shop')));
+    await world.sweepAndWait(2);
+    assert.deepEqual(
+      world.delivered.map(({ data }) => data),
+      hasFired ? ['old', 'new'] : ['new'],
+    );
+  });
+}

@@ -212,7 +212,12 @@ const cancel = kind({
     const rule: Rule<keyof typeof OUTCOMES> = (entry, nowMs) => {
       if (entry?.generation !== item.version) return { answer: 'superseded' };
       if (entry.state === 'cancelled') return { answer: 'cancelled' };
-      return cancelByProgram({ ...entry, version: versionAfter(entry, nowMs, plan) })(entry, nowMs);
+      // Just above the schedule that the dry run showed: a newer one that is still in the backlog must win.
+      const decision = cancelByProgram({ ...entry, version: versionAfter(entry, 0, plan) })(entry, nowMs);
+      // A predecessor that is being published is no item of this plan.
+      return decision.entry?.state === 'cancelled'
+        ? { ...decision, answer: 'cancelled' }
+        : { answer: 'tooLate' };
     };
     const { answer, released } = await ledger.change(id, rule);
     if (released !== undefined) await payloads.done(released);
