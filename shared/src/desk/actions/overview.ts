@@ -12,7 +12,7 @@ import { sagaWatches } from './sagas.ts';
 import { type Block, type Cell, type Link, link, links, type Values } from '../core/view.ts';
 import { problemBlocks, tallyOf } from './diagnosis.ts';
 import { askingOnce, type SeriesName } from '../core/cloud.ts';
-import { diagnose } from '../diagnosis/doctor.ts';
+import { diagnose, hasPassed } from '../diagnosis/doctor.ts';
 import { judgeThresholds, presentValue, rounded } from '../core/traffic.ts';
 
 /** Undefined where the function has no such stage. */
@@ -41,6 +41,7 @@ export const overview = action({
     ]);
     return {
       at,
+      passed: hasPassed({ at, findings }),
       skippedChecks: findings.filter(({ status }) => status === 'skipped').length,
       // Also those of the republisher, and of a function that is no longer described.
       openDeadLetters: await countOpen(desk.records).catch((): Figure => 'unknown'),
@@ -52,11 +53,17 @@ export const overview = action({
       })),
     };
   },
-  view: ({ problems, skippedChecks, openDeadLetters, stuck, functions }) => [
-    problems.length === 0 && {
-      kind: 'text',
-      text: `The doctor found no problem. Checks that it skipped: ${skippedChecks}.`,
-    },
+  view: ({ passed, problems, skippedChecks, openDeadLetters, stuck, functions }) => [
+    !passed &&
+      problems.every(({ status }) => status !== 'fail') && {
+        kind: 'text',
+        text: { ...link('The doctor could not read the subscriptions.', 'doctor'), tone: 'error' },
+      },
+    passed &&
+      problems.length === 0 && {
+        kind: 'text',
+        text: `The doctor found no problem. Checks that it skipped: ${skippedChecks}.`,
+      },
     ...problemBlocks(problems.filter(({ status }) => status === 'fail')),
     links(
       isSome(openDeadLetters) && link('Dead letters are open', 'dead-letters groups'),
@@ -120,7 +127,7 @@ export const overview = action({
     },
     ...problemBlocks(problems.filter(({ status }) => status === 'warn')),
   ],
-  exitCode: ({ problems }) => (problems.some(({ status }) => status === 'fail') ? 1 : 0),
+  exitCode: ({ passed }) => (passed ? 0 : 1),
 });
 
 /** What waits for an operator and shows in no function's figures. */

@@ -1,0 +1,16 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { deskWorld, EDITOR } from '../../testing/desk-world.ts';
+import { notReadable } from '../core/deployment.ts';
+import { perform } from '../perform.ts';
+
+test('the overview does not pass where it may not read the subscriptions', async () => {
+  const { desk, clock } = deskWorld();
+  const cloud = new Proxy(desk.cloud, { get: () => () => Promise.reject(notReadable('denied')) });
+  const description = { ...desk.description, functions: desk.description.functions.slice(1) };
+  const { exitCode, view } = await clock.until(
+    perform({ ...desk, cloud, description }, EDITOR, 'overview', {}),
+  );
+  assert.match(JSON.stringify(view), /could not read the subscriptions/);
+  assert.equal(exitCode, 1);
+});
