@@ -214,6 +214,10 @@ export type Range = Readonly<{ from: number; to: number }>;
 /** 100 ranges are about 5 KB of the stream's document, which is read with every message. */
 export const MAX_RANGES = 100;
 
+/** Whether `addRange` may have joined the number into a skipped range although it ran. */
+export const isPerhapsJoined = ({ skipped }: StreamState, number: number): boolean =>
+  skipped.length === MAX_RANGES && skipped.slice(0, 1).some(({ from, to }) => from < number && number < to);
+
 /**
  * `range` begins after all others. Neighbours become one. Beyond the limit the two oldest become one together with
  * what lies between them: a late copy of a number that ran there is then a dead letter instead of a stale ack, which

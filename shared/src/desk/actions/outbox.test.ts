@@ -60,3 +60,11 @@ test('after outbox reopen the relay publishes the row that the status showed as 
   });
   assert.deepEqual(await sweep(), ['2', '1']);
 });
+
+test('outbox reopen does not ask the store for an ID that no document can have', async () => {
+  for (const row of ['a/b', '..', '__x__'])
+    await assert.rejects(
+      deskWorld().ask('outbox reopen', { row, reason: 'mended' }),
+      /no row with such an ID/,
+    );
+});

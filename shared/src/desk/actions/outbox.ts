@@ -154,7 +154,8 @@ const reopenRow = action({
   parameters: { row: parameter.required(parameter.text('the ID of the row')), reason, consumer },
   operand: 'row',
   async run(desk, input) {
-    if (input.row.includes('/')) throw notFound('row with a slash in its ID');
+    // Firestore has no document of such a name, and would answer with an error.
+    if (/\/|^\.\.?$|^__.*__$/s.test(input.row)) throw notFound('row with such an ID');
     const isReopened = await storesFor(desk, input.consumer).outbox.reopen(input.row);
     return changed(isReopened, 'The row is pending again.', 'no row of this ID has failed');
   },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deskWorld } from '../../testing/desk-world.ts';
+import { deskWorld, topicOf } from '../../testing/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 
 test('of many blocked streams one is tried while the cause remains, and all once it is removed', async () => {
@@ -27,4 +27,25 @@ test('skips the gap that the dry run showed, and no other', async () => {
   await publish('b', '1');
   assert.equal(progressOf(await world.apply(draft)), '1 done, 1 changed');
   assert.deepEqual(world.effects, ['b1', 'b2', 'a2']);
+});
+
+test('a number between skipped ranges that were joined is not called undelivered', async () => {
+  const world = deskWorld();
+  for (let number = 2; number <= 202; number += 2) {
+    await world.publish('shop', 'a', { sequenceKey: 'k', sequence: `${number}` });
+    await world.run('streams skip', { keys: ['k'] });
+  }
+  for (const [index, state] of ['not delivered', 'unknown', 'not delivered', 'done'].entries())
+    assert.partialDeepStrictEqual(await world.ask('lookup', { sequenceKey: 'k', number: index + 1 }), {
+      answers: [{ state }],
+    });
+});
+
+test('a stream of a former subscription is listed apart from those that a plan reaches', async () => {
+  const world = deskWorld();
+  await world.publish('former', 'a', { sequenceKey: 'k', sequence: '2' });
+  const [, shop] = world.subscribers.get(topicOf('shop'))!;
+  await world.clock.until(shop(world.published[0]!, { ...world.contextOf('shop'), source: 'former' }));
+  const { streams, ofOtherSources } = await world.ask<Record<string, unknown[]>>('streams list');
+  assert.deepEqual([streams?.length, ofOtherSources?.length], [0, 1]);
 });

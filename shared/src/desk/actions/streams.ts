@@ -59,9 +59,19 @@ const list = action({
       pageSize,
       ...(pageToken && { pageToken }),
     });
-    return { ...whose, ...page, unreadable: page.unreadable.map(({ key }) => key) };
+    const { source } = streamRefOf(described, '');
+    return {
+      ...whose,
+      ...page,
+      streams: page.streams.filter((one) => one.source === source),
+      ofOtherSources: page.streams.filter((one) => one.source !== source),
+      unreadable: page.unreadable.map(({ key }) => key),
+    };
   },
-  view: ({ consumer, otherConsumers, streams, unreadable, nextPageToken }, { state, pageSize }) => [
+  view: (
+    { consumer, otherConsumers, streams, ofOtherSources, unreadable, nextPageToken },
+    { state, pageSize },
+  ) => [
     { kind: 'text', text: `These are the streams of ${consumer}.` },
     links(
       ...['blocked', 'waiting'].map(
@@ -89,6 +99,13 @@ const list = action({
         values: streams.map(({ key }) => key),
         calls: changesOf(state, 'the selected', { consumer }),
       },
+    },
+    ofOtherSources.length > 0 && {
+      kind: 'table',
+      title: 'Of other sources, which only the command "streams" reaches, with --source',
+      columns: ['Key', 'Source', 'State', 'Held'],
+      rows: ofOtherSources.map((one) => [one.key, one.source, statusCell(one), one.held]),
+      empty: '',
     },
     unreadable.length > 0 && { kind: 'text', text: `This version cannot read: ${unreadable.join(', ')}` },
     nextPage('streams list', { consumer, state, pageSize }, nextPageToken),

@@ -3,7 +3,7 @@
  * parser reads both, so that the page, the API and the command accept and refuse the same input.
  */
 import { toMilliseconds } from '../../duration.ts';
-import { refused } from '../../errors.ts';
+import { refused, refusedAs } from '../../errors.ts';
 import { byteLength } from '../../message.ts';
 import * as is from '../../options.ts';
 import { parseTimestamp } from '../../timestamp.ts';
@@ -150,7 +150,8 @@ export const parseAttributes = (name: string, pairs: readonly string[]): Readonl
   Object.fromEntries(
     pairs.map((pair) => {
       const at = pair.indexOf('=');
-      if (at < 1) throw refused(name, pair, 'NAME=VALUE');
+      // The error goes into the audit, whose readers may not see attributes.
+      if (at < 1) throw refusedAs(name, 'a list with an entry that lacks a name or "="', 'NAME=VALUE');
       return [pair.slice(0, at), pair.slice(at + 1)];
     }),
   );

@@ -6,7 +6,7 @@ import { claimKey } from '../../dedup/identity.ts';
 import { toMilliseconds } from '../../duration.ts';
 import { refusedAs, textOf } from '../../errors.ts';
 import { streamRef } from '../../order/options.ts';
-import { hasLiveLease, isSkipped } from '../../order/stream-state.ts';
+import { hasLiveLease, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
 import { type EntryState, entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Deployment, functionsOf, settingOf } from '../core/deployment.ts';
@@ -152,6 +152,8 @@ async function ofNumber(
     return { state: 'no record', text: 'It has not come, or is a dead letter. The stream has not begun.' };
   const { last, lease, blocked } = state;
   const where = `The stream is done up to number ${last}.`;
+  if (isPerhapsJoined(state, number))
+    return { state: 'unknown', text: `It was done or skipped; the stream no longer knows which. ${where}` };
   if (isSkipped(state, number) || number < Number(described.environment['ORDER_START'])) {
     return { state: 'not delivered', text: `It was skipped. ${where}` };
   }
