@@ -5,11 +5,12 @@
  * plan. So the plan publishes exactly what the dry run has shown, and the subscription lives only as long as the dry run.
  */
 import { forEachAtMost } from '../../async/pool.ts';
+import { ATTRIBUTE } from '../../attributes.ts';
 import { refused } from '../../errors.ts';
 import { hashOf } from '../../hash.ts';
 import type { Message } from '../../message.ts';
 import { dedupIdOf } from '../../publish/identity.ts';
-import { deadLetterId, findDeadLetter } from '../dead-letters/dead-letter.ts';
+import { deadLetterId, findDeadLetter, nameByContent } from '../dead-letters/dead-letter.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { functionOf, notPossible } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
@@ -63,8 +64,12 @@ async function judge({ desk, input }: Replay, receiver: DescribedFunction, messa
   };
   const expected = await forecast(desk, receiver, message);
   if (expected.class === 'duplicate') return judged('duplicate');
-  const dead = await findDeadLetter(desk.records, deadLetterId(receiver.consumer, message));
-  if (dead !== undefined) return judged('dead-letter', `${dead.id}, ${dead.value.state}`);
+  const { consumer, source } = receiver;
+  const isUnnamed = message.attributes[ATTRIBUTE.dedupId] === `${source}/${message.id}`;
+  for (const named of isUnnamed ? [message, nameByContent(consumer, message)] : [message]) {
+    const dead = await findDeadLetter(desk.records, deadLetterId(consumer, named));
+    if (dead !== undefined) return judged('dead-letter', `${dead.id}, ${dead.value.state}`);
+  }
   return judged(expected.class, expected.note);
 }
 
@@ -123,7 +128,10 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
       item.version === IN_ONE_RECORD ? undefined : await desk.records.get<readonly string[]>('plans', id);
     const message = await readMessage(desk.records, 'plans', [id, ...(parts?.value ?? [])]);
     const now = await judge(run, route.receiver, message);
-    return now.isIncluded ? send(desk, route, message, 0) : changed(`its class is now ${now.class}`);
+    // The dry run saw no tie, so the other message is an item before this one, which this one is to replace.
+    return now.isIncluded || now.class === 'tied'
+      ? send(desk, route, message, 0)
+      : changed(`its class is now ${now.class}`);
   },
 
   confirm: ({ desk }, _, sent) => verdictOn(desk, sent),

@@ -59,6 +59,18 @@ export function deadLetterId(consumer: string, message: Message): string {
   return hexOf(24, consumer, name, orderingKey, content, ...place);
 }
 
+/**
+ * A subscription's dead-letter policy does not pass the message ID on. This gives such a message a `dedupId` that a replay
+ * can work out from the original as well. Equal messages that were published in one millisecond get the same one.
+ */
+export function nameByContent(consumer: string, message: Message): Message {
+  const named = (name: string): Message => ({
+    ...message,
+    attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: name },
+  });
+  return named(`dead-letter/${deadLetterId(consumer, named(message.publishTime.toISOString()))}`);
+}
+
 /** The error without what differs from message to message: quoted values, and words with a digit. */
 export const patternOf = (error: string): string =>
   error

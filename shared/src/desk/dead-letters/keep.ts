@@ -25,6 +25,7 @@ import {
   ENDED_KEPT_MS,
   findDeadLetter,
   groupOf,
+  nameByContent,
 } from './dead-letter.ts';
 
 /** What a subscription's dead-letter policy adds: https://cloud.google.com/pubsub/docs/dead-letter-topics */
@@ -56,16 +57,15 @@ export function keepDeadLetters(desk: Desk): Handler {
     const cause = causeOf(desk, delivered.attributes, context.consumer);
     const probe = probeKeyOf(message);
     if (probe !== undefined) return keepReceipt(desk, probe, cause).then(() => ack());
-    const id = deadLetterId(cause.consumer, message);
     const arrival = { ...cause, group: groupOf(cause), state: 'open', lastSeenMs: nowMs } as const;
-    const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + ENDED_KEPT_MS } as const;
-    const { bytes, parts } = await storeParts(records, owner, message);
-    const content = { id, key: keyOf(message), dataBytes: message.data.length, parts, edits: [] };
-    const fresh: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copy] };
-    const [own, ...ofParts] = deadLetterWrites(fresh, 'absent', nowMs);
-    if (!(await records.commit([{ ...own, bytes }, ...ofParts]))) {
-      const known = await findDeadLetter(records, id);
-      if (known === undefined) throw storeUnavailable(`the store did not take dead letter ${id}`);
+    const isByPolicy = `${OF_PUBSUB}TopicPublishTime` in delivered.attributes;
+    const isUnnamed = isByPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copy}`;
+    const named = isUnnamed ? nameByContent(cause.consumer, message) : message;
+    let { id, known } = await createOrFind(records, named, arrival, copy);
+    // An equal message has that name. This may be a second one, so it keeps the name of its copy.
+    if (isUnnamed && known?.value.copies.includes(copy) === false)
+      ({ id, known } = await createOrFind(records, message, arrival, copy));
+    if (known !== undefined) {
       const { attempts, copies } = known.value;
       if (copies.includes(copy)) return ack('duplicate');
       const again = {
@@ -81,6 +81,26 @@ export function keepDeadLetters(desk: Desk): Handler {
     context.log.info('stored a dead letter', { event: 'dead_letter_stored', ...fields });
     return ack();
   };
+}
+
+type Arrival = Pick<
+  DeadLetter,
+  'consumer' | 'source' | 'reason' | 'error' | 'group' | 'state' | 'lastSeenMs'
+>;
+
+/** `known` is undefined where this call created the record. */
+async function createOrFind(records: Desk['records'], message: Message, arrival: Arrival, copy: string) {
+  const { consumer, lastSeenMs: nowMs } = arrival;
+  const id = deadLetterId(consumer, message);
+  const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + ENDED_KEPT_MS } as const;
+  const { bytes, parts } = await storeParts(records, owner, message);
+  const content = { id, key: keyOf(message), dataBytes: message.data.length, parts, edits: [] };
+  const fresh: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copy] };
+  const [own, ...ofParts] = deadLetterWrites(fresh, 'absent', nowMs);
+  if (await records.commit([{ ...own, bytes }, ...ofParts])) return { id, known: undefined };
+  const known = await findDeadLetter(records, id);
+  if (known === undefined) throw storeUnavailable(`the store did not take dead letter ${id}`);
+  return { id, known };
 }
 
 /** The message as its function received it, as far as the dead letter tells. */

@@ -213,3 +213,21 @@ test('a consumer that is not described needs a topic, which must be of the proje
   assert.match(remarks.join(), /reaches every subscription/);
   assert.equal(world.published.at(-1)!.topic, topicOf('out'));
 });
+
+test('a number that may have run goes without its sequence only with force', async () => {
+  const world = deskWorld();
+  Object.assign(world.desk.description.functions[0]!, { claims: undefined });
+  await world.publish('dead', 'a', numbered(1));
+  for (let number = 1; number <= 102; number += 1) await world.publish('shop', 'a', numbered(number));
+  assert.equal(await classOf(world, { unordered: true }), 'beyond-records');
+  assert.equal(await classOf(world, { unordered: true, force: true }), 'unordered');
+});
+
+test('the audit does not show a viewer the attribute of an edit that was refused', async () => {
+  const world = deskWorld();
+  await world.publish('dead', 'a');
+  await assert.rejects(world.ask('dead-letters edit', { ...ALL, set: 'email:secret' }));
+  const audit = JSON.stringify(await world.ask('audit', {}, { ...EDITOR, role: 'viewer' }));
+  assert.match(audit, /NAME=VALUE/);
+  assert.doesNotMatch(audit, /secret/);
+});

@@ -43,7 +43,7 @@ export const CLASSES = {
   'no-topic': 'The description has no return topic for its consumer. Name a "topic".',
   ...LEFT_OUT,
 } as const;
-type Judged = Readonly<{ class: keyof typeof CLASSES; note?: string | undefined }>;
+type Judged = Readonly<{ class: keyof typeof CLASSES; note?: string | undefined; mayHaveRun?: true }>;
 
 /**
  * What a reason says where message, description and stores say nothing. `fails-again`: the cause is in the message, so it
@@ -130,7 +130,12 @@ export async function dryRun(
     const judged = await judge(desk, letter, message, options, false);
     if (judged.class !== 'late' || options.unordered !== true) return judged;
     const unordered = await judge(desk, letter, message, options, true);
-    return isIncluded(unordered, options) ? { class: 'unordered' } : unordered;
+    if (!isIncluded(unordered, options)) return unordered;
+    const mayRunTwice = judged.mayHaveRun === true && unordered.class === 'unknown';
+    return {
+      class: mayRunTwice && options.force !== true ? 'beyond-records' : 'unordered',
+      note: judged.note,
+    };
   } catch (error) {
     if (error instanceof TransientError) return { class: 'unknown', note: textOf(error) };
     throw error;

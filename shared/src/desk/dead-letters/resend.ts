@@ -10,12 +10,12 @@ import { textOf } from '../../errors.ts';
 import { hashOf } from '../../hash.ts';
 import { checkOutgoing, type Message } from '../../message.ts';
 import { contentHash } from '../../order/stored-form.ts';
-import { doneHash, isSkipped } from '../../order/stream-state.ts';
+import { doneHash, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
 import { publishable } from '../../publish/identity.ts';
 import { originMsOf, originOf } from '../../publish/origin.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
-import { entryId, topVersion } from '../../schedules/entry.ts';
+import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
@@ -28,12 +28,13 @@ export const FORECASTS = {
   invalid: 'It breaks the wire contract or a limit of Pub/Sub.',
   late: 'Its stream has passed its number, or has another message there.',
   replaced: 'Its scheduleKey has a newer schedule or was cancelled since.',
+  tied: 'Its scheduleKey has another message of the same millisecond. Check the schedule: either may be the newer one.',
   'beyond-records': 'It is older than the function keeps its records, so it may have run or been cancelled.',
   unknown:
     'No store tells whether it has run. It counts as passed if it is no dead letter by the end of the wait.',
 } as const;
 
-type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string }>;
+type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string; mayHaveRun?: true }>;
 
 /** With the name and the first publish time by which a function recognises it, where they find room. */
 export function asRepeatable(message: Message, dedupId: string): Message {
@@ -75,15 +76,15 @@ export function whyInvalid(message: Message): string | undefined {
 }
 
 /** Messages of one stream, schedule or ordering key go one at a time, in the order of their first publish. */
-export function placeOf(message: Message): Pick<Candidate, 'rank' | 'orderingKey'> {
+export function placeOf(message: Message): Pick<Candidate, 'rank' | 'messageId' | 'orderingKey'> {
   const { attributes, orderingKey } = message;
   const key = attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? orderingKey;
-  return { rank: firstPublishMs(message), orderingKey: key && hashOf(key) };
+  return { rank: firstPublishMs(message), messageId: message.id, orderingKey: key && hashOf(key) };
 }
 
 /** Where a function records that it has a message, and what it records. */
 type Trace =
-  | Readonly<{ in: 'ledger'; id: string; atMs: number }>
+  | Readonly<{ in: 'ledger'; id: string; atMs: number; isCancel: boolean; dedupId: string | undefined }>
   | Readonly<{ in: 'stream'; sequence: Sequence; hash: string }>
   | Readonly<{ in: 'claims'; dedupId: string; fingerprint: string }>;
 
@@ -91,10 +92,11 @@ function traceOf(
   { consumer, source, delays, streams, claims }: DescribedFunction,
   message: Message,
 ): Trace | undefined {
-  const { scheduleKey: key, sequence, dedupId } = parseDeliveryOptions(message);
+  const { scheduleKey: key, sequence, dedupId, cancel: isCancel = false } = parseDeliveryOptions(message);
   // Without its first publish time the ledger would take the message for the newest, so it counts as the oldest here.
   const atMs = originMsOf(message.attributes) ?? 0;
-  if (key !== undefined && delays) return { in: 'ledger', id: entryId({ consumer, source, key }), atMs };
+  if (key !== undefined && delays)
+    return { in: 'ledger', id: entryId({ consumer, source, key }), atMs, isCancel, dedupId };
   if (sequence !== undefined && streams) return { in: 'stream', sequence, hash: contentHash(message) };
   if (dedupId !== undefined && claims) return { in: 'claims', dedupId, fingerprint: hashOf(message.data) };
   return undefined;
@@ -130,8 +132,9 @@ function look(desk: Desk, receiver: DescribedFunction, trace: Trace): Promise<Fo
 async function inLedger(
   desk: Desk,
   receiver: DescribedFunction,
-  { id, atMs }: Trace & { in: 'ledger' },
+  trace: Trace & { in: 'ledger' },
 ): Promise<Found> {
+  const { id, atMs } = trace;
   const { ledger } = desk.storesOf(receiver);
   const { entry, nowMs } = await ledger.read(id);
   if (entry === undefined)
@@ -139,7 +142,19 @@ async function inLedger(
   const newestMs = topVersion(entry).atMs;
   if (newestMs > atMs) return { class: 'replaced', note: `the schedule is ${entry.state}` };
   const hasFailed = entry.state === 'refused' || entry.state === 'deadLettered';
-  return { class: newestMs < atMs || hasFailed ? 'runs' : 'duplicate' };
+  if (newestMs < atMs || hasFailed) return { class: 'runs' };
+  return isOfAnother(entry, trace)
+    ? { class: 'tied', note: `the schedule is ${entry.state}` }
+    : { class: 'duplicate' };
+}
+
+/** An entry that has ended no longer says which message scheduled it. */
+function isOfAnother(
+  { state, floor, delayed }: Entry,
+  { isCancel, dedupId }: Trace & { in: 'ledger' },
+): boolean {
+  if (state === 'cancelled' || floor !== undefined) return !isCancel;
+  return isCancel || (delayed?.message.attributes[ATTRIBUTE.dedupId] ?? dedupId) !== dedupId;
 }
 
 /** The functions' `maxAhead`, for which they have no variable. */
@@ -159,11 +174,18 @@ async function inStream(
   if (state === undefined) return { class: 'runs' };
   if (epoch !== undefined && (state.epoch ?? epoch) !== epoch)
     return { class: 'late', note: 'its stream has another epoch' };
+  if (isPerhapsJoined(state, number))
+    return { class: 'late', note: `number ${number} was done or skipped`, mayHaveRun: true };
   if (isSkipped(state, number)) return { class: 'late', note: `number ${number} was skipped` };
   if (number <= state.last) {
     const done = doneHash(state, number);
     if (done === undefined)
-      return { class: 'late', note: `number ${number} is done, perhaps by this very message`, isOpen: false };
+      return {
+        class: 'late',
+        note: `number ${number} is done, perhaps by this very message`,
+        mayHaveRun: true,
+        isOpen: false,
+      };
     return { class: done === hash ? 'duplicate' : 'late' };
   }
   const [held] = await streams.held(ref, number, 1);

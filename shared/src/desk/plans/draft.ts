@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
 import { cutText } from '../../dead-letter/cut-text.ts';
 import { PermanentError, storeUnavailable } from '../../errors.ts';
+import { compareVersions } from '../../schedules/entry.ts';
 import { type Actor, hasRole, seesData } from '../core/action.ts';
 import { type Desk, notPossible } from '../core/desk.ts';
 import type { Write } from '../core/records.ts';
@@ -34,7 +35,7 @@ export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor:
   const items = listed
     .toSorted(
       (one, other) =>
-        Number(other.isIncluded) - Number(one.isIncluded) || (one.rank ?? 0) - (other.rank ?? 0),
+        Number(other.isIncluded) - Number(one.isIncluded) || compareVersions(placeOf(one), placeOf(other)),
     )
     .map(itemOf);
   const plan: Plan = {
@@ -92,6 +93,8 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
   }
   return { listed, classes: [...classes.values()], remarks: [...remarks] };
 }
+
+const placeOf = ({ rank = 0, messageId = '' }: Candidate) => ({ atMs: rank, id: messageId });
 
 const itemOf = ({ id, version, class: name, orderingKey, note, isIncluded }: Candidate): Item => ({
   id,

@@ -13,6 +13,8 @@ export type Candidate = Omit<Item, 'status' | 'sent'> &
     consumer?: string;
     /** The list is sorted by it, and otherwise stays in the order of the dry run. */
     rank?: number;
+    /** Decides between equal ranks: messages of one batch have one publish time. */
+    messageId?: string;
   }>;
 
 export type Outcome = Readonly<{ status: 'done' | 'failed' | 'unknown' | 'changed'; note?: string }>;
