@@ -107,7 +107,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.equal(reads().length, 1);
     });
 
-    test('times are spread over all shards, and another number of shards finds what fewer have written', async () => {
+    test('times are spread over all shards, and a store finds what more or fewer shards have written', async () => {
       const collection = `order-${randomUUID()}`;
       const [few, many] = [2, 16].map((shards) => firestoreStreams(opened.firestore, { collection, shards }));
       const { consumer, source } = newStream();
@@ -120,15 +120,21 @@ for (const [name, open] of firestoreServers('off')) {
       const shardsOf = async (field: string): Promise<Set<string>> =>
         new Set((await group.get()).docs.map((found) => String(found.get(field)).slice(0, 3)));
       assert.deepEqual(await shardsOf('readyAt'), new Set(['00 ', '01 ']));
-      const found: string[] = [];
-      let page = await many?.list(consumer, { state: 'due', limit: 100 });
-      while (page !== undefined && found.length <= 60) {
-        found.push(...page.streams.map(({ ref }) => ref.key));
-        const { next: after } = page;
-        page =
-          after === undefined ? undefined : await many?.list(consumer, { state: 'due', limit: 100, after });
-      }
-      assert.deepEqual(found.toSorted(), keys.toSorted());
+      const findsAll = async (store: typeof few): Promise<void> => {
+        const found: string[] = [];
+        let page = await store?.list(consumer, { state: 'due', limit: 100 });
+        while (page !== undefined && found.length <= 60) {
+          found.push(...page.streams.map(({ ref }) => ref.key));
+          const { next: after } = page;
+          page =
+            after === undefined
+              ? undefined
+              : await store?.list(consumer, { state: 'due', limit: 100, after });
+        }
+        assert.deepEqual(found.toSorted(), keys.toSorted());
+        assert.equal(await store?.count(consumer, 'waiting'), keys.length);
+      };
+      await findsAll(many);
       for (const key of keys) {
         const ref = { consumer, source, key };
         const { version, state = FRESH } = (await many?.read(ref)) ?? NEW;
@@ -136,6 +142,7 @@ for (const [name, open] of firestoreServers('off')) {
         await many?.commit(ref, { version, state }, { patch });
       }
       for (const field of ['readyAt', 'waitingSince']) assert.ok((await shardsOf(field)).size > 10, field);
+      await findsAll(few);
     });
   });
 }

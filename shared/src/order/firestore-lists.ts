@@ -31,15 +31,29 @@ const FIELD = { due: 'readyAt', waiting: 'waitingSince', blocked: 'blocked.at' }
 /** A shard is asked for its share of a page, and for so many at least: the shares differ. */
 const SMALLEST_SHARE = 4;
 
+/** The name of a shard has two digits. */
+export const MOST_SHARDS = 100;
+
 /** Of a stream whose document has this name. */
 export const shardOf = (id: string, shards: number): string =>
   shardName(Buffer.from(id, 'base64url').readUInt32BE() % shards);
 
 const shardName = (index: number): string => `${String(index).padStart(2, '0')} `;
 
-const shardsOf = (state: TimedState, shards: number): readonly string[] =>
+const firstFrom = (streams: CollectionReference, state: TimedState, shard: string) =>
+  streams.where(FIELD[state], '>=', shard).orderBy(FIELD[state]).select().limit(1).get();
+
+/** All that there can be where a writer with more shards has left an entry: an operator's command has the default. */
+async function shardsOf(
+  streams: CollectionReference,
+  state: TimedState,
+  shards: number,
+): Promise<readonly string[]> {
   // A stream is blocked so seldom that its time needs no shard.
-  state === 'blocked' ? [''] : Array.from({ length: shards }, (_, index) => shardName(index));
+  if (state === 'blocked') return [''];
+  const hasMore = shards < MOST_SHARDS && !(await firstFrom(streams, state, shardName(shards))).empty;
+  return Array.from({ length: hasMore ? MOST_SHARDS : shards }, (_, index) => shardName(index));
+}
 
 /**
  * One page, exactly in the order of the times: what is beyond the last answer of a shard that may have more is left to
@@ -56,11 +70,11 @@ export async function pageOf(
   const place = after === undefined ? undefined : placeOf(after);
   if (state === 'any') return anyPage(streams, limit, place);
   const until = nowMs - forMs;
-  const names = shardsOf(state, shards);
-  if (place === undefined && names.length > 1) {
-    const any = await streams.where(FIELD[state], '>=', '').orderBy(FIELD[state]).select().limit(1).get();
+  if (place === undefined && state !== 'blocked') {
+    const any = await firstFrom(streams, state, '');
     if (any.empty) return { documents: [], nowMs: millisOf(any.readTime) };
   }
+  const names = await shardsOf(streams, state, shards);
   const share = Math.min(limit, Math.max(SMALLEST_SHARE, Math.ceil(limit / names.length)));
   const answers = await Promise.all(
     names.map((shard) => {
@@ -116,7 +130,7 @@ export async function countOf(
   const queries =
     state === 'any'
       ? [streams]
-      : shardsOf(state, shards).map((shard) => within(streams, state, shard, nowMs));
+      : (await shardsOf(streams, state, shards)).map((shard) => within(streams, state, shard, nowMs));
   const counts = await Promise.all(queries.map(async (query) => (await query.count().get()).data().count));
   return counts.reduce((sum, count) => sum + count, 0);
 }

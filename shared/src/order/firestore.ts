@@ -34,7 +34,7 @@ import {
   updateTimeOf,
   versionOf,
 } from './firestore-documents.ts';
-import { countOf, pageOf, shardOf } from './firestore-lists.ts';
+import { countOf, MOST_SHARDS, pageOf, shardOf } from './firestore-lists.ts';
 import type { CounterStart } from './options.ts';
 import type { StreamState } from './stream-state.ts';
 import type { StreamAdmin, StreamChange, StreamDocument, StreamRef, StreamStore } from './stream-store.ts';
@@ -47,14 +47,13 @@ export type FirestoreStreamsOptions = CallOptions &
     collection?: string;
     /**
      * Over how many ranges of their index the streams' times are spread (default 16, 1 to 100). Some 500 changes a second
-     * fit into one; each sweep asks all of them. May be raised later, and lowered only while no stream is stored.
+     * fit into one; each sweep asks all of them. It may be changed at any time.
      */
     shards?: number;
   }>;
 
 /** A document has at most 1,048,576 bytes with its name and field names: https://cloud.google.com/firestore/quotas#collections_documents_and_fields */
 const MAX_HELD_BYTES = 1_040_000;
-const MOST_SHARDS = 100;
 /** A stream that is due this much longer is found by the next sweep; asking again would not be worth its price. */
 const TOLERATED_SKEW_MS = 5_000;
 

@@ -96,7 +96,7 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
     const found = [...entries.entries()].flatMap(([id, entry]) => {
       const since = entry.ref.consumer === consumer ? sinceWhen(state, entry.state) : null;
       if (since === null || since > nowMs - forMs) return [];
-      return { ...entry, at: `${String(since).padStart(16, '0')} ${id}` };
+      return { ...entry, at: `${since.toFixed(3).padStart(20, '0')} ${id}` };
     });
     const rest = found
       .filter(({ at }) => at > after)

@@ -39,7 +39,8 @@ export type FirestoreLedgerOptions = CallOptions &
     lostAfter?: Duration;
     /**
      * In how many ranges of the index the entries of a consumer wait for the sweep, default 16, 1 to 256. Each sweep asks
-     * each of them. The same for all that write and sweep the entries.
+     * each of them. The same for all that write and sweep the entries; the deployed republisher has the default, so
+     * beside it take no fewer.
      */
     shards?: number;
   }>;
