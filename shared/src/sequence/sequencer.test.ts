@@ -194,3 +194,12 @@ test('B50: an empty message, and what is no message, is refused as it is given, 
   await assert.rejects(number('k', map), { code: 'INVALID_ATTRIBUTE' });
   assert.equal(counters.calls.length, 0);
 });
+
+test('contention after an attempt of unknown outcome does not claim that nothing was taken', async () => {
+  const errors = [
+    new TransientError('STORE_UNAVAILABLE', 'lost'),
+    new TransientError('SEQUENCE_CONTENTION', 'busy'),
+  ];
+  const numbers = sequencer({ take: () => Promise.reject(errors.shift()) });
+  await assert.rejects(numbers.next('k'), { code: 'STORE_UNAVAILABLE' });
+});

@@ -9,7 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
 import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { PermanentError, TransientError } from '../errors.ts';
+import { codeOf, PermanentError, TransientError } from '../errors.ts';
 import { byteLength, checkOutgoing, LIMITS, type OutgoingMessage } from '../message.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { CounterStore, NumberRange } from './counter-store.ts';
@@ -151,12 +151,15 @@ async function takeRange(
   newId: () => string,
 ): Promise<NumberRange> {
   const request = { id: newId(), count, epoch: newId() };
+  let unknown: unknown;
   for (let left = maxAttempts; ; left -= 1) {
     try {
       return await counters.take(key, request);
     } catch (error) {
       const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
-      if (left <= 1 || !isUnknown) throw error;
+      if (isUnknown) unknown = error;
+      // Contention says that nothing was taken, which an earlier attempt may have done.
+      if (left <= 1 || !isUnknown) throw codeOf(error) === 'SEQUENCE_CONTENTION' ? (unknown ?? error) : error;
     }
   }
 }
