@@ -195,7 +195,7 @@ export function streamWorkers(
             resolve(asks === undefined ? total : { asks });
           };
           const isTaken =
-            !isStopping && workerOf(ref).visit(visit({ context, next, clock, permit }, end, reject));
+            !isStopping && workerOf(ref).visit(visit({ context, next, clock, permit, beganAt }, end, reject));
           if (!isTaken) resolve(total);
         });
       return awaited(starting.asking(context, once, beganAt).then((visited) => visited ?? total));

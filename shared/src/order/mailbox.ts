@@ -57,7 +57,13 @@ export type VisitEnd = Visited & Readonly<{ asks: Permit | undefined }>;
 
 export type Visit = Host & Readonly<{ answer(end: VisitEnd): void; refuse(error: unknown): void }>;
 
-type Parts<Of> = Readonly<{ context: Of; next: Handler; clock: Clock; permit: Permit }>;
+type Parts<Of> = Readonly<{
+  context: Of;
+  next: Handler;
+  clock: Clock;
+  permit: Permit;
+  beganAt?: number | undefined;
+}>;
 
 /** `settle` is called once. */
 export function delivery(
@@ -116,12 +122,11 @@ export function visit(
   };
 }
 
-function hostParts({ context, next, clock, permit }: Parts<VisitContext>) {
-  const now = clock.monotonic();
+function hostParts({ context, next, clock, permit, beganAt = clock.monotonic() }: Parts<VisitContext>) {
   return {
     next,
     permit,
-    startUntil: now + (context.deadline - now) / 2,
+    startUntil: (beganAt + context.deadline) / 2,
     within: AsyncLocalStorage.snapshot(),
   };
 }
@@ -137,10 +142,10 @@ export type Visited = Readonly<{
 }>;
 
 /**
- * Ends by the context's deadline, with half of the time that is left when it is called for starting held messages.
+ * Ends by the context's deadline, and starts held messages in the first half of the time since `beganAt`.
  * Rejects with TransientError `STORE_UNAVAILABLE` or `UNREADABLE_STATE` when nothing is known. A stream that this
- * process works on, and one that waits for another visit, is answered `taken: false` at once. `beganAt`: when the
- * sweep began whose time the visit shares (monotonic).
+ * process is running, and one that waits for another visit, is answered `taken: false` at once. `beganAt`: when the
+ * sweep began whose time the visit shares (monotonic, default now).
  */
 export type VisitStream = (
   ref: StreamRef,

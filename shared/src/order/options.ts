@@ -70,7 +70,8 @@ export type StreamOptions = Readonly<{
   streamScope?: 'source' | 'consumer';
   /**
    * The longest time without a commit while a batch runs (default 60s, at least 1s). A handler that runs longer is
-   * aborted and its number is tried again, so this must be above the handler's longest time.
+   * aborted and its number is tried again. A batch starts handlers in the first third of its lease, so this must be
+   * one and a half times the handler's longest time.
    */
   lease?: Duration;
   /**

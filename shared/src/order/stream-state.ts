@@ -146,6 +146,7 @@ export function progress(state: StreamState, hashes: readonly string[]): StreamF
     // The start of a suspect in the batch whose process died is one of its attempts.
     attempts: last < state.suspectsTo ? 1 : 0,
     nextTryAt: 0,
+    ...(state.waitingSince !== null && NO_GAP),
     // The identities of what was started outlive its failures, until `last` passes them.
     ...(state.run !== null && state.run.number + state.run.hashes.length <= last + 1 && { run: null }),
   };

@@ -3,7 +3,8 @@
  *
  *   idle      entered when nothing waits for an answer and no batch is unsettled. Only `deliver` and `visit` end it.
  *   cycling   entered from idle and from running. A plan is made of all that has arrived, and committed (cycle.ts:
- *             reading, planning, looking, encoding, committing). Deliveries that arrive meanwhile join the next plan.
+ *             reading, planning, looking, encoding, committing). Deliveries that arrive meanwhile join the next plan,
+ *             and a visit joins the next cycle: under steady traffic a worker that only holds is never idle.
  *             A store that stays silent ends it: all that waits is refused, and comes again.
  *   waiting   entered from cycling, where a number would start and another stream's runs alone (permits.ts). It ends
  *             with that one, or when something has waited for a second, which is then held.
@@ -32,7 +33,7 @@ import type { HeldMessage, StreamRef } from './stream-store.ts';
 
 export type StreamWorker = Readonly<{
   deliver(delivery: Delivery): void;
-  /** False where the worker is not idle: the visit has nothing to do then. */
+  /** False where the worker has a batch or another visit: this one has nothing to do then. */
   visit(visit: Visit): boolean;
   /** Starts nothing any more, settles what runs, releases the stream, refuses the rest. Resolves when it is idle. */
   stop(): Promise<void>;
@@ -52,7 +53,7 @@ export function streamWorker(
   const cycle = streamCycle(policy, ref, fits);
   const stop = new AbortController();
   let mailbox: readonly Delivery[] = [];
-  let visiting: { readonly visit: Visit; taken: boolean; drained: number } | undefined;
+  let visiting: { readonly visit: Visit; hasJoined: boolean; taken: boolean; drained: number } | undefined;
   /** Of the batch that was started last, until a commit settles it. */
   let progress: Progress | undefined;
   let loop: Promise<void> | undefined;
@@ -61,18 +62,17 @@ export function streamWorker(
   /** Called when something arrives, or has run, that a checkpoint may have to answer. */
   let notice = (): void => undefined;
 
+  const joined = (): Visit | undefined => (visiting?.hasJoined ? visiting.visit : undefined);
   const inputs = (running?: Batch): Inputs => ({
     mailbox,
-    visit: visiting?.visit,
+    visit: joined(),
     progress,
     running,
     isStopping: stop.signal.aborted,
     mayStart: running === undefined && permits.mayStart(cycle, hasAlone),
   });
   const hasAlone = (): boolean =>
-    [...mailbox, ...(visiting === undefined ? [] : [visiting.visit])].some(
-      (one) => one.permit === 'alone' && !one.isOver(),
-    );
+    [...mailbox, joined()].some((one) => one?.permit === 'alone' && !one.isOver());
   const isWaitedFor = (): boolean =>
     visiting !== undefined || [...mailbox, ...unsettled()].some((one) => !one.isOver());
   /** Deliveries that have run, and the one that was kept as their host. */
@@ -92,6 +92,7 @@ export function streamWorker(
     // What arrives in the same turn of the process is one mailbox.
     await Promise.resolve();
     while (mailbox.length > 0 || visiting !== undefined || progress !== undefined) {
+      if (visiting !== undefined) visiting.hasJoined = true;
       try {
         const committed = await cycle.next(inputs, isWaitedFor);
         const { plan } = committed;
@@ -156,6 +157,7 @@ export function streamWorker(
   function waitedLong(batch: Batch, { done }: Progress, isRunning: () => boolean): Promise<void> {
     // Behind the commit before it: a backlog has always waited, and is no reason for one commit after the other.
     const committedAt = clock.monotonic();
+    const wasStopping = stop.signal.aborted;
     return new Promise((resolve) => {
       let cancel: Cancel | undefined;
       const numbers = new Set(batch.entries.map(({ number }) => number));
@@ -167,6 +169,8 @@ export function streamWorker(
         const since = [...waiting, ...ran]
           .filter((one) => one !== batch.host && !one.isOver())
           .map(({ arrivedAt }) => arrivedAt);
+        // The process may end before the running handler does, and what has run would then run again.
+        if (stop.signal.aborted && !wasStopping && done.length > 0) since.push(clock.monotonic());
         if (since.length === 0) return;
         cancel = clock.after(Math.max(Math.min(...since), committedAt) + WAIT_MS - clock.monotonic(), finish);
       };
@@ -181,7 +185,9 @@ export function streamWorker(
 
   /** What an applied commit means for those that wait. */
   function conclude(plan: Complete): void {
-    const { answers, keep, batch, asks, endsVisit, events } = plan;
+    const { answers, keep, batch, asks, events } = plan;
+    // A batch that was planned without the visit does its work.
+    const endsVisit = visiting?.hasJoined === false ? batch !== undefined : plan.endsVisit;
     const taken = new Set([
       ...answers.map(({ delivery }) => delivery),
       ...(batch?.entries ?? []).map(({ delivery }) => delivery),
@@ -191,11 +197,11 @@ export function streamWorker(
     if (batch !== undefined) for (const one of mailbox) one.passOver();
     reportEvents(policy, latest, ref, events);
     const visited = visiting;
-    if (visited !== undefined) {
+    if (visited?.hasJoined) {
       visited.drained += events.drained;
       visited.taken ||= batch !== undefined || Object.keys(plan.fields).length > 0;
-      if (endsVisit) visiting = undefined;
     }
+    if (endsVisit) visiting = undefined;
     const isProgress =
       taken.size > 0 ||
       endsVisit ||
@@ -258,14 +264,15 @@ export function streamWorker(
       wakeUp();
     },
     visit(visit) {
-      if (loop !== undefined || stop.signal.aborted) return false;
+      if (progress !== undefined || visiting !== undefined || stop.signal.aborted) return false;
       latest = visit.context;
-      visiting = { visit, taken: false, drained: 0 };
+      visiting = { visit, hasJoined: false, taken: false, drained: 0 };
       wakeUp();
       return true;
     },
     async stop() {
       stop.abort();
+      notice();
       await loop;
     },
   };

@@ -43,9 +43,12 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
   const due = pagesInTurn(policy.store, { state: 'due' });
   return (next) => async (context) => {
     sweepContext('context', context);
-    const beganAt = policy.clock.monotonic();
     const total = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
-    const isOver = (): boolean => policy.clock.monotonic() >= context.deadline || context.signal.aborted;
+    /** Whether this share of the time that is left now has been used. */
+    const overAfter = (share: number) => {
+      const endsAt = policy.clock.monotonic() * (1 - share) + context.deadline * share;
+      return (): boolean => policy.clock.monotonic() >= endsAt || context.signal.aborted;
+    };
     const each = (work: (stream: Readable) => Promise<void>) => async (stream: ListedStream) => {
       try {
         if (!('state' in stream)) throw stream.error;
@@ -64,8 +67,10 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
         total.repaired += repaired;
         total.skipped += skipped;
       });
+      const isLate = overAfter(1 / 4);
       try {
-        await forEachAtMost(CONCURRENCY, waiting(context.consumer, isOver), close);
+        await forEachAtMost(CONCURRENCY, waiting(context.consumer, isLate), close);
+        total.isWhole = !isLate();
       } catch (error) {
         total.failed += 1;
         total.isWhole = false;
@@ -73,6 +78,9 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
         context.log.error('in order: gaps were not closed; the next sweep tries again', fields);
       }
     }
+    // The second half belongs to handlers that have started: one that is cut short counts as dead.
+    const beganAt = policy.clock.monotonic();
+    const isOver = overAfter(1 / 2);
     const work = each(async ({ ref }) => {
       const { taken, drained } = await visit(ref, context, next, beganAt);
       total.done += taken ? 1 : 0;

@@ -71,7 +71,7 @@ export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Han
       if (!hasClosed) {
         total = { ...total, ...(await closeGap(policy, ref, state, nowMs, context)) };
         hasClosed = true;
-        if (total.skipped > 0) continue;
+        if (state.waitingSince !== null && state.readyAt === null) continue;
       }
       const dueAt = dueTime(state, nowMs);
       if (dueAt === undefined) return { kind: 'left', ...total };
