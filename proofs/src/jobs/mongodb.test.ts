@@ -351,4 +351,20 @@ function suites(): void {
     );
     assert.ok(read <= 500, `${read} index entries and documents`);
   });
+
+  test('T35: a claim fetches no more jobs of a key than the key and its role have room for', async (t) => {
+    const db = connect(t, server.port, { monitorCommands: true });
+    let fetched = 0;
+    db.client.on('commandSucceeded', ({ reply }) => {
+      fetched += (reply as { cursor?: { firstBatch?: unknown[] } }).cursor?.firstBatch?.length ?? 0;
+    });
+    for (const limits of [{ runningPerKey: 1 }, { running: 20, runningPerKey: 15 }]) {
+      const role = roleOf();
+      await enqueue(...Array.from({ length: 300 }, (_, n) => jobOf(role, { limitKey: `key ${n % 20}` })));
+      fetched = 0;
+      const roles = [{ role, leaseMs: LEASE_MS, limits }];
+      assert.equal((await claim(role, { roles, limit: 30 }, mongodbJobs(db, subject.options))).length, 20);
+      assert.ok(fetched <= 50, `${fetched} documents`);
+    }
+  });
 }

@@ -122,7 +122,8 @@ export function chooseWithin(
   return taken;
 }
 
-function room(limits: ClaimLimits, usage: Usage, role: string, key: string | undefined): number {
+/** How many more jobs of a role, or of one of its keys, may be claimed. */
+export function room(limits: ClaimLimits, usage: Usage, role: string, key: string | undefined): number {
   const isRole = key === undefined;
   const running = isRole ? limits.running : limits.runningPerKey;
   const starts = isRole ? limits.starts : limits.startsPerKey;

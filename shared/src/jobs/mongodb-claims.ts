@@ -6,10 +6,10 @@
  * the role has committed since it counted what runs.
  */
 import type { ClientSession } from 'mongodb';
-import { choose, type Claim, claim, claimedJob, type JobRecord } from './decide.ts';
+import { choose, type Claim, claim, claimedJob } from './decide.ts';
 import type { ClaimedJob } from './job.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
-import { chooseWithin, type Usage } from './limits.ts';
+import { chooseWithin, room, type Usage } from './limits.ts';
 import { CONTENTION_MS, type Database, isContention, mapAtOnce } from './mongodb-database.ts';
 import { documentOf, type JobDocument, recordOf } from './mongodb-documents.ts';
 
@@ -42,7 +42,7 @@ async function claimFreely(db: Database, by: Claimer, query: ClaimQuery): Promis
   for (let round = 0; round < ROUNDS; round += 1) {
     const suspect = query.suspect && claimed.every(({ crashes }) => crashes === 0);
     const rest = { ...query, suspect, limit: query.limit - claimed.length };
-    const chosen = await chosenOf(db, by, rest, (records) => choose(records, rest));
+    const chosen = await chosenOf(db, by, rest);
     const won = (await mapAtOnce(chosen, (one) => take(db, one))).flat();
     claimed.push(...won);
     if (won.length === chosen.length) break;
@@ -56,7 +56,7 @@ async function claimWithin(db: Database, by: Claimer, query: ClaimQuery): Promis
   // Read before the usage: a claim that the usage lacks has moved its counter by the time of the transaction.
   const counters = await db.numbers.find({ _id: { $in: limited.map(counterOf) } }).toArray();
   const usage = await usageOf(db, limited);
-  const chosen = await chosenOf(db, by, query, (records) => chooseWithin(records, query, usage));
+  const chosen = await chosenOf(db, by, query, usage);
   // Jobs of other roles stay out of the transaction: if this process died in it, their claims would wait for it.
   const { within = [], free = [] } = Object.groupBy(chosen, ({ seen }) =>
     roleIn(query, seen.role)?.limits ? 'within' : 'free',
@@ -83,28 +83,40 @@ async function claimWithin(db: Database, by: Claimer, query: ClaimQuery): Promis
 const take = async (db: Database, { seen, next }: Taking, session?: ClientSession) =>
   (await db.replace(seen, next, session)) ? [claimedJob(recordOf(next))] : [];
 
-/** Reads the heads of all levels, and then only as many levels as the claim needs. */
+/** Reads the heads of all levels, and then only as many jobs as the claim has room for. Without `usage` no role has limits. */
 async function chosenOf(
   db: Database,
   by: Claimer,
   query: ClaimQuery,
-  pick: (records: readonly JobRecord[]) => readonly JobRecord[],
+  usage?: Usage,
 ): Promise<readonly Taking[]> {
   const picked = (documents: readonly JobDocument[]): readonly JobDocument[] => {
     const byId = new Map(documents.map((document) => [document._id, document]));
-    return pick([...byId.values()].map(recordOf)).flatMap(({ id }) => byId.get(id) ?? []);
+    const records = [...byId.values()].map(recordOf);
+    return (usage ? chooseWithin(records, query, usage) : choose(records, query)).flatMap(
+      ({ id }) => byId.get(id) ?? [],
+    );
   };
   const heads = (await mapAtOnce(query.roles, (role) => headsOf(db, role))).flat();
+  const rooms = new Map<string, number>();
+  const roomOf = (role: string, key?: string): number =>
+    rooms.get(`${role} ${key ?? ''}`) ??
+    (usage ? room(roleIn(query, role)?.limits ?? {}, usage, role, key) : Infinity);
   const found: JobDocument[] = [];
+  let slots = query.limit;
   for (const head of picked(heads)) {
-    const field = fieldOf(roleIn(query, head.role)?.limits);
-    const level = db.jobs.find(
-      { [field]: head[field] },
-      { sort: { runAtMs: 1, _id: 1 }, limit: query.limit },
-    );
+    const { role, limitKey, crashes } = head;
     // The head stays a candidate: where another worker has taken it since, this claim loses it and chooses again.
-    found.push(head, ...(query.limit > 1 && head.crashes === 0 ? await level.toArray() : []));
-    if (picked(found).length >= query.limit) break;
+    found.push(head);
+    const limit = Math.min(slots, roomOf(role), roomOf(role, limitKey));
+    if (crashes > 0 || limit <= 0) continue;
+    const field = fieldOf(roleIn(query, role)?.limits);
+    const options = { sort: { runAtMs: 1, _id: 1 }, limit } as const;
+    const level = limit === 1 ? [head] : await db.jobs.find({ [field]: head[field] }, options).toArray();
+    found.push(...level);
+    slots -= level.length;
+    for (const key of new Set([undefined, limitKey]))
+      rooms.set(`${role} ${key ?? ''}`, roomOf(role, key) - level.length);
   }
   if (found.length === 0) return [];
   const { nowMs } = await db.primary();
