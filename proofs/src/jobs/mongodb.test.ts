@@ -367,4 +367,25 @@ function suites(): void {
       assert.ok(fetched <= 50, `${fetched} documents`);
     }
   });
+
+  for (const [does, slow, stepMs, limits, expected] of [
+    ['takes no job after its time', 'primary', 60_000, undefined, 0],
+    ['commits nothing after its time', 'replace', 60_000, { running: 9 }, 0],
+    ['commits a part where its time is too short for all', 'replace', 20_000, { running: 9 }, 2],
+  ] as const) {
+    test(`T31: a claim ${does}`, async () => {
+      const role = roleOf();
+      await enqueue(...Array.from({ length: 5 }, () => jobOf(role)));
+      let nowMs = 0;
+      const db = databaseOf(subject.db, 'jobs', { ...systemClock(), monotonic: () => nowMs }, 60_000);
+      const step = (...write: Parameters<Database['replace']>) => {
+        nowMs += stepMs;
+        return slow === 'primary' ? db.primary() : db.replace(...write);
+      };
+      const roles = [{ role, leaseMs: LEASE_MS, ...(limits && { limits }) }];
+      const claiming = claim(role, { roles }, leasesOf({ ...db, [slow]: step }, 0));
+      await (expected === 0 ? assert.rejects(claiming, { code: 'STORE_UNAVAILABLE' }) : claiming);
+      assert.equal((await subject.store.look(role)).running, expected);
+    });
+  }
 }

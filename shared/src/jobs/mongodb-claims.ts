@@ -4,13 +4,15 @@
  *
  * A claim within limits is a transaction that also counts itself in a document of the role. It commits only if no other claim of
  * the role has committed since it counted what runs.
+ *
+ * A claim sends no write after its deadline: the worker may have asked by then what it has claimed, and would never run the rest.
  */
 import type { ClientSession } from 'mongodb';
 import { choose, type Claim, claim, claimedJob } from './decide.ts';
 import type { ClaimedJob } from './job.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
 import { chooseWithin, room, type Usage } from './limits.ts';
-import { CONTENTION_MS, type Database, isContention, mapAtOnce } from './mongodb-database.ts';
+import { CONTENTION_MS, type Database, type Deadline, isContention, mapAtOnce } from './mongodb-database.ts';
 import { documentOf, type JobDocument, recordOf } from './mongodb-documents.ts';
 
 type Claimer = Omit<Claim, 'leaseMs'>;
@@ -26,31 +28,42 @@ export async function claimJobs(
   by: Claimer,
   query: ClaimQuery,
 ): Promise<readonly ClaimedJob[]> {
+  const deadline = db.deadline();
   const free = query.roles.filter(({ limits }) => limits === undefined);
   if (free.length < query.roles.length) {
     try {
-      return await db.retried(() => claimWithin(db, by, query), CONTENTION_MS);
+      return await db.retried(() => claimWithin(db, by, query, deadline), CONTENTION_MS);
     } catch (error) {
       if (!isContention(error)) throw error;
     }
   }
-  return claimFreely(db, by, { ...query, roles: free });
+  return claimFreely(db, by, { ...query, roles: free }, deadline);
 }
 
-async function claimFreely(db: Database, by: Claimer, query: ClaimQuery): Promise<readonly ClaimedJob[]> {
+async function claimFreely(
+  db: Database,
+  by: Claimer,
+  query: ClaimQuery,
+  deadline: Deadline,
+): Promise<readonly ClaimedJob[]> {
   const claimed: ClaimedJob[] = [];
   for (let round = 0; round < ROUNDS; round += 1) {
     const suspect = query.suspect && claimed.every(({ crashes }) => crashes === 0);
     const rest = { ...query, suspect, limit: query.limit - claimed.length };
     const chosen = await chosenOf(db, by, rest);
-    const won = (await mapAtOnce(chosen, (one) => take(db, one))).flat();
+    const won = (await mapAtOnce(chosen, (one) => take(db, deadline, one))).flat();
     claimed.push(...won);
     if (won.length === chosen.length) break;
   }
   return claimed;
 }
 
-async function claimWithin(db: Database, by: Claimer, query: ClaimQuery): Promise<readonly ClaimedJob[]> {
+async function claimWithin(
+  db: Database,
+  by: Claimer,
+  query: ClaimQuery,
+  deadline: Deadline,
+): Promise<readonly ClaimedJob[]> {
   const limited = query.roles.filter(({ limits }) => limits !== undefined);
   const counterOf = ({ role }: Role): string => `claims ${role}`;
   // Read before the usage: a claim that the usage lacks has moved its counter by the time of the transaction.
@@ -69,19 +82,24 @@ async function claimWithin(db: Database, by: Claimer, query: ClaimQuery): Promis
     }
     const claimed: ClaimedJob[] = [];
     for (const one of within) {
-      const won = await take(db, one, session);
+      const won = await take(db, deadline, one, session);
       claimed.push(...won);
       const { role, limitKey, claimedMs } = one.next;
       if (won.length > 0 && periodsOf(roleIn(query, role)?.limits).length > 0)
         await db.starts.insertOne({ role, limitKey, atMs: claimedMs }, { session });
+      // A claim that is too large for its time commits a part. Otherwise each try would be rolled back.
+      if (deadline.isHalfOver()) break;
     }
+    deadline.throwIfOver();
     return claimed;
   });
-  return [...committed, ...(await mapAtOnce(free, (one) => take(db, one))).flat()];
+  return [...committed, ...(await mapAtOnce(free, (one) => take(db, deadline, one))).flat()];
 }
 
-const take = async (db: Database, { seen, next }: Taking, session?: ClientSession) =>
-  (await db.replace(seen, next, session)) ? [claimedJob(recordOf(next))] : [];
+async function take(db: Database, deadline: Deadline, { seen, next }: Taking, session?: ClientSession) {
+  deadline.throwIfOver();
+  return (await db.replace(seen, next, session)) ? [claimedJob(recordOf(next))] : [];
+}
 
 /** Reads the heads of all levels, and then only as many jobs as the claim has room for. Without `usage` no role has limits. */
 async function chosenOf(

@@ -19,12 +19,20 @@ import {
 } from '../errors.ts';
 import { type Collections, collectionsOf, type JobDocument } from './mongodb-documents.ts';
 
+export type Deadline = Readonly<{
+  isHalfOver(): boolean;
+  /** Throws STORE_UNAVAILABLE once the call is abandoned. */
+  throwIfOver(): void;
+}>;
+
 export type Database = Collections &
   Readonly<{
     /** The primary's time in milliseconds since the epoch, and the ID of its election. */
     primary(): Promise<Readonly<{ nowMs: number; election: string }>>;
     /** Rejects with STORE_UNAVAILABLE when the time of a call is over. */
     inTime<Result>(what: string, work: () => Promise<Result>): Promise<Result>;
+    /** The time of a call that begins now. */
+    deadline(): Deadline;
     /** Writes `next` if the job is still as it was `seen`. */
     replace(seen: JobDocument, next: JobDocument, session?: ClientSession): Promise<boolean>;
     /**
@@ -92,6 +100,16 @@ export function databaseOf(
       withTimeLimit(clock, limitMs, work, () =>
         storeUnavailable(`MongoDB: no answer to ${what} within ${limitMs} ms`),
       ),
+    deadline() {
+      const beganMs = clock.monotonic();
+      return {
+        isHalfOver: () => clock.monotonic() - beganMs >= limitMs / 2,
+        throwIfOver() {
+          if (clock.monotonic() - beganMs >= limitMs)
+            throw storeUnavailable(`MongoDB: a call took more than ${limitMs} ms`);
+        },
+      };
+    },
     async primary() {
       const hello = await db.command({ hello: 1 }, { readPreference: 'primary' });
       if (hello['setName'] === undefined && hello['isreplicaset'] !== true)
