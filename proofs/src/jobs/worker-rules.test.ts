@@ -159,3 +159,21 @@ test('T23: a process that was blocked for longer than the lease drops the job fi
   assert.deepEqual([seen, ends()], [['again', 'aborted: true'], ['done, attempt 2, 1 crashes']]);
   assert.ok(events.includes('job_lease_lost') && events.includes('event_loop_blocked'), events.join(' '));
 });
+
+test('a handler that has ended can begin no transaction', async () => {
+  const { clock, start, enqueue } = world();
+  const contexts: JobContext<MemoryJobTransaction>[] = [];
+  await enqueue('acks');
+  await enqueue('throws');
+  start({
+    async handle({ payload }, context) {
+      contexts.push(context);
+      if (payload === 'throws') throw new Error('it broke');
+      return ack();
+    },
+  });
+  await clock.advance(100);
+  assert.equal(contexts.length, 2);
+  for (const context of contexts)
+    await clock.until(assert.rejects(context.transaction(), { code: 'TRANSACTION_OVER' }), 100);
+});

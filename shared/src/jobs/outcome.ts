@@ -29,6 +29,7 @@ export type JobContext<Tx> = Readonly<{
   /**
    * The store's transaction, begun with the first call. What is written through it, the completion, its messages and its next
    * jobs are one commit, refused if the job was taken from this run: one effect. Any outcome but `ack` rolls it back.
+   * Rejects with PermanentError `TRANSACTION_OVER` once the handler has ended.
    */
   transaction(): Promise<Tx>;
 }>;

@@ -8,7 +8,14 @@
  */
 import { type Clock, elapsedMs, type Moment, sleep } from '../clock.ts';
 import { deadlineSignal } from '../dedup/deadline-signal.ts';
-import { codeOf, ConfigError, leaseLost, storeUnavailable, TransientError } from '../errors.ts';
+import {
+  codeOf,
+  ConfigError,
+  leaseLost,
+  PermanentError,
+  storeUnavailable,
+  TransientError,
+} from '../errors.ts';
 import { type Log, withFields } from '../log.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
 import { type Backoff, backoffMs } from './decide.ts';
@@ -93,6 +100,7 @@ export function startRun<Tx>(
   const held: HeldJob = { id: job.id, token: job.token };
   let sent = claimSent;
   let phase: 'running' | 'committing' | 'over' = 'running';
+  let hasAnswered = false;
   let opened: Promise<JobTransaction<Tx>> | undefined;
 
   const isExpired = (): boolean => elapsedMs(clock, sent) >= leaseMs;
@@ -133,6 +141,8 @@ export function startRun<Tx>(
     isLastTry: job.attempt >= job.maxAttempts,
     async transaction() {
       guard.signal.throwIfAborted();
+      // The run would neither commit nor roll back a transaction that begins now.
+      if (hasAnswered) throw new PermanentError('TRANSACTION_OVER', 'the handler of the job has ended');
       opened ??= store.begin(held);
       return (await opened).tx;
     },
@@ -180,6 +190,7 @@ export function startRun<Tx>(
   };
 
   const finish = async (outcome: JobOutcome): Promise<RunEnd> => {
+    hasAnswered = true;
     const end = endOf(outcome, job, backoff, random());
     if (end.kind === 'complete') return commit(traced(end.completion));
     if (end.ending.kind === 'done' && opened !== undefined) return commit({ publish: [], enqueue: [] });
