@@ -54,6 +54,11 @@ language plpgsql volatile as $$
 declare
   one text;
 begin
+  -- At these levels the count would use a snapshot from before the lock, and a function cannot change its level.
+  if current_setting('transaction_isolation') in ('repeatable read', 'serializable') then
+    raise exception 'default_transaction_isolation is %; accepted for a worker with limits: read committed',
+      current_setting('transaction_isolation');
+  end if;
   for one in select x.role from ${LIMITS} order by x.role loop
     perform pg_advisory_xact_lock(hashtextextended('${name} limits ' || one, 0));
   end loop;

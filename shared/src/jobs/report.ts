@@ -1,4 +1,5 @@
 /** What a worker logs of jobs. */
+import { codeOf, textOf } from '../errors.ts';
 import type { Log } from '../log.ts';
 import type { ClaimedJob } from './job.ts';
 import type { Ending, Settled } from './job-store.ts';
@@ -33,4 +34,12 @@ export function reportSettled(
   else if (ending.kind === 'failed')
     log.warn('a run has failed', { event: 'job_failed', ...fields, ...error });
   else log.debug?.('a run has ended', { event: 'job_ended', ...fields });
+}
+
+export function reportUnanswered(log: Log, error: unknown): void {
+  log.warn('the job store did not answer', {
+    event: 'job_store_unavailable',
+    code: codeOf(error),
+    error: textOf(error),
+  });
 }

@@ -12,7 +12,7 @@
 import { randomUUID } from 'node:crypto';
 import { type Growth, pauseAfter } from '../async/backoff.ts';
 import { elapsedMs, type Moment, momentOf, sleep } from '../clock.ts';
-import { codeOf, textOf } from '../errors.ts';
+import { textOf } from '../errors.ts';
 import { port } from '../options.ts';
 import { drainOnSigterm } from '../receive/drain-on-sigterm.ts';
 import type { ClaimedJob } from './job.ts';
@@ -23,7 +23,7 @@ import { endOfRefusal } from './outcome.ts';
 import { RECURRENCE_RULES } from './recurrence.ts';
 import { recurringJobs } from './recurring.ts';
 import { type Run, startRun } from './run.ts';
-import { reportLostLease, reportSettled, reportStolen } from './report.ts';
+import { reportLostLease, reportSettled, reportStolen, reportUnanswered } from './report.ts';
 import {
   type RoleOptions,
   type WorkerOptions,
@@ -237,7 +237,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
       if (settling.some(({ job }) => isLimited(job))) claimAtMs = clock.monotonic();
       for (const job of answer.claimed) start(job, counted);
     } catch (error) {
-      log.warn('the job store did not answer', { event: 'job_store_unavailable', code: codeOf(error) });
+      reportUnanswered(log, error);
       // What comes later than that was held up in this process, which may be the fault of a job.
       if (elapsedMs(clock, sent) < shortestLeaseMs / 3) unansweredMs = sent.monotonicMs;
       await recover(query === undefined || !rules.adopts ? undefined : call, sent);
@@ -256,7 +256,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
         for (const job of adopted) start(job, sent);
         return;
       } catch (error) {
-        log.warn('the job store did not answer', { event: 'job_store_unavailable', code: codeOf(error) });
+        reportUnanswered(log, error);
       }
     }
   };

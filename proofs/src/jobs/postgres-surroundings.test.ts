@@ -1,0 +1,50 @@
+/** Jobs in a Postgres that has other settings, databases, accounts and writers than the store's own. */
+import assert from 'node:assert/strict';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import type pg from 'pg';
+import { NOTHING } from '../../../shared/src/jobs/contract-kit.ts';
+import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
+import { poolOf } from './postgres-jobs.ts';
+
+const [binaries] = postgresBinaries();
+
+if (binaries === undefined)
+  test('the surroundings of jobs in Postgres', { skip: 'no postgres on this machine' }, () => {});
+else describe('the surroundings of jobs in Postgres', suite);
+
+function suite(): void {
+  let server: RunningPostgres;
+  let pool: pg.Pool;
+  before(async () => {
+    server = await startPostgres(binaries!);
+    pool = poolOf(server.config);
+    await migrate(pool);
+  });
+  after(async () => {
+    await pool.end();
+    await server.close();
+  });
+  /** A pool of one connection, which it keeps. */
+  const connect = (t: TestContext, config: pg.PoolConfig): pg.Pool => {
+    const other = poolOf({ ...server.config, max: 1, idleTimeoutMillis: 0, ...config });
+    t.after(() => other.end());
+    return other;
+  };
+
+  test('T35: above READ COMMITTED a claim with limits is refused, and one without is made', async (t) => {
+    const other = connect(t, {});
+    await other.query(`set default_transaction_isolation = 'repeatable read'`);
+    const store = postgresJobs(other);
+    await store.submit([{ role: 'r', kind: 'k', payload: 1 }]);
+    const claim = (change: object) => {
+      const roles = [{ role: 'r', leaseMs: 30_000, ...change }];
+      return store.exchange('w', 1, { ...NOTHING, claim: { roles, limit: 1, suspect: true, ageingMs: 0 } });
+    };
+    await assert.rejects(claim({ limits: { runningPerKey: 1 } }), {
+      code: 'STORE_REFUSED',
+      message: /default_transaction_isolation is repeatable read; accepted.*read committed/,
+    });
+    assert.equal((await claim({})).claimed.length, 1);
+  });
+}
