@@ -7,6 +7,7 @@ import { memoryJobs } from './memory.ts';
 
 const GOOD: Vitals = {
   backlog: 0,
+  longestWaitMs: 3_600_000,
   meanBacklog: 100,
   coveredMs: 3_600_000,
   pickUpP95Ms: 5_000,
@@ -21,6 +22,7 @@ test('a queue is behind above each threshold, and not at it', () => {
   assert.deepEqual(codes({}), []);
   assert.deepEqual(codes({ meanBacklog: 100.1 }), ['BACKLOG']);
   assert.deepEqual(codes({ pickUpP95Ms: 5_001 }), ['PICK_UP']);
+  assert.deepEqual(codes({ longestWaitMs: 3_600_001 }), ['OLD_JOB']);
   assert.deepEqual(codes({ snapshot: { ageMs: 300_001, holder: 'process 7' } }), ['OLD_SNAPSHOT']);
   assert.deepEqual(
     codes({ meanBacklog: 900, coveredMs: 1_799_999 }),
@@ -30,7 +32,7 @@ test('a queue is behind above each threshold, and not at it', () => {
   assert.deepEqual(codes({ meanBacklog: undefined, pickUpP95Ms: undefined, snapshot: undefined }), []);
 });
 
-test('health is counted over the last hour alone', async () => {
+test('the backlog is judged by the last hour alone, and jobs that no worker takes by their age', async () => {
   const clock = virtualClock();
   const store = memoryJobs({ clock });
   const queue = jobs(store, { clock });
@@ -48,7 +50,10 @@ test('health is counted over the last hour alone', async () => {
   assert.deepEqual([behind.ok, behind.vitals.meanBacklog, behind.problems[0]?.code], [false, 150, 'BACKLOG']);
   assert.equal((await queue.health({ backlog: 150 })).ok, true);
   await clock.advance(3_600_000);
-  assert.equal((await queue.health()).ok, true);
+  assert.deepEqual(
+    (await queue.health()).problems.map(({ code }) => code),
+    ['OLD_JOB'],
+  );
 });
 
 test('a threshold that is none is refused', () => {

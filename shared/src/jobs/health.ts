@@ -15,6 +15,8 @@ export type Snapshot = Readonly<{
 export type Vitals = Readonly<{
   /** Ready and due jobs now; at most 10,001 are counted. */
   backlog: number;
+  /** How long the oldest of those that were counted has been ready or due, in milliseconds; 0 without a backlog. */
+  longestWaitMs: number;
   /** The mean of the samples in the window, one a minute; undefined while there is none. */
   meanBacklog: number | undefined;
   /** The part of the window that the samples cover, in milliseconds. */
@@ -48,7 +50,7 @@ export function windowOf(
 export type HealthOptions = Readonly<{
   /** The mean number of waiting jobs above which the queue is behind (default 100, from 0). */
   backlog?: number;
-  /** Over how long the mean is taken (default `1h`, `1m` to `24h`: samples are kept for a day). */
+  /** Over how long the mean is taken, and how long one job may stay ready (default `1h`, `1m` to `24h`: samples are kept for a day). */
   backlogFor?: Duration;
   /** Above which the 95th percentile of the time until a job is picked up is named (default `5s`, from `0ms`). */
   pickUpP95?: Duration;
@@ -58,7 +60,7 @@ export type HealthOptions = Readonly<{
 
 /** One reason for which jobs are not healthy. */
 export type HealthProblem = Readonly<{
-  code: 'BACKLOG' | 'PICK_UP' | 'OLD_SNAPSHOT';
+  code: 'BACKLOG' | 'PICK_UP' | 'OLD_JOB' | 'OLD_SNAPSHOT';
   text: string;
 }>;
 
@@ -93,7 +95,7 @@ export function thresholdsOf(options: HealthOptions): Thresholds {
 /** A mean says nothing until its samples cover half of the window. */
 export function judge(vitals: Vitals, thresholds: Thresholds): Health {
   const problems: HealthProblem[] = [];
-  const { meanBacklog, coveredMs, pickUpP95Ms, snapshot } = vitals;
+  const { meanBacklog, coveredMs, pickUpP95Ms, longestWaitMs, snapshot } = vitals;
   const isCovered = coveredMs >= thresholds.backlogForMs / 2;
   if (meanBacklog !== undefined && isCovered && meanBacklog > thresholds.backlog) {
     const text = `${Math.round(meanBacklog)} jobs waited on average; accepted: ${thresholds.backlog}`;
@@ -102,6 +104,11 @@ export function judge(vitals: Vitals, thresholds: Thresholds): Health {
   if (pickUpP95Ms !== undefined && pickUpP95Ms > thresholds.pickUpP95Ms) {
     const text = `5 % of the runs began later than ${pickUpP95Ms} ms after their job was ready; accepted: ${thresholds.pickUpP95Ms} ms`;
     problems.push({ code: 'PICK_UP', text });
+  }
+  // Samples and runs come from workers, so the two figures above say nothing where no worker runs.
+  if (longestWaitMs > thresholds.backlogForMs) {
+    const text = `a job has waited ${Math.ceil(longestWaitMs / 1_000)} s for a worker; accepted: ${thresholds.backlogForMs / 1_000} s`;
+    problems.push({ code: 'OLD_JOB', text });
   }
   if (snapshot !== undefined && snapshot.ageMs > thresholds.snapshotAgeMs) {
     const age = Math.round(snapshot.ageMs / 1_000);

@@ -107,13 +107,14 @@ export function stateOf(table: JobTable, id: number): JobState {
 export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vitals {
   const backlog = [...table.jobs.values()].filter(
     ({ state, runAtMs }) => state === 'ready' || (state === 'waiting' && runAtMs <= nowMs),
-  ).length;
+  );
   const samples = table.samples.filter(({ atMs }) => atMs > nowMs - windowMs);
   const waits = table.log
     .filter(({ finishedMs, claimedMs }) => claimedMs > 0 && finishedMs > nowMs - windowMs)
     .map(({ claimedMs, readyMs }) => claimedMs - readyMs);
   return {
-    backlog: Math.min(MOST_COUNTED, backlog),
+    backlog: Math.min(MOST_COUNTED, backlog.length),
+    longestWaitMs: backlog.reduce((most, { runAtMs }) => Math.max(most, nowMs - runAtMs), 0),
     ...windowOf(samples, waits),
     dead: Math.min(MOST_COUNTED, table.dead.size),
     snapshot: undefined,

@@ -43,6 +43,15 @@ export function operationsOf(db: Database): Operations {
     ]);
     return Math.min(MOST_COUNTED, ready + due);
   };
+  const longestWait = async (filter: Jobs, nowMs: number): Promise<number> => {
+    const stages = [
+      { $match: filter },
+      { $limit: MOST_COUNTED },
+      { $group: { _id: null, sinceMs: { $min: '$runAtMs' } } },
+    ];
+    const [oldest] = await db.jobs.aggregate<{ sinceMs: number }>(stages).toArray();
+    return nowMs - (oldest?.sinceMs ?? nowMs);
+  };
   const changeDead = async (
     ids: readonly string[],
     next: (dead: JobDocument, nowMs: number) => JobDocument,
@@ -104,14 +113,17 @@ export function operationsOf(db: Database): Operations {
         limit: JUDGED_RUNS,
         projection: { 'ends.pickedUpMs': 1 },
       } as const;
-      const [backlog, dead, samples, finished] = await Promise.all([
+      const [backlog, dead, samples, finished, readyMs, dueMs] = await Promise.all([
         backlogAt(nowMs),
         count({ state: 'dead' }),
         db.samples.find({ _id: inWindow }).toArray(),
         db.jobs.find({ finishedMs: inWindow }, newest).toArray(),
+        longestWait({ state: 'ready' }, nowMs),
+        longestWait({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
       ]);
       const waitsMs = finished.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
-      return { backlog, dead, ...windowOf(samples, waitsMs), snapshot: undefined, unseen: [] };
+      const longestWaitMs = Math.max(readyMs, dueMs);
+      return { backlog, longestWaitMs, dead, ...windowOf(samples, waitsMs), snapshot: undefined, unseen: [] };
     },
     async tidy() {
       const { nowMs } = await db.primary();

@@ -124,4 +124,12 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     end.abort();
     await listening;
   });
+
+  test('the figures of health say how long a job has waited, although no worker runs', async () => {
+    await one({ role: roleOf(), kind: 'k', payload: 1 });
+    const before = await opened().store.vitals(3_600_000);
+    await opened().age(7_200_000);
+    const { longestWaitMs } = await opened().store.vitals(3_600_000);
+    assert.ok(longestWaitMs - before.longestWaitMs > 7_000_000, `${longestWaitMs} ms`);
+  });
 }

@@ -106,9 +106,11 @@ export function operationsOf(s: string, query: Statement, afterStartMs: number):
     },
     async vitals(windowMs) {
       const window = `statement_timestamp() - $1::float8 * interval '1 ms'`;
-      const text = `select json_build_object(
-        'backlog', (select count(*) from (select from ${s}.job where state = 0
-          or (state = 2 and run_at <= statement_timestamp()) limit ${MOST_COUNTED}) x),
+      const text = `with backlog as (select run_at from ${s}.job where state = 0
+          or (state = 2 and run_at <= statement_timestamp()) limit ${MOST_COUNTED})
+        select json_build_object('backlog', (select count(*) from backlog),
+        'longestWaitMs', (select greatest(0, extract(epoch from statement_timestamp()) - extract(epoch from min(run_at)))
+          * 1000 from backlog),
         'meanBacklog', (select avg(backlog) from ${s}.job_sample where at > ${window}),
         'coveredMs', (select count(*) * 60000 from ${s}.job_sample where at > ${window}),
         'pickUpP95Ms', (select percentile_disc(0.95) within group (order by picked_up_ms) from (
