@@ -8,7 +8,7 @@ import { ack } from '../../../shared/src/outcome.ts';
 import type { Job } from '../../../shared/src/jobs/job.ts';
 import { memoryJobs, type MemoryJobTransaction } from '../../../shared/src/jobs/memory.ts';
 import { memoryJobTable } from '../../../shared/src/jobs/memory-table.ts';
-import type { JobContext, JobOutcome } from '../../../shared/src/jobs/outcome.ts';
+import { complete, type JobContext, type JobOutcome } from '../../../shared/src/jobs/outcome.ts';
 import { worker } from '../../../shared/src/jobs/worker.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import { atCalls, type Fault } from '../../../shared/src/testing/engine/faults.ts';
@@ -176,4 +176,27 @@ test('a handler that has ended can begin no transaction', async () => {
   assert.equal(contexts.length, 2);
   for (const context of contexts)
     await clock.until(assert.rejects(context.transaction(), { code: 'TRANSACTION_OVER' }), 100);
+});
+
+test('a worker with free slots follows a chain without a poll, and makes no claim after its last job', async () => {
+  const { clock, start, enqueue, ends } = world();
+  await enqueue('first');
+  start({
+    concurrency: 4,
+    async handle({ id }) {
+      if (id === '5') await enqueue('left to the poll');
+      return complete({ enqueue: [{ role: id === '5' ? 'other' : 'r', kind: 'k', payload: 1 }] });
+    },
+  });
+  await clock.advance(500);
+  assert.equal(ends().length, 5);
+});
+
+test('a worker with free slots takes one suspect after the other without a poll', async () => {
+  const { clock, table, start, enqueue, ends } = world();
+  for (let count = 0; count < 5; count += 1) await enqueue('suspect');
+  for (const [id, record] of table.jobs) table.jobs.set(id, { ...record, crashes: 1 });
+  start({ concurrency: 4, handle: async () => ack() });
+  await clock.advance(500);
+  assert.equal(ends().length, 5);
 });

@@ -50,8 +50,8 @@ export type RunPorts<Tx> = Readonly<{
 type RunEnd = Readonly<
   /** To be sent to the store. */
   | { kind: 'settle'; ending: Ending }
-  /** The store has answered already. */
-  | { kind: 'settled'; answer: Settled }
+  /** The store has answered already. `next` are the jobs of the completion. */
+  | { kind: 'settled'; answer: Settled; next: Completion['enqueue'] }
   /** The lease is lost. */
   | { kind: 'dropped' }
 >;
@@ -166,7 +166,7 @@ export function startRun<Tx>(
       }
       try {
         const answer = await (await (opened ?? store.begin(held))).commit(completion);
-        if (answer.kind !== 'refused') return { kind: 'settled', answer };
+        if (answer.kind !== 'refused') return { kind: 'settled', answer, next: completion.enqueue };
         return { kind: 'settle', ending: endOfRefusal(answer.error, job, backoff, random()) };
       } catch (error) {
         const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';

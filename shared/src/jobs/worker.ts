@@ -159,7 +159,13 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
       // A call went unanswered since the lease was last confirmed: that is the fault of the store, so no crash.
       else if (run.confirmedMs() <= unansweredMs) settleLater(job, { kind: 'released' });
       else reportLostLease(log, job);
-      if (end.kind === 'settled' && isLimited(job)) claimNow();
+      if (
+        end.kind === 'settled' &&
+        (isLimited(job) || end.next.some((next) => settings.roles.has(next.role)))
+      )
+        claimNow();
+      // The claims beside this run asked for no suspect.
+      if (job.crashes > 0) claimNow();
     });
   };
 
