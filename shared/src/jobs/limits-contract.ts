@@ -152,4 +152,18 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
       code: 'LIMIT_EXCEEDED',
     });
   });
+
+  test('T35: the keys of a role with little room do not hide those of another role', async () => {
+    const [narrow, wide] = [roleOf(), roleOf()];
+    for (const role of [narrow, wide])
+      await enqueue(...['a', 'b', 'c', 'd'].flatMap((key) => ofKey(role, key, 1)));
+    const roles = [
+      { role: narrow, leaseMs: LEASE_MS, limits: { running: 1, runningPerKey: 1 } },
+      { role: wide, leaseMs: LEASE_MS, limits: { runningPerKey: 1 } },
+    ];
+    assert.deepEqual(
+      (await claim(narrow, { roles, limit: 3 })).map(({ role }) => role),
+      [narrow, wide, wide],
+    );
+  });
 }

@@ -145,15 +145,16 @@ export const choosingWithin = (s: string): readonly string[] => [
         where n.state = 0 and n.crashes = 0 and n.role = l.role and n.priority = l.priority
         order by n.run_at, n.id limit ${LOOK_AHEAD})
       order by t.run_at, t.id limit least(most, w.room) for update skip locked) x)`,
+  // Heads beyond the room of their role go last, or they would take the places of other roles.
   `head as materialized (
     select h.* from (
-      select distinct on (w.role, k.limit_key) w.role, k.limit_key, k.priority, w.lease_ms,
+      select distinct on (w.role, k.limit_key) w.role, k.limit_key, k.priority, w.lease_ms, w.room as of_role,
         least(coalesce(m.room, w.of_key), w.room) as room, k.run_at - k.priority * ageing_ms ${MILLISECONDS} as rank
       from wanted w cross join lateral ${s}.heads_of_keys(w.role) k
       left join room m on m.role = w.role and m.limit_key = k.limit_key
       where w.of_key is not null and w.room > 0 and coalesce(m.room, w.of_key) > 0
       order by w.role, k.limit_key, rank) h
-    order by h.rank limit most)`,
+    order by row_number() over (partition by h.role order by h.rank) > h.of_role, h.rank limit most)`,
   `keyed as materialized (
     select x.id, h.role, h.limit_key, h.lease_ms, h.rank, x.run_at
     from head h cross join lateral (select t.id, t.run_at from ${s}.job t
