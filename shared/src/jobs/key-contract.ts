@@ -100,4 +100,10 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
       assert.deepEqual(await claim(job.role), []);
     }
   });
+
+  test('T12: a key that has its job already is a repeat twice in one transaction', async () => {
+    const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID() };
+    const repeat = { kind: 'repeated', id: idOf(await one(job)), state: 'ready' };
+    assert.deepEqual(await enqueue(job, job), [repeat, repeat]);
+  });
 }

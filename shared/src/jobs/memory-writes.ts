@@ -25,7 +25,8 @@ export type Staged = Readonly<{
   values: Map<string, unknown>;
   jobs: Map<number, JobRecord>;
   keys: Map<string, KeyRecord>;
-  unlock: (() => void)[];
+  /** For each key that the transaction has locked, also where it wrote no job for it. */
+  unlock: Map<string, () => void>;
 }>;
 
 export type MemoryWrites = JobWriter<MemoryJobTransaction> &
@@ -51,11 +52,15 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
 
   /** Waits while another transaction is writing the key. */
   const lock = async (staged: Staged, key: string): Promise<void> => {
-    if (staged.keys.has(key)) return;
-    for (let held = table.locks.get(key); held !== undefined; held = table.locks.get(key)) await held;
+    if (staged.unlock.has(key)) return;
+    for (let held = table.locks.get(key); held !== undefined; held = table.locks.get(key)) {
+      await held;
+      // Another write of this transaction may have waited beside this one.
+      if (staged.unlock.has(key)) return;
+    }
     const { promise, resolve } = Promise.withResolvers<void>();
     table.locks.set(key, promise);
-    staged.unlock.push(() => {
+    staged.unlock.set(key, () => {
       table.locks.delete(key);
       resolve();
     });
@@ -90,7 +95,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   return {
     stagedIn,
     open() {
-      const staged: Staged = { values: new Map(), jobs: new Map(), keys: new Map(), unlock: [] };
+      const staged: Staged = { values: new Map(), jobs: new Map(), keys: new Map(), unlock: new Map() };
       const tx: MemoryJobTransaction = {
         get: (id) => network('get', async () => staged.values.get(id) ?? table.values.get(id)),
         set: (id, value) => void staged.values.set(id, value),
@@ -99,7 +104,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
       return tx;
     },
     close(tx) {
-      for (const unlock of opened.get(tx)?.unlock ?? []) unlock();
+      for (const unlock of opened.get(tx)?.unlock.values() ?? []) unlock();
       opened.delete(tx);
     },
     commit({ values, jobs, keys }) {
