@@ -166,4 +166,18 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
       [narrow, wide, wide],
     );
   });
+
+  test('T27: priority goes first among suspects too, with limits and without', async () => {
+    const [free, limited] = [roleOf(), roleOf()];
+    for (const role of [free, limited]) {
+      for (const priority of [0, 9] as const) await enqueue(...jobs(role, 1, { priority }));
+      await claim(role);
+    }
+    await expire();
+    const runs = [...(await claim(free)), ...(await within(limited, { runningPerKey: 1 }))];
+    assert.deepEqual(
+      runs.map(({ priority }) => priority),
+      [9, 9],
+    );
+  });
 }

@@ -72,6 +72,7 @@ export const UNFINISHED: readonly JobRecord['state'][] = ['ready', 'running', 'w
 /** Ends that a document keeps, so that relaunches cannot grow it without a limit. */
 const MOST_ENDS = 100;
 
+export const suspectLevel = (role: string, priority: number): string => `${role} suspect ${priority}`;
 export const runOf = ({ id, token }: HeldJob): string => `${id} ${token}`;
 export const isUnfinished = ({ state }: JobDocument): boolean => UNFINISHED.some((one) => one === state);
 export const stateOf = ({ state }: JobDocument): JobState => (state === 'discarded' ? 'dead' : state);
@@ -91,7 +92,7 @@ export function documentOf(
   const { id, ...record } = change.record;
   const { role, priority, crashes, limitKey = '', token, claimedMs, runAtMs } = record;
   const state = change.kind === 'kept' ? record.state : change.state;
-  const level = `${role} ${crashes > 0 ? 'suspect' : priority}`;
+  const level = crashes > 0 ? suspectLevel(role, priority) : `${role} ${priority}`;
   const document: JobDocument = {
     ...record,
     _id: id,

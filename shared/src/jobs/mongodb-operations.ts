@@ -4,6 +4,7 @@
 import type { Filter } from 'mongodb';
 import { cancel, CRASHED, jobOf, relaunch } from './decide.ts';
 import { SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS, windowOf } from './health.ts';
+import { PRIORITIES } from './job.ts';
 import { type JobStore, LOG_RETENTION_MS, MOST_COUNTED } from './job-store.ts';
 import type { JobView, JobViews } from './job-views.ts';
 import { LONGEST_PERIOD_MS } from './limits.ts';
@@ -16,6 +17,7 @@ import {
   recordOf,
   retired,
   stateOf,
+  suspectLevel,
   UNFINISHED,
 } from './mongodb-documents.ts';
 import { FREE_KEY } from './mongodb-transactions.ts';
@@ -101,7 +103,9 @@ export function operationsOf(db: Database): Operations {
         inState('waiting'),
         inState('running'),
         inState('dead'),
-        count({ level: { $in: roles.map((one) => `${one} suspect`) } }),
+        count({
+          level: { $in: roles.flatMap((one) => PRIORITIES.map((priority) => suspectLevel(one, priority))) },
+        }),
       ]);
       return { ready, waiting, running, dead, suspects };
     },

@@ -127,7 +127,7 @@ begin
       from (select role, min(lease_ms) as lease_ms from level where takes_suspect group by role) r cross join lateral
         (select t.ctid as place, t.run_at, t.priority from ${s}.job t
           where t.state = 0 and t.crashes > 0 and t.role = r.role
-          order by t.run_at, t.id limit 1 for update skip locked) x
+          order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update skip locked) x
       order by rank limit 1),
     due as materialized (select x.* from suspect x
       where not exists (select from head) or x.rank <= (select min(h.rank) from head h)),

@@ -167,7 +167,7 @@ export const choosingWithin = (s: string): readonly string[] => [
     from wanted w cross join lateral (select t.id, t.limit_key, t.run_at, t.priority from ${s}.job t
       where t.state = 0 and t.crashes > 0 and t.role = w.role and not exists (select from room m
         where m.role = t.role and m.limit_key = t.limit_key and m.room <= 0)
-      order by t.run_at, t.id limit 1 for update of t skip locked) x
+      order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update of t skip locked) x
     where takes_suspect and w.room > 0 order by rank limit 1)`,
   // A suspect goes first where it is before all heads, and otherwise where room is left.
   `offered as materialized (
