@@ -200,3 +200,27 @@ test('a worker with free slots takes one suspect after the other without a poll'
   await clock.advance(500);
   assert.equal(ends().length, 5);
 });
+
+/** The reply to the first claim is lost, and the store refuses so many questions about it. */
+const outage = (adoptions: number): Record<string, Fault> => ({
+  'exchange 1': { kind: 'reply lost' },
+  ...Object.fromEntries(Array.from({ length: adoptions }, (_, n) => [`adopt ${n + 1}`, { kind: 'refused' }])),
+});
+
+test('T21: a worker that holds no job stops within two seconds while the store is down', async () => {
+  const { clock, start } = world();
+  const { running } = start({ handle: async () => ack(), faults: outage(50) });
+  await clock.advance(12_000);
+  await clock.until(running.stop(), 60_000);
+  assert.ok(clock.monotonic() <= 14_000, `${clock.monotonic()} ms`);
+});
+
+test('T21: a worker that stops during a short outage gives back what its unanswered claim took', async () => {
+  const { clock, table, start, enqueue } = world();
+  await enqueue('x');
+  const { running } = start({ handle: async () => ack(), faults: outage(2) });
+  await clock.advance(100);
+  await clock.until(running.stop(), 60_000);
+  const job = table.jobs.get(1);
+  assert.deepEqual([job?.state, job?.attempts, job?.call], ['ready', 0, 1]);
+});

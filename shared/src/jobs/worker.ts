@@ -68,6 +68,8 @@ const MOST_SETTLEMENTS = 500;
 const PAUSES: Growth = { minMs: 200, maxMs: 5_000 };
 /** After the grace: for handlers to react to the abort, and for the releases to be sent. */
 const LAST_CALLS_MS = 7_000;
+/** After `stop`: how long a worker that holds no job goes on asking about a claim of unknown outcome. */
+const LAST_ADOPTIONS_MS = 1_000;
 
 /**
  * Starts at once. Throws ConfigError for an option that is not valid.
@@ -97,6 +99,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   const runs = new Set<Run>();
   const unsettled = new Map<string, Readonly<{ job: ClaimedJob; ending: Ending }>>();
   const stopped = new AbortController();
+  const stopAsked = new AbortController();
   let calls = 0;
   let claimAtMs = clock.monotonic();
   /** A reason to claim has come since the last call was sent: that call may not have seen it. */
@@ -107,6 +110,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   let failures = 0;
   let isStopping = false;
   let lastMs = Infinity;
+  let lastAdoptionMs = Infinity;
   let endNap = (): void => {};
   let isNudged = false;
 
@@ -255,7 +259,8 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   const recover = async (call: number | undefined, sent: Moment): Promise<void> => {
     while (clock.monotonic() < lastMs) {
       failures += 1;
-      await sleep(clock, jittered(pauseAfter(failures, PAUSES), random()));
+      const pauseMs = Math.min(jittered(pauseAfter(failures, PAUSES), random()), lastMs - clock.monotonic());
+      await sleep(clock, pauseMs, isStopping ? undefined : stopAsked.signal);
       if (call === undefined) return;
       try {
         const adopted = await store.adopt(owner, call);
@@ -263,6 +268,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
         return;
       } catch (error) {
         reportUnanswered(log, error);
+        if (isOver() && clock.monotonic() >= lastAdoptionMs) return;
       }
     }
   };
@@ -295,6 +301,9 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   const drain = async (): Promise<void> => {
     isStopping = true;
     lastMs = clock.monotonic() + settings.graceMs + LAST_CALLS_MS;
+    lastAdoptionMs = clock.monotonic() + LAST_ADOPTIONS_MS;
+    failures = 0;
+    stopAsked.abort();
     nudge();
     const graceEnd = new AbortController();
     const endGrace = (): void => graceEnd.abort();
