@@ -47,4 +47,11 @@ function suite(): void {
     });
     assert.equal((await claim({})).claimed.length, 1);
   });
+
+  test('a role that is named twice is granted once', async () => {
+    await pool.query('create role twice');
+    await migrate(pool, { grants: { twice: ['a', 'a'] } });
+    const { rows } = await pool.query(`select role from jobs.job_grant where account = 'twice'`);
+    assert.deepEqual(rows, [{ role: 'a' }]);
+  });
 }

@@ -38,6 +38,10 @@ test('each command of jobs is read with its options', () => {
       ['migrate', '--grant', 'app_export=export,mail', '--grant', 'desk=*'],
       { kind: 'migrate', grants: { app_export: ['export', 'mail'], desk: '*' }, also: [] },
     ],
+    [
+      ['migrate', '--grant', 'app=a', '--grant', 'desk=*', '--grant', 'app=b', '--grant', 'desk=a'],
+      { kind: 'migrate', grants: { app: ['a', 'b'], desk: '*' }, also: [] },
+    ],
     [['work', './handlers.js'], { kind: 'work', module: './handlers.js' }],
     [
       ['work', 'h.js', '--concurrency', '4', '--direct-url', URL_OF],

@@ -139,7 +139,7 @@ function jobsCommand([name = '', ...operands]: readonly string[], values: Values
       checkOperands(operands, 0, 'jobs migrate');
       return {
         kind: name,
-        grants: Object.fromEntries((values.grant ?? []).map(grantOf)),
+        grants: grantsOf(values.grant ?? []),
         also: alsoOf(values.also),
       };
     case 'work': {
@@ -180,6 +180,16 @@ function alsoOf(text: string | undefined): readonly AlsoMigrated[] {
     if (also !== undefined) return also;
     throw new CommandLineError(`--also has ${JSON.stringify(name)}; accepted: ${ALSO.join(', ')}`);
   });
+}
+
+/** The grants of one account add up. */
+function grantsOf(texts: readonly string[]): Readonly<Record<string, '*' | readonly string[]>> {
+  const grants = new Map<string, '*' | readonly string[]>();
+  for (const [account, roles] of texts.map(grantOf)) {
+    const before = grants.get(account) ?? [];
+    grants.set(account, before === '*' || roles === '*' ? '*' : [...before, ...roles]);
+  }
+  return Object.fromEntries(grants);
 }
 
 function grantOf(text: string): readonly [string, '*' | readonly string[]] {

@@ -240,7 +240,7 @@ export function grantsOf(
   if (accounts.length === 0) return [];
   const names = accounts.map(([account]) => quote(account)).join(', ');
   const rows = accounts.flatMap(([account, roles]) =>
-    (roles === '*' ? ['*'] : roles).map((role) => `('${account}', '${role}')`),
+    (roles === '*' ? ['*'] : [...new Set(roles)]).map((role) => `('${account}', '${role}')`),
   );
   return [
     `grant usage on schema ${s} to ${names}`,
