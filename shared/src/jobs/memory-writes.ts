@@ -9,7 +9,7 @@ import { MEMORY_PROJECT } from '../outbox/memory.ts';
 import type { Network } from '../outbox/memory-table.ts';
 import { type Row, rowOf } from '../outbox/rows.ts';
 import { fingerprintOf, type JobRecord, keyHash, newRecord } from './decide.ts';
-import { type CheckedJob, checkJobs, type Completion, type Enqueued } from './job.ts';
+import { type CheckedJob, checkJobs, type Completion, type Enqueued, type Json } from './job.ts';
 import { type HeldJob, type JobWriter, keyConflict, type Settled } from './job-store.ts';
 import { type JobTable, type KeyRecord, stateOf } from './memory-table.ts';
 
@@ -67,7 +67,8 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   };
 
   const put = (staged: Staged, job: CheckedJob, key: string | undefined): JobRecord => {
-    const record = newRecord(structuredClone(job), table.nextId(), key, clock.now());
+    const payload = JSON.parse(JSON.stringify(job.payload)) as Json;
+    const record = newRecord({ ...job, payload }, table.nextId(), key, clock.now());
     staged.jobs.set(record.id, record);
     return record;
   };

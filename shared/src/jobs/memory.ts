@@ -169,7 +169,7 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
         const claimed = taken.map((record) => {
           const next = rules.claim(record, { owner, call, leaseMs: leases.get(record.role) ?? 0 }, nowMs);
           table.jobs.set(next.id, next);
-          return claimedJob(next);
+          return claimedJob(copyOf(next));
         });
         return { renewed, settled: answers, claimed };
       }),
@@ -177,7 +177,7 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
       network('adopt', async () => {
         const isMine = (one: JobRecord): boolean =>
           one.state === 'running' && one.owner === owner && one.call === call;
-        return [...table.jobs.values()].filter(isMine).map(claimedJob);
+        return [...table.jobs.values()].filter(isMine).map(copyOf).map(claimedJob);
       }),
     begin: (held) =>
       network('begin', async () => {
@@ -232,7 +232,7 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
           .filter(({ record }) => after === undefined || record.id < Number(after))
           .toSorted((one, other) => other.record.id - one.record.id);
         const items = all.slice(0, limit).map(({ record, reason, diedMs }) => ({
-          ...jobOf(record),
+          ...jobOf(copyOf(record)),
           reason,
           diedMs,
         }));
@@ -300,3 +300,6 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
     rows: () => table.outbox.rows(),
   };
 }
+
+/** A caller that changes its payload does not change the stored job. */
+const copyOf = (record: JobRecord): JobRecord => ({ ...record, payload: structuredClone(record.payload) });

@@ -132,4 +132,17 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     const { longestWaitMs } = await opened().store.vitals(3_600_000);
     assert.ok(longestWaitMs - before.longestWaitMs > 7_000_000, `${longestWaitMs} ms`);
   });
+
+  test('a payload comes back as JSON has it, and each reader gets a copy of its own', async () => {
+    const spoil = (payload: unknown): void => {
+      assert.deepEqual(payload, ['1970-01-01T00:00:00.000Z', null, {}]);
+      (payload as unknown[]).pop();
+    };
+    const run = await running({ payload: [new Date(0) as never, Number.NaN, { absent: undefined }] });
+    spoil(run.payload);
+    await settle(run, { kind: 'dead', error: ERROR });
+    spoil((await opened().store.dead({ role: run.role, limit: 1 })).items[0]?.payload);
+    await opened().store.relaunch([run.id]);
+    spoil((await claim(run.role))[0]?.payload);
+  });
 }
