@@ -54,4 +54,14 @@ function suite(): void {
     const { rows } = await pool.query(`select role from jobs.job_grant where account = 'twice'`);
     assert.deepEqual(rows, [{ role: 'a' }]);
   });
+
+  test('T32: health names a transaction in another database only once it has written', async (t) => {
+    await pool.query('create role elsewhere login');
+    const other = connect(t, { database: 'template1', user: 'elsewhere' });
+    const holder = async () => (await postgresJobs(pool).vitals(60_000)).snapshot?.holder ?? '';
+    await other.query('begin isolation level repeatable read; select 1');
+    assert.doesNotMatch(await holder(), /elsewhere/);
+    await other.query('select pg_current_xact_id()');
+    assert.match(await holder(), /elsewhere/);
+  });
 }

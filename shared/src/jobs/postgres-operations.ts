@@ -141,7 +141,8 @@ type Found = Omit<Vitals, 'meanBacklog' | 'pickUpP95Ms' | 'snapshot' | 'unseen'>
 
 /**
  * The oldest transaction that keeps dead rows: of a connection (its \`backend_xmin\`, or the ID of an idle writer), a prepared
- * one, or a replication slot, whose age is read from the samples.
+ * one, or a replication slot, whose age is read from the samples. A reader in another database keeps no rows here. A writer there
+ * does, because its ID is part of every snapshot of the server.
  */
 async function oldestSnapshot(
   s: string,
@@ -152,7 +153,8 @@ async function oldestSnapshot(
     from (
       select 'process ' || a.pid || coalesce(' of ' || a.usename, '') as holder, a.xact_start as since
         from pg_stat_activity a
-        where (a.backend_xmin is not null or a.backend_xid is not null) and a.pid <> pg_backend_pid()
+        where ((a.backend_xmin is not null and a.datname = current_database()) or a.backend_xid is not null)
+          and a.pid <> pg_backend_pid()
       union all select 'prepared transaction ' || p.gid, p.prepared from pg_prepared_xacts p
       union all select 'replication slot ' || r.slot_name, (select max(m.at) from ${s}.job_sample m
           where m.xid <= pg_snapshot_xmax(pg_current_snapshot())::text::bigint
