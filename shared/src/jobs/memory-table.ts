@@ -126,6 +126,7 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
 export function drop<Item>(list: Item[], matches: (item: Item) => boolean): number {
   const kept = list.filter((item) => !matches(item));
   const dropped = list.length - kept.length;
-  list.splice(0, list.length, ...kept);
+  list.length = 0;
+  for (const item of kept) list.push(item);
   return dropped;
 }

@@ -1,8 +1,10 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
 import { outgoingOf } from '../outbox/rows.ts';
 import { jobsContract } from './contract.ts';
 import { memoryJobs } from './memory.ts';
-import { memoryJobTable } from './memory-table.ts';
+import { drop, memoryJobTable } from './memory-table.ts';
 
 jobsContract('in memory', async () => {
   const clock = virtualClock();
@@ -19,4 +21,9 @@ jobsContract('in memory', async () => {
     logged: async (id) => table.log.filter((row) => String(row.id) === id).length,
     close: async () => {},
   };
+});
+
+test('rows are dropped from a list that is longer than a call has arguments', () => {
+  const rows = Array.from({ length: 300_000 }, (_, n) => n);
+  assert.deepEqual([drop(rows, (n) => n < 2), rows.length, rows[0]], [2, 299_998, 2]);
 });
