@@ -77,6 +77,7 @@ test('a wrong command line of jobs names what is wrong and what is accepted, and
     [['show', '1; drop table job'], /^ID is "1; drop table job"/],
     [['cancel', '1', '2'], /accepted: jobs cancel ID$/],
     [['relaunch'], /accepted: jobs relaunch ID …$/],
+    [['cancel', '9223372036854775808'], /^ID is "9223372036854775808"/],
     [['discard', '0'], /^ID is "0"/],
     [['health', '--backlog', '-1'], /^--backlog is "-1"|argument is ambiguous/],
     [['health', '--pick-up-p95', '5'], /^--pick-up-p95 is "5"; accepted: a whole number with ms/],

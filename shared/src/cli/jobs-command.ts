@@ -3,6 +3,7 @@
  */
 import type { Environment } from '../environment.ts';
 import type { HealthOptions } from '../jobs/health.ts';
+import { isJobId } from '../jobs/job.ts';
 import type { JobListQuery, UnfinishedState } from '../jobs/job-views.ts';
 import { type Database, databaseOf, isMongodb, urlOf } from './database-options.ts';
 import { durationOf } from './sagas-command.ts';
@@ -201,7 +202,7 @@ function grantOf(text: string): readonly [string, '*' | readonly string[]] {
 }
 
 function idOf(what: string, text: string): string {
-  if (/^[1-9]\d{0,18}$/.test(text)) return text;
+  if (isJobId(text)) return text;
   throw new CommandLineError(
     `${what} is ${JSON.stringify(text)}; accepted: the ID of a job, as jobs list shows it`,
   );

@@ -185,6 +185,9 @@ export function checkName(path: string, name: unknown): void {
   throw invalid(path, name, `1 to ${JOB_LIMITS.nameCharacters} letters, digits, "_", "-" or "."`);
 }
 
+/** A positive number that a bigint of Postgres can hold. */
+export const isJobId = (id: string): boolean => /^[1-9]\d{0,18}$/.test(id) && BigInt(id) < 2n ** 63n;
+
 function checkKey(path: string, key: unknown, most: number): void {
   if (typeof key !== 'string' || key === '' || !key.isWellFormed() || key.includes('\0')) {
     throw invalid(path, key, 'a well-formed text without U+0000');

@@ -6,7 +6,7 @@ import { toMilliseconds, type Duration } from '../duration.ts';
 import { PermanentError } from '../errors.ts';
 import { anyText, checkOptions, clock as aClock, listOf, port, text, duration, whole } from '../options.ts';
 import { type Health, type HealthOptions, judge, thresholdsOf } from './health.ts';
-import { checkName, type Enqueued, type NewJob } from './job.ts';
+import { checkName, type Enqueued, isJobId, type NewJob } from './job.ts';
 import type { DeadPage, Depths, JobStore, Tidied } from './job-store.ts';
 import { measureEnqueued } from './measures.ts';
 import { coalesced } from './wake.ts';
@@ -125,8 +125,8 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): Jobs<T
 const EXAMPLE = 'a job store, for example postgresJobs(pool)';
 
 function checkId(id: unknown): string {
-  if (typeof id === 'string' && /^[1-9]\d{0,18}$/.test(id)) return id;
-  throw new PermanentError('INVALID_JOB', 'the ID of a job is a text of 1 to 19 digits');
+  if (typeof id === 'string' && isJobId(id)) return id;
+  throw new PermanentError('INVALID_JOB', 'the ID of a job is a text of digits, from 1 to 2^63 - 1');
 }
 
 function checkIds(ids: readonly string[]): readonly string[] {
