@@ -4,6 +4,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import type pg from 'pg';
 import { NOTHING } from '../../../shared/src/jobs/contract-kit.ts';
 import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres.ts';
+import { postgresJobViews } from '../../../shared/src/jobs/postgres-views.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
 import { poolOf } from './postgres-jobs.ts';
 
@@ -63,5 +64,13 @@ function suite(): void {
     assert.doesNotMatch(await holder(), /elsewhere/);
     await other.query('select pg_current_xact_id()');
     assert.match(await holder(), /elsewhere/);
+  });
+
+  test('a job that waits for ever is listed and shown', async () => {
+    await pool.query(`select jobs.enqueue_job('parked', 'k', '1', run_at => 'infinity')`);
+    const views = postgresJobViews(pool, 'jobs');
+    const [listed] = (await views.list({ role: 'parked', pageSize: 1 })).jobs;
+    for (const job of [listed, await views.show(listed!.id)])
+      assert.equal(job?.runAt?.toISOString(), '9999-12-31T00:00:00.000Z');
   });
 }

@@ -11,12 +11,14 @@ const LIMIT_MS = 30_000;
 const STATES: readonly UnfinishedState[] = ['ready', 'running', 'waiting'];
 
 const milliseconds = (column: string): string => `extract(epoch from ${column}) * 1000`;
+/** Postgres has times that a Date cannot hold, such as `infinity`. */
+const RUN_AT = `least(greatest(t.run_at, 'epoch'), '9999-12-31T00:00:00Z')`;
 const STATE = `case t.state ${STATES.map((state, number) => `when ${number} then '${state}'`).join(' ')} end`;
 
 /** Of a row `t` of `job`, or of the copy of one that `job_dead` keeps. */
 const COLUMNS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'priority', t.priority, 'attempts', t.attempts,
   'maxAttempts', t.max_attempts, 'crashes', t.crashes, 'createdMs', ${milliseconds('t.created_at')},
-  'runMs', ${milliseconds('t.run_at')}`;
+  'runMs', ${milliseconds(RUN_AT)}`;
 
 /** `schema`: a checked name. */
 export function postgresJobViews(pool: PostgresPool, schema: string, clock: Clock = systemClock()): JobViews {
