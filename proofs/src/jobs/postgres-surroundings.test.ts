@@ -73,4 +73,14 @@ function suite(): void {
     for (const job of [listed, await views.show(listed!.id)])
       assert.equal(job?.runAt?.toISOString(), '9999-12-31T00:00:00.000Z');
   });
+
+  test('T12: an enqueue answers each job once, although its key changes meanwhile', async () => {
+    await migrate(pool, { schema: 'racing' });
+    const enqueue = `select answer from racing.enqueue_job('r', 'k', '1', key => 'a')`;
+    await pool.query(enqueue);
+    // The key goes while the enqueue answers for it, as if another process had tidied.
+    await pool.query(`create or replace function racing.state_of_job(job_id bigint) returns text language sql
+      as $$ delete from racing.job_key returning 'done' $$`);
+    assert.deepEqual((await pool.query(enqueue)).rows, [{ answer: 'repeated' }]);
+  });
 }

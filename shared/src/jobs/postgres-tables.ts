@@ -136,6 +136,7 @@ returns table (n integer, answer text, id bigint, state text) language plpgsql v
 declare
   items ${s}.new_job[];
   fresh bigint[];
+  answered integer[];
 begin
   select array_agg(row(j.n, nextval('${s}.job_id_seq'), j.role, j.kind, j.payload,
       case when j.key is not null then sha256(convert_to(j.key, 'UTF8')) end,
@@ -173,12 +174,17 @@ begin
     return query select i.n, 'enqueued', i.id, null from unnest(items) i where (i.id in (select unnest(fresh))) is true;
     if cardinality(fresh) = cardinality(items) then return; end if;
     select array_agg(i) into items from unnest(items) i where i.id not in (select unnest(fresh));
-    return query select i.n, case when k.fingerprint = i.fingerprint then 'repeated' else 'conflict' end, k.job_id,
-      case when k.fingerprint = i.fingerprint then ${s}.state_of_job(k.job_id) end
-      from unnest(items) i join ${s}.job_key k on k.key = i.key;
-    -- Gone between the two statements: its writer has rolled back, or it had expired. It is tried again.
-    select array_agg(i) into items from unnest(items) i
-      where not exists (select from ${s}.job_key k where k.key = i.key);
+    answered := '{}';
+    for n, answer, id, state in
+      select i.n, case when k.fingerprint = i.fingerprint then 'repeated' else 'conflict' end, k.job_id,
+        case when k.fingerprint = i.fingerprint then ${s}.state_of_job(k.job_id) end
+      from unnest(items) i join ${s}.job_key k on k.key = i.key
+    loop
+      return next;
+      answered := array_append(answered, n);
+    end loop;
+    -- A key without an answer has expired since the insert, and is tried again. Another look at the table could see other keys.
+    select array_agg(i) into items from unnest(items) i where i.n not in (select unnest(answered));
   end loop;
   return query select i.n, 'conflict', null::bigint, null from unnest(items) i;
 end $$`;
