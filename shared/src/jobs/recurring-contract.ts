@@ -120,4 +120,23 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.equal(await opened().store.recur({ id: other, fromMs: again, toMs: again + 1, jobs }), true);
     assert.deepEqual(await payloads(role), [1]);
   });
+
+  test('T34: a due time whose payload fails holds up no other, and is made once it has a payload', async () => {
+    const { nowMs } = await opened().store.recurrences([]);
+    const cron = `${(new Date(nowMs).getUTCMinutes() + 30) % 60} * * * *`;
+    let broken: number | undefined = 1;
+    const payload = (at: Date): number => {
+      const hoursAgo = Math.floor((nowMs - at.getTime()) / HOUR_MS);
+      if (hoursAgo === broken) throw new Error('no such hour');
+      return hoursAgo;
+    };
+    const recurrence = { cron, role: roleOf(), kind: 'k', payload, missed: 'all' } as const;
+    const id = { role: recurrence.role, name: 'hourly', cron: `${cron} UTC` };
+    await opened().store.recur({ id, fromMs: await madeMs(id), toMs: nowMs - 3 * HOUR_MS, jobs: [] });
+    await pass(recurrence);
+    assert.deepEqual(await payloads(id.role), [2, 0]);
+    broken = undefined;
+    await pass(recurrence);
+    assert.deepEqual(await payloads(id.role), [1]);
+  });
 }

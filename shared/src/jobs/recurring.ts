@@ -12,6 +12,7 @@ import { type Growth, pauseAfter } from '../async/backoff.ts';
 import type { Clock } from '../clock.ts';
 import { codeOf, textOf } from '../errors.ts';
 import type { Log } from '../log.ts';
+import { checkJobs } from './job.ts';
 import type { JobStore } from './job-store.ts';
 import { type CheckedRecurrence, ON_TIME_MS, type RecurrenceRules } from './recurrence.ts';
 
@@ -40,7 +41,22 @@ export function recurringJobs<Tx>(
   const make = async (one: CheckedRecurrence, madeMs: number, nowMs: number): Promise<boolean> => {
     const due = rules.dueOf(one, madeMs, nowMs);
     if (due === undefined) return false;
-    const jobs = due.dueTimes.map((ms) => ({ ...one.jobAt(ms), key: rules.keyOf(one.id, ms) }));
+    const errors: unknown[] = [];
+    const jobs = due.dueTimes.flatMap((ms) => {
+      try {
+        const job = { ...one.jobAt(ms), key: rules.keyOf(one.id, ms) };
+        checkJobs([job]);
+        return [job];
+      } catch (error) {
+        errors.push(error);
+        return [];
+      }
+    });
+    if (errors.length > 0) {
+      // All due times stay undecided, so that the next look asks again. Their keys keep these jobs from being made twice.
+      if (jobs.length > 0) await store.recur({ id: one.id, fromMs: madeMs, toMs: madeMs, jobs });
+      throw errors[0];
+    }
     const isMade = await store.recur({ id: one.id, fromMs: madeMs, toMs: due.toMs, jobs });
     const oldestMs = one.dueTimes.after(madeMs) ?? nowMs;
     if (isMade && oldestMs <= nowMs - ON_TIME_MS) {
