@@ -2,9 +2,13 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type pg from 'pg';
+import { systemClock } from '../../../shared/src/clock.ts';
 import { NOTHING } from '../../../shared/src/jobs/contract-kit.ts';
 import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres.ts';
 import { postgresJobViews } from '../../../shared/src/jobs/postgres-views.ts';
+import { checkRecurrences, RECURRENCE_RULES } from '../../../shared/src/jobs/recurrence.ts';
+import { recurringJobs } from '../../../shared/src/jobs/recurring.ts';
+import { silent } from '../../../shared/src/log.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
 import { poolOf } from './postgres-jobs.ts';
 
@@ -82,5 +86,21 @@ function suite(): void {
     await pool.query(`create or replace function racing.state_of_job(job_id bigint) returns text language sql
       as $$ delete from racing.job_key returning 'done' $$`);
     assert.deepEqual((await pool.query(enqueue)).rows, [{ answer: 'repeated' }]);
+  });
+
+  test('T30: a recurrence of a role that is not granted holds up no other', async (t) => {
+    await pool.query('create role app login');
+    await migrate(pool, { grants: { app: ['granted'] } });
+    const store = postgresJobs(connect(t, { user: 'app' }));
+    const hourly = { cron: '@hourly', kind: 'k', payload: 1 };
+    const list = checkRecurrences('recurring', {
+      a: { ...hourly, role: 'denied' },
+      b: { ...hourly, role: 'granted' },
+    });
+    const pass = () =>
+      recurringJobs(RECURRENCE_RULES, store, list, { clock: systemClock(), log: silent }).pass();
+    await pass();
+    await pool.query(`update jobs.job_recurrence set made_at = made_at - interval '2 hours'`);
+    assert.deepEqual([...(await pass())], ['granted']);
   });
 }

@@ -80,12 +80,19 @@ export function recurringJobs<Tx>(
 
   const look = async (roles: Set<string>): Promise<void> => {
     const sentMs = clock.monotonic();
-    const { nowMs, madeMs } = await store.recurrences(list.map(({ id }) => id));
+    const ofAll = await store.recurrences(list.map(({ id }) => id)).catch((error: unknown) => {
+      // One role that the account may not work fails the question for all, so the worker asks for each alone.
+      if (codeOf(error) === 'STORE_DENIED') return undefined;
+      throw error;
+    });
     let waitMs = LOOK_EVERY_MS;
     let isFailed = false;
     for (const [index, one] of list.entries()) {
-      const made = madeMs[index];
       try {
+        const { nowMs, madeMs } = ofAll ?? (await store.recurrences([one.id]));
+        const made = madeMs[ofAll === undefined ? 0 : index];
+        // A recurrence that another worker is writing for the first time has no due time yet.
+        waitMs = Math.min(waitMs, made === undefined ? 0 : (one.dueTimes.after(nowMs) ?? Infinity) - nowMs);
         if (made !== undefined && (await make(one, made, nowMs))) roles.add(one.id.role);
       } catch (error) {
         // The others would wait for the store in vain, and leases with them.
@@ -93,8 +100,6 @@ export function recurringJobs<Tx>(
         isFailed = true;
         reportFailure(one.id.name, error);
       }
-      // A recurrence that another worker is writing for the first time has no due time yet.
-      waitMs = Math.min(waitMs, made === undefined ? 0 : (one.dueTimes.after(nowMs) ?? Infinity) - nowMs);
     }
     failures = isFailed ? failures + 1 : 0;
     const againMs = isFailed ? clock.monotonic() + pauseAfter(failures, PAUSES) : Infinity;
