@@ -1,7 +1,7 @@
 /** What an operator asks of an instance. Each answers what is certain at that moment, and no more. */
 import { PermanentError } from '../errors.ts';
 import { type Draft, resend, closeStep } from './draft.ts';
-import { type Instance, isParked, openAction, stepOf } from './instance.ts';
+import { type Instance, isParked, openAction, type StepKind, type StepStatus, stepOf } from './instance.ts';
 import { type AbortAnswer, abort, stepRefused, stepSucceeded } from './progress.ts';
 
 export type SettledOutcome = 'done' | 'refused' | 'undone';
@@ -42,15 +42,23 @@ export function settle(
 ): OperatorAnswer {
   if (!isParked(found)) return 'notParked';
   const plan = draft.plan.find(({ name }) => name === step);
-  const action = openAction(stepOf(draft.steps, step));
-  if (plan === undefined || action === undefined) return 'notOpen';
-  if (action === 'undo') {
-    if (outcome !== 'undone') return 'notOpen';
-    closeStep(draft, step, 'undone');
-  } else if (outcome === 'done') stepSucceeded(draft, plan, reply);
-  else if (outcome === 'refused' && plan.kind !== 'retriable') stepRefused(draft, plan, `${step}: ${reason}`);
-  else return 'notOpen';
+  const { status } = stepOf(draft.steps, step);
+  if (plan === undefined || !isOpenFor({ kind: plan.kind, status }, outcome)) return 'notOpen';
+  if (outcome === 'undone') closeStep(draft, step, 'undone');
+  else if (outcome === 'done') stepSucceeded(draft, plan, reply);
+  else stepRefused(draft, plan, `${step}: ${reason}`);
   return 'settled';
+}
+
+/** Whether `settle` accepts this outcome for the step. */
+export function isOpenFor(
+  step: Readonly<{ kind: StepKind; status: StepStatus }>,
+  outcome: SettledOutcome,
+): boolean {
+  const action = openAction(step);
+  if (action === undefined) return false;
+  if (action === 'undo') return outcome === 'undone';
+  return outcome === 'done' || (outcome === 'refused' && step.kind !== 'retriable');
 }
 
 const OUTCOMES: readonly unknown[] = ['done', 'refused', 'undone'] satisfies readonly SettledOutcome[];

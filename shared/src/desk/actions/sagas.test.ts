@@ -1,25 +1,41 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { defineSaga } from '../../sagas/definition.ts';
+import { defineSaga, type SagaDefinition } from '../../sagas/definition.ts';
 import { deskWorld, topicOf } from '../../testing/desk-world.ts';
 import { memoryGround } from '../../testing/saga-ground.ts';
 import { stage } from '../../testing/saga-stage.ts';
+import { progressOf } from '../plans/plan.ts';
 
 const trip = defineSaga('trip', { version: 1 })
   .pivot('flight', { topic: 'flight', do: () => ({}) })
   .retriable('ticket', { topic: 'ticket', do: () => ({}) });
 
-test('parked instances are listed, retried and settled; past its pivot a cancel is too late', async () => {
+const TICKET_DONE = { step: 'ticket', outcome: 'done' };
+
+/** `refusals`: by the ID of each instance, the step at which it is parked. */
+async function afterRefusals(
+  definition: SagaDefinition & Pick<typeof trip, 'start'>,
+  refusals: Record<string, string>,
+) {
   const ground = memoryGround();
-  const sagas = stage(ground, [trip], 'shop');
-  sagas.refusing.add('ticket');
-  for (const id of ['a/1', 'b']) sagas.start(trip, id);
-  await sagas.flow();
-  const { desk, subscribers, ask, run } = deskWorld();
+  const sagas = stage(ground, [definition], 'shop');
+  for (const [id, step] of Object.entries(refusals)) {
+    sagas.refusing.add(step);
+    sagas.start(definition, id);
+    await sagas.flow();
+    sagas.refusing.clear();
+  }
+  const world = deskWorld();
+  const { desk, subscribers } = world;
   Object.assign(desk.description.functions[0]!, { kind: 'saga' });
   const stores = { ...desk.storesOf(desk.description.functions[0]!), sagas: ground.store };
   Object.assign(desk, { storesOf: () => stores });
   subscribers.set(topicOf('shop'), ['shop', sagas.handlers.get('saga')!]);
+  return { ...world, sagas };
+}
+
+test('parked instances are listed, retried and settled; past its pivot a cancel is too late', async () => {
+  const { sagas, ask, run } = await afterRefusals(trip, { 'a/1': 'ticket', b: 'ticket' });
   const parked = async () =>
     (await ask<{ instances: { name: string }[] }>('sagas list')).instances.map(({ name }) => name).toSorted();
   const notesOf = async (name: string, input: object) =>
@@ -35,7 +51,6 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
   assert.deepEqual(await notesOf('sagas settle', { instances, step: 'ticket', outcome: 'done' }), [
     'done: the orchestrator answered settled',
   ]);
-  sagas.refusing.clear();
   assert.deepEqual(await notesOf('sagas retry', { saga: 'trip' }), [
     'done: the orchestrator answered retried',
   ]);
@@ -45,4 +60,27 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
     [await parked(), await sagas.effect('ticket', 'b'), await sagas.effect('ticket', 'a/1')],
     [[], 1, 0],
   );
+});
+
+test('settle leaves out instances whose step does not wait for that outcome', async () => {
+  const longer = trip.retriable('mail', { topic: 'mail', do: () => ({}) });
+  const { ask, run } = await afterRefusals(longer, { a: 'mail', b: 'ticket', c: 'mail' });
+  const all = { saga: 'trip', ...TICKET_DONE };
+  for (const wrong of [{ outcome: 'refused' }, { outcome: 'undone' }, { step: 'typo' }])
+    assert.equal(progressOf(await ask('sagas settle', { ...all, ...wrong })), 'nothing to do');
+  assert.equal(progressOf(await run('sagas settle', all)), '1 done');
+});
+
+test('settle takes an open step without a problem only where its instance is named', async () => {
+  const both = defineSaga('trip', { version: 1 })
+    .pivot('flight', { topic: 'flight', do: () => ({}) })
+    .retriableGroup({ ticket: { topic: 'ticket', do: () => ({}) }, mail: { topic: 'mail', do: () => ({}) } });
+  const { sagas, ask } = await afterRefusals(both, {});
+  sagas.refusing.add('mail');
+  sagas.start(both, 'a');
+  for (const name of ['start', 'do flight #1', 'flight done']) await sagas.deliver(name);
+  sagas.lose('do ticket #1');
+  await sagas.flow();
+  assert.equal(progressOf(await ask('sagas settle', { saga: 'trip', ...TICKET_DONE })), 'nothing to do');
+  assert.equal(progressOf(await ask('sagas settle', { instances: 'trip/a', ...TICKET_DONE })), '1 pending');
 });

@@ -3,6 +3,7 @@
  * orchestrator under the plan's ID, which the orchestrator applies once however often it is made.
  */
 import { refusedAs } from '../../errors.ts';
+import { isOpenFor } from '../../sagas/operations.ts';
 import { type CallAnswer, type Sagas, sagas } from '../../sagas/sagas.ts';
 import type { SagaView } from '../../sagas/view.ts';
 import { type Action, action, type Watch } from '../core/action.ts';
@@ -100,21 +101,23 @@ const clientOf = ({ desk, input }: Selected): Sagas => sagasOf(desk, ORCHESTRATI
 const versionOf = ({ state, steps }: SagaView): string =>
   [state, ...steps.flatMap(({ problem }, index) => (problem === undefined ? [] : index))].join('/');
 
-async function* candidates(run: Selected): AsyncGenerator<Candidate> {
+/** `classOf` leaves a parked instance out by giving it another class than `parked`. */
+async function* candidates(
+  run: Selected,
+  classOf = (_found: SagaView): string => 'parked',
+): AsyncGenerator<Candidate> {
   const { instances, saga } = run.input;
   if ((instances.length === 0) === (saga === undefined))
     throw refusedAs('the selection', 'unclear', 'either instances or a saga');
   const client = clientOf(run);
-  const candidateOf = (id: string, found: SagaView | undefined): Candidate =>
-    found?.isParked
-      ? { id, version: versionOf(found), class: 'parked', isIncluded: true, note: found.problems.join('; ') }
-      : {
-          id,
-          version: '',
-          class: 'not-parked',
-          isIncluded: false,
-          note: found?.state ?? 'there is no such instance',
-        };
+  const candidateOf = (id: string, found: SagaView | undefined): Candidate => {
+    if (!found?.isParked) {
+      const note = found?.state ?? 'there is no such instance';
+      return { id, version: '', class: 'not-parked', isIncluded: false, note };
+    }
+    const [name, note] = [classOf(found), found.problems.join('; ')];
+    return { id, version: versionOf(found), class: name, isIncluded: name === 'parked', note };
+  };
   for (const name of instances) yield candidateOf(name, await client.inspect(...partsOf(name)));
   if (saga === undefined) return;
   const pages = pagesOf(async ({ after }) => {
@@ -145,7 +148,7 @@ const OF_SAGAS = {
   operand: 'instances',
   parameters: SELECTION,
   isRepeatable: false,
-  candidates,
+  candidates: (run: Selected) => candidates(run),
 } as const;
 const NOT_PARKED = { 'not-parked': 'It does not wait for an operator.' } as const;
 
@@ -187,7 +190,21 @@ export const SAGA_KINDS: readonly Kind[] = [
       ),
       ...SELECTION,
     },
-    classes: { parked: 'The instance goes on as if the participant had answered so.', ...NOT_PARKED },
+    classes: {
+      parked: 'The instance goes on as if the participant had answered so.',
+      'not-open': 'The step does not wait for this outcome.',
+      'parked-elsewhere':
+        'The step has no problem, and its participant may still answer. To settle it all the same, name the instance.',
+      ...NOT_PARKED,
+    },
+    candidates(run) {
+      const { step, outcome, saga } = run.input;
+      return candidates(run, ({ steps }) => {
+        const found = steps.find(({ name }) => name === step);
+        if (found === undefined || !isOpenFor(found, outcome)) return 'not-open';
+        return saga !== undefined && found.problem === undefined ? 'parked-elsewhere' : 'parked';
+      });
+    },
     act(run, item) {
       const options = { call: run.plan, outcome: run.input.outcome, reason: `plan ${run.plan} of the desk` };
       return ask(run, item, (client, saga, id) => client.settle(saga, id, run.input.step, options));
