@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineSaga, type SagaDefinition } from '../../sagas/definition.ts';
-import { deskWorld, topicOf } from '../../testing/desk-world.ts';
+import { deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
 import { memoryGround } from '../../testing/saga-ground.ts';
 import { stage } from '../../testing/saga-stage.ts';
 import { progressOf } from '../plans/plan.ts';
@@ -83,4 +83,18 @@ test('settle takes an open step without a problem only where its instance is nam
   await sagas.flow();
   assert.equal(progressOf(await ask('sagas settle', { saga: 'trip', ...TICKET_DONE })), 'nothing to do');
   assert.equal(progressOf(await ask('sagas settle', { instances: 'trip/a', ...TICKET_DONE })), '1 pending');
+});
+
+test('an editor settles with a reply, which neither the plan nor the audit shows', async () => {
+  const keeping = defineSaga('trip', { version: 1 })
+    .pivot('flight', { topic: 'flight', do: () => ({}) })
+    .retriable('ticket', { topic: 'ticket', do: () => ({}), replied: (_, reply) => reply });
+  const { sagas, ask, run } = await afterRefusals(keeping, { a: 'ticket' });
+  const input = { saga: 'trip', ...TICKET_DONE, reply: btoa('{"seat":"secret"}') };
+  await assert.rejects(ask('sagas settle', input, { ...EDITOR, role: 'operator' }), /role editor/);
+  await assert.rejects(ask('sagas settle', { ...input, reply: btoa('secret') }), /no JSON/);
+  await assert.rejects(ask('sagas settle', { ...input, outcome: 'undone' }), /only with done/);
+  const shown = JSON.stringify([await run('sagas settle', input), await ask('audit')]);
+  assert.equal((await sagas.instance('trip', 'a'))?.data, '{"seat":"secret"}');
+  assert.ok(!shown.includes('secret') && !shown.includes(input.reply));
 });

@@ -3,6 +3,7 @@
  * orchestrator under the plan's ID, which the orchestrator applies once however often it is made.
  */
 import { refusedAs } from '../../errors.ts';
+import { jsonText, valueOf } from '../../sagas/json.ts';
 import { isOpenFor } from '../../sagas/operations.ts';
 import { type CallAnswer, type Sagas, sagas } from '../../sagas/sagas.ts';
 import type { SagaView } from '../../sagas/view.ts';
@@ -143,6 +144,17 @@ async function ask(
   return answer === 'failed' || answer === 'notOpen' ? failed(note) : changed(note);
 }
 
+/** Throws ConfigError `INVALID_OPTION`. Its text goes into the audit, and so quotes nothing of the reply. */
+function parseReply({ reply, outcome }: Readonly<{ reply: Buffer | undefined; outcome: string }>): unknown {
+  if (reply === undefined) return undefined;
+  if (outcome !== 'done') throw refusedAs('reply', `given with ${outcome}`, 'a reply only with done');
+  try {
+    return valueOf(jsonText({ data: reply }));
+  } catch {
+    throw refusedAs('reply', 'no JSON', 'JSON in UTF-8');
+  }
+}
+
 const OF_SAGAS = {
   role: 'operator',
   operand: 'instances',
@@ -188,6 +200,11 @@ export const SAGA_KINDS: readonly Kind[] = [
       outcome: parameter.required(
         parameter.choice('what the step has come to', ['done', 'refused', 'undone']),
       ),
+      // Reports and the audit show bytes as a hash.
+      reply: parameter.bytes(
+        'of a step that is done: the JSON that its participant would have replied',
+        262_144,
+      ),
       ...SELECTION,
     },
     classes: {
@@ -199,6 +216,7 @@ export const SAGA_KINDS: readonly Kind[] = [
     },
     candidates(run) {
       const { step, outcome, saga } = run.input;
+      parseReply(run.input);
       return candidates(run, ({ steps }) => {
         const found = steps.find(({ name }) => name === step);
         if (found === undefined || !isOpenFor(found, outcome)) return 'not-open';
@@ -206,7 +224,12 @@ export const SAGA_KINDS: readonly Kind[] = [
       });
     },
     act(run, item) {
-      const options = { call: run.plan, outcome: run.input.outcome, reason: `plan ${run.plan} of the desk` };
+      const options = {
+        call: run.plan,
+        outcome: run.input.outcome,
+        reply: parseReply(run.input),
+        reason: `plan ${run.plan} of the desk`,
+      };
       return ask(run, item, (client, saga, id) => client.settle(saga, id, run.input.step, options));
     },
   }),
