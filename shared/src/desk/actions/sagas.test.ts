@@ -98,3 +98,8 @@ test('an editor settles with a reply, which neither the plan nor the audit shows
   assert.equal((await sagas.instance('trip', 'a'))?.data, '{"seat":"secret"}');
   assert.ok(!shown.includes('secret') && !shown.includes(input.reply));
 });
+
+test('a plan reaches each of several instances through the inbox of the orchestrator', async () => {
+  const { run } = await afterRefusals(trip, { a: 'ticket', b: 'ticket' });
+  assert.equal(progressOf(await run('sagas retry', { saga: 'trip' })), '2 done');
+});

@@ -1,11 +1,12 @@
 /**
  * Sagas that wait for an operator: their list, and the plans that retry, cancel or settle them. Each is a call to the
- * orchestrator under the plan's ID, which the orchestrator applies once however often it is made.
+ * orchestrator under an ID of the plan and the instance, which the orchestrator applies once however often it is made.
  */
 import { refusedAs } from '../../errors.ts';
+import { hashOf } from '../../hash.ts';
 import { jsonText, valueOf } from '../../sagas/json.ts';
 import { isOpenFor } from '../../sagas/operations.ts';
-import { type CallAnswer, type Sagas, sagas } from '../../sagas/sagas.ts';
+import { type CallAnswer, type CallOptions, type Sagas, sagas } from '../../sagas/sagas.ts';
 import type { SagaView } from '../../sagas/view.ts';
 import { type Action, action, type Watch } from '../core/action.ts';
 import { CONSUMER, consumersAmong, otherConsumerLinks } from '../core/consumers.ts';
@@ -128,17 +129,20 @@ async function* candidates(
   for await (const page of pages) yield* page.map((one) => candidateOf(nameOf(one), one));
 }
 
+/** It becomes the `dedupId`, so the orchestrator's inbox would drop a second instance's call under the same ID. */
+const callOf = ({ plan }: Selected, instance: string): string => `${plan}-${hashOf(instance)}`;
+
 async function ask(
   run: Selected,
   { id, version }: Item,
-  call: (client: Sagas, saga: string, id: string) => Promise<CallAnswer>,
+  call: (client: Sagas, saga: string, id: string, options: CallOptions) => Promise<CallAnswer>,
 ) {
   const client = clientOf(run);
   const found = await client.inspect(...partsOf(id));
-  const isRepeat = found?.history.some((event) => event.id === run.plan);
+  const isRepeat = found?.history.some((event) => event.id === callOf(run, id));
   if (!isRepeat && (!found?.isParked || versionOf(found) !== version))
     return changed('it has moved on since the dry run');
-  const { answer } = await call(client, ...partsOf(id));
+  const { answer } = await call(client, ...partsOf(id), { call: callOf(run, id) });
   const note = `the orchestrator answered ${answer}`;
   if (['retried', 'settled', 'cancelling', 'asked'].includes(answer)) return { ...DONE, note };
   return answer === 'failed' || answer === 'notOpen' ? failed(note) : changed(note);
@@ -179,7 +183,7 @@ export const SAGA_KINDS: readonly Kind[] = [
     title: 'Retry parked sagas',
     summary: 'Plans to send the open commands of parked instances again, now.',
     classes: { parked: 'Its open commands are sent again.', ...NOT_PARKED },
-    act: (run, item) => ask(run, item, (client, saga, id) => client.retry(saga, id, { call: run.plan })),
+    act: (run, item) => ask(run, item, (client, ...call) => client.retry(...call)),
   }),
   kind({
     ...OF_SAGAS,
@@ -187,7 +191,7 @@ export const SAGA_KINDS: readonly Kind[] = [
     title: 'Cancel parked sagas',
     summary: 'Plans to give parked instances up.',
     classes: { parked: 'It is compensated, unless its pivot is done.', ...NOT_PARKED },
-    act: (run, item) => ask(run, item, (client, saga, id) => client.cancel(saga, id, { call: run.plan })),
+    act: (run, item) => ask(run, item, (client, ...call) => client.cancel(...call)),
   }),
   kind({
     ...OF_SAGAS,
@@ -225,12 +229,13 @@ export const SAGA_KINDS: readonly Kind[] = [
     },
     act(run, item) {
       const options = {
-        call: run.plan,
         outcome: run.input.outcome,
         reply: parseReply(run.input),
         reason: `plan ${run.plan} of the desk`,
       };
-      return ask(run, item, (client, saga, id) => client.settle(saga, id, run.input.step, options));
+      return ask(run, item, (client, saga, id, call) =>
+        client.settle(saga, id, run.input.step, { ...call, ...options }),
+      );
     },
   }),
 ];
