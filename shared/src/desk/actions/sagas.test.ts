@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sleep } from '../../clock.ts';
 import { defineSaga, type SagaDefinition } from '../../sagas/definition.ts';
 import { deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
 import { memoryGround } from '../../testing/saga-ground.ts';
@@ -102,4 +103,21 @@ test('an editor settles with a reply, which neither the plan nor the audit shows
 test('a plan reaches each of several instances through the inbox of the orchestrator', async () => {
   const { run } = await afterRefusals(trip, { a: 'ticket', b: 'ticket' });
   assert.equal(progressOf(await run('sagas retry', { saga: 'trip' })), '2 done');
+});
+
+test('a silent orchestrator is called once, and stops the plan after its wait', async () => {
+  const { run, subscribers, published } = await afterRefusals(trip, { a: 'ticket', b: 'ticket' });
+  subscribers.delete(topicOf('shop'));
+  const plan = await run('sagas retry', { saga: 'trip' });
+  assert.deepEqual([plan.state, progressOf(plan), published.length], ['stopped', '1 pending, 1 failed', 1]);
+});
+
+test('an answer that comes late within the wait counts', async () => {
+  const { run, subscribers, clock } = await afterRefusals(trip, { a: 'ticket' });
+  const [consumer, handler] = subscribers.get(topicOf('shop'))!;
+  subscribers.set(topicOf('shop'), [
+    consumer,
+    (...delivery) => sleep(clock, 240_000).then(() => handler(...delivery)),
+  ]);
+  assert.equal(progressOf(await run('sagas settle', { saga: 'trip', ...TICKET_DONE, wait: '5m' })), '1 done');
 });

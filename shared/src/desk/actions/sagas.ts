@@ -2,7 +2,7 @@
  * Sagas that wait for an operator: their list, and the plans that retry, cancel or settle them. Each is a call to the
  * orchestrator under an ID of the plan and the instance, which the orchestrator applies once however often it is made.
  */
-import { refusedAs } from '../../errors.ts';
+import { codeOf, refusedAs } from '../../errors.ts';
 import { hashOf } from '../../hash.ts';
 import { jsonText, valueOf } from '../../sagas/json.ts';
 import { isOpenFor } from '../../sagas/operations.ts';
@@ -142,7 +142,23 @@ async function ask(
   const isRepeat = found?.history.some((event) => event.id === callOf(run, id));
   if (!isRepeat && (!found?.isParked || versionOf(found) !== version))
     return changed('it has moved on since the dry run');
-  const { answer } = await call(client, ...partsOf(id), { call: callOf(run, id) });
+  try {
+    const { answer } = await call(client, ...partsOf(id), { call: callOf(run, id) });
+    return outcomeOf(answer);
+  } catch (error) {
+    if (codeOf(error) !== 'SAGA_NO_ANSWER') throw error;
+    return { status: 'sent', receipt: null } as const;
+  }
+}
+
+async function confirm(run: Selected, { id }: Item) {
+  const found = await clientOf(run).inspect(...partsOf(id));
+  const answer = found?.history.find((event) => event.id === callOf(run, id))?.answer;
+  if (answer !== undefined) return outcomeOf(answer);
+  return found === undefined || found.isEnded ? changed('it ended before the call came') : undefined;
+}
+
+function outcomeOf(answer: string) {
   const note = `the orchestrator answered ${answer}`;
   if (['retried', 'settled', 'cancelling', 'asked'].includes(answer)) return { ...DONE, note };
   return answer === 'failed' || answer === 'notOpen' ? failed(note) : changed(note);
@@ -165,6 +181,7 @@ const OF_SAGAS = {
   parameters: SELECTION,
   isRepeatable: false,
   candidates: (run: Selected) => candidates(run),
+  confirm,
 } as const;
 const NOT_PARKED = { 'not-parked': 'It does not wait for an operator.' } as const;
 
@@ -182,7 +199,11 @@ export const SAGA_KINDS: readonly Kind[] = [
     name: 'sagas retry',
     title: 'Retry parked sagas',
     summary: 'Plans to send the open commands of parked instances again, now.',
-    classes: { parked: 'Its open commands are sent again.', ...NOT_PARKED },
+    classes: {
+      parked:
+        'Its open commands are sent again. The plan does not wait for the replies, so it may park again.',
+      ...NOT_PARKED,
+    },
     act: (run, item) => ask(run, item, (client, ...call) => client.retry(...call)),
   }),
   kind({
