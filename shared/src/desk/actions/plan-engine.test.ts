@@ -333,3 +333,22 @@ test('without a plan the sweep makes one query and nothing else', async () => {
   await sweepPlans({ ...world.desk, records }, world.contextOf('desk'));
   assert.deepEqual([used, world.clock.pending()], [['list'], 0]);
 });
+
+for (const [when, pausedMs] of [
+  ['at once', 0],
+  ['after its driver has left', 30_000],
+] as const) {
+  test(`a paused plan that is stopped ${when} has one record of its end`, async () => {
+    const world = await afterIncident(3);
+    world.state.oldestSeconds = 600;
+    const { id } = await world.ask('dead-letters relaunch', ALL);
+    await world.ask('plans apply', { id, reason: 'mended' });
+    const driving = sweepPlans(world.desk, world.contextOf('desk'));
+    await world.clock.advance(1_500);
+    await world.ask('plans pause', { id });
+    await world.clock.advance(pausedMs);
+    await world.ask('plans stop', { id });
+    assert.equal((await world.clock.until(driving)).failed, 0);
+    assert.equal((await auditOf(world)).filter(({ action }) => action === 'plan ended').length, 1);
+  });
+}

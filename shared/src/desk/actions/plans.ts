@@ -6,6 +6,7 @@ import * as parameter from '../core/parameters.ts';
 import { rangeOf } from '../core/records.ts';
 import { link, links, nextPage } from '../core/view.ts';
 import { draft } from '../plans/draft.ts';
+import { finalRecord } from '../plans/drive.ts';
 import { KINDS, tryToDrive } from './plan-engine.ts';
 import {
   ACTIVE,
@@ -127,7 +128,8 @@ async function transition(
       );
     if (isFull && !isActive(before))
       throw notPossible(`${MOST_ACTIVE} plans are running; wait for one, or pause it`);
-    return { plan: { ...before, note: undefined, ...to } };
+    const after = { ...before, note: undefined, ...to };
+    return { plan: after, writes: finalRecord(before, after, clock.now()) };
   });
   const until = { deadline: clock.monotonic() + FIRST_ROUNDS_MS, signal: new AbortController().signal };
   return reportOf(desk, (isStart && (await tryToDrive(desk, plan, until))) || plan, actor);

@@ -53,7 +53,10 @@ export async function drive(desk: Desk, kind: Kind, id: string, { deadline, sign
       if (before.lease?.owner !== owner) return { plan: before, items: stored };
       const noted = before.state === 'running' ? { ...before, note: round.obstacle ?? live.note } : before;
       const next = advance(noted, round.items, isLast || live.mustWait ? 0 : rate);
-      const writes = [...itemWrites(before, next.items, stored), ...finalRecord(next.plan, clock.now())];
+      const writes = [
+        ...itemWrites(before, next.items, stored),
+        ...finalRecord(before, next.plan, clock.now()),
+      ];
       if (isLast || !isActive(next.plan))
         return { ...next, plan: { ...next.plan, lease: undefined }, writes };
       const isFresh = before.lease.untilMs - clock.now() > LEASE_MS - ROUND_MS;
@@ -72,14 +75,16 @@ export async function drive(desk: Desk, kind: Kind, id: string, { deadline, sign
 }
 
 /** The tallies go to the audit in the commit that ends the plan's work, and so exactly once. */
-function finalRecord(plan: Plan, atMs: number): readonly Write[] {
+export function finalRecord(before: Plan, plan: Plan, atMs: number): readonly Write[] {
   const { id, state, applied, note } = plan;
-  if (isActive(plan) || state === 'paused' || applied === undefined) return [];
+  if (hasEnded(before) || !hasEnded(plan) || applied === undefined) return [];
   const input = JSON.stringify({ action: plan.action, reason: applied.reason });
   const outcome = `plan ${id} is ${state}${note === undefined ? '' : ` (${note})`}: ${progressOf(plan)}`;
   const record = { id: `plan-${id}`, atMs, actor: applied.by, how: applied.how, target: id, input, outcome };
   return [auditWrite({ ...record, action: 'plan ended' }, 'absent')];
 }
+
+const hasEnded = (plan: Plan): boolean => ['done', 'stopped'].includes(plan.state) && !isActive(plan);
 
 /** `obstacle`: the last error for which an item is tried again. */
 type Round = Readonly<{ items: readonly Item[]; obstacle: string | undefined }>;
