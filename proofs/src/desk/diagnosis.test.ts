@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { CHECKS, diagnose, hasPassed } from '../../../shared/src/desk/diagnosis/doctor.ts';
+import type { Deployment } from '../../../shared/src/desk/core/deployment.ts';
 import { readTraffic } from '../../../shared/src/desk/core/traffic.ts';
 import { proveWindows } from '../../../shared/src/desk/diagnosis/windows.ts';
 import { storeUnavailable } from '../../../shared/src/errors.ts';
@@ -198,6 +199,20 @@ test('what the doctor cannot verify is not ok: a condition, an old sample, a run
   assert.deepEqual(skipped, ['dead-letters.taken', 'iam.publish', 'iam.store', 'iam.store']);
   assert.equal(hasPassed(later), true);
   assert.equal(hasPassed(await diagnose(deploymentAfter((w) => (w.refusal = [/./, 403])))), false);
+});
+
+/** Of the worst finding of the check; undefined where it has none. */
+const statusOf = async (id: string, deployment: Deployment) =>
+  (await diagnose(deployment)).findings.find(({ check }) => check === id)?.status;
+
+test('where the desk stores dead letters, its subscription is judged and the copy may wait', async () => {
+  const stored = deploymentAfter((w) => w.deadLetterReaders.push('projects/shop/subscriptions/dead-store'));
+  const waitingIn = (id: string): Deployment => ({
+    ...stored,
+    cloud: { ...stored.cloud, series: async (_, name) => [[NOW, name.endsWith(id) ? 700 : 0]] },
+  });
+  assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-sub')), 'ok');
+  assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-store')), 'warn');
 });
 
 function prove(change: Change, isLive = false) {

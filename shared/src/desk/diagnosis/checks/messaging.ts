@@ -105,7 +105,11 @@ export const MESSAGING: Checks = {
   },
 
   async *'dead-letters.taken'(described, deployment) {
-    const { deadLetterSubscription: source } = described;
+    const { deadLetterTopic, deadLetterSubscription } = described;
+    const { subscriptions = [] } = (await deployment.cloud.read('subscriptions', deadLetterTopic)) ?? {};
+    // Both deployments give the function dead-letters this subscription. The described one then only keeps a copy.
+    const source =
+      subscriptions.find((name) => idOf(name) === `${idOf(deadLetterTopic)}-store`) ?? deadLetterSubscription;
     if (source === undefined) return yield undescribed('the deadLetterSubscription');
     const seconds = await presentValue(deployment, { ...described, source }, 'oldest');
     if (seconds === undefined) return yield skipped(`There is no recent sample of ${idOf(source)}.`);
