@@ -215,6 +215,30 @@ test('where the desk stores dead letters, its subscription is judged and the cop
   assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-store')), 'warn');
 });
 
+test('a counter must be ahead of held numbers, and a publisher at work does not make it seem behind', async () => {
+  const holdingNine = (...reads: number[]): Deployment => {
+    const healthy = deploymentAfter((w) => w.held.push(9));
+    const counters = { read: async () => ({ epoch: 'e', next: reads.shift()! }) };
+    return { ...healthy, storesOf: (described) => ({ ...healthy.storesOf(described), counters }) };
+  };
+  assert.equal(await statusOf('streams.counters', holdingNine(9, 9)), 'fail');
+  assert.equal(await statusOf('streams.counters', holdingNine(9, 10)), 'ok');
+  assert.equal(await statusOf('streams.counters', holdingNine(10)), 'ok');
+});
+
+test('an epoch without a counter fails where the function reads the counters, and warns elsewhere', async () => {
+  for (const [start, status] of [
+    ['counter', 'fail'],
+    ['1', 'warn'],
+  ] as const) {
+    const restored = deploymentAfter((w) => {
+      w.environment['ORDER_START'] = start;
+      Object.assign(w, { counter: undefined });
+    });
+    assert.equal(await statusOf('streams.counters', restored), status);
+  }
+});
+
 function prove(change: Change, isLive = false) {
   const deployment = deploymentAfter(change);
   return proveWindows(deployment, deployment.description.functions[0]!, isLive);

@@ -137,6 +137,7 @@ export function healthyWorld() {
     refusal: undefined as readonly [RegExp, number, string?] | undefined,
     ref,
     stream: { ref, state: { ...freshStream(8), epoch: 'e' }, version: '1', nowMs: NOW } as ListedStream,
+    held: [] as number[],
     counter: { next: 8, epoch: 'e' },
     claim: (async () => undefined) as ReadStores['claim'],
     redis: {
@@ -256,7 +257,14 @@ export function deploymentAfter(
       redis: async () => world.redis,
       counters: { read: async () => world.counter },
       ledger: { read: unasked },
-      streams: { read: unasked, held: unasked, list: async () => ({ streams: [world.stream] }) },
+      streams: {
+        read: unasked,
+        held: async (_, from) =>
+          world.held
+            .filter((number) => number >= from)
+            .map((number) => ({ number, hash: '', source: '', message: Buffer.alloc(0) })),
+        list: async () => ({ streams: [world.stream] }),
+      },
     }),
   };
 }

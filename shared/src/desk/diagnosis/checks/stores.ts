@@ -1,10 +1,11 @@
 /** Do the stores answer, are they set up as the protocols need them, and do they still have what was written? */
 import { toMilliseconds } from '../../../duration.ts';
 import { hashOf } from '../../../hash.ts';
+import type { ListedStream } from '../../../order/stream-store.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
-import { type Checks, fail, locationOf, ok, warn } from './check.ts';
+import { type Checks, fail, type Judgement, locationOf, ok, warn } from './check.ts';
 
 /** By the suffix of a collection: the fields that are queried. A test holds the module `store-firestore` against it. */
 const INDEXED = {
@@ -124,33 +125,9 @@ export const STORES: Checks = {
   },
 
   async *'streams.counters'(described, deployment) {
-    const { counters } = deployment.storesOf(described);
-    // Each counter is read after its stream, so a publisher at work cannot make it seem behind.
-    const compared = await Promise.all(
-      (await sampleOf(described, deployment)).map(async (stream) => {
-        const counter = await counters.read(stream.ref.key);
-        if (!('state' in stream) || counter === undefined) return [];
-        const { last, epoch } = stream.state;
-        const it = `The counter of ${stream.ref.key}`;
-        const remedy = 'Stop its publishers: docs/incidents/firestore-restored.md.';
-        if (epoch === null) return [];
-        if (epoch !== counter.epoch)
-          return [fail(`${it} was replaced: ${described.consumer} knows another epoch.`, remedy)];
-        return counter.next > last
-          ? [ok(`The sampled counters are ahead of ${described.consumer}.`)]
-          : [
-              fail(
-                `${it} hands out ${counter.next} next, but ${described.consumer} is done up to ${last}.`,
-                remedy,
-                link('Then advance the counter', 'counters advance', {
-                  key: stream.ref.key,
-                  consumer: described.consumer,
-                }),
-              ),
-            ];
-      }),
-    );
-    yield* compared.flat();
+    const sample = await sampleOf(described, deployment);
+    const compared = await Promise.all(sample.map((stream) => judgeCounter(described, deployment, stream)));
+    yield* compared.filter((judgement) => judgement !== undefined);
   },
 
   async *'redis.memory'(described, { storesOf }) {
@@ -213,4 +190,35 @@ async function sampleOf(described: DescribedFunction, { storesOf }: Deployment) 
   if (described.streams === undefined) return [];
   return (await storesOf(described).streams.list(described.consumer, { state: 'any', limit: SAMPLE }))
     .streams;
+}
+
+/** The counter is read after the number that it is compared with, so a publisher at work cannot make it seem behind. */
+async function judgeCounter(
+  described: DescribedFunction,
+  { storesOf }: Deployment,
+  stream: ListedStream,
+): Promise<Judgement | undefined> {
+  if (!('state' in stream) || stream.state.epoch === null) return undefined;
+  const { consumer, environment } = described;
+  const { counters, streams } = storesOf(described);
+  const { ref, state } = stream;
+  const it = `The counter of ${ref.key}`;
+  const remedy = 'Stop its publishers: docs/incidents/firestore-restored.md.';
+  const counter = await counters.read(ref.key);
+  if (counter === undefined)
+    return environment['ORDER_START'] === 'counter'
+      ? fail(`${it} is gone: ${consumer} will refuse the numbers of a new one.`, remedy)
+      : warn(
+          `${consumer} has streams with an epoch whose counter is not in its database.`,
+          'Unless their publishers keep the counters elsewhere, stop them: docs/incidents/firestore-restored.md.',
+        );
+  if (state.epoch !== counter.epoch)
+    return fail(`${it} was replaced: ${consumer} knows another epoch.`, remedy);
+  const advance = link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
+  const behind = `${it} hands out ${counter.next} next, but ${consumer}`;
+  if (counter.next <= state.last) return fail(`${behind} is done up to ${state.last}.`, remedy, advance);
+  const [held] = await streams.held(ref, counter.next, 1);
+  return held !== undefined && held.number >= ((await counters.read(ref.key)) ?? counter).next
+    ? fail(`${behind} holds number ${held.number}.`, remedy, advance)
+    : ok(`The sampled counters are ahead of ${consumer}.`);
 }
