@@ -239,6 +239,24 @@ test('an epoch without a counter fails where the function reads the counters, an
   }
 });
 
+test('an added variable that moves a store or a task fails; a URL, which no description has, does not', async () => {
+  const statusWith = (name: string) =>
+    statusOf(
+      'function.variables',
+      deploymentAfter((w) => w.service.template.containers[0]!.env.push({ name, value: 'other' })),
+    );
+  for (const name of [
+    'REDIS_PREFIX',
+    'POSTGRES_SCHEMA',
+    'COUNTER_SCOPE',
+    'FIRESTORE_DATABASE',
+    'WAKE_URL',
+    'REPUBLISHER_SERVICE',
+  ])
+    assert.equal(await statusWith(name), 'fail', name);
+  assert.equal(await statusWith('POSTGRES_URL'), 'ok');
+});
+
 function prove(change: Change, isLive = false) {
   const deployment = deploymentAfter(change);
   return proveWindows(deployment, deployment.description.functions[0]!, isLive);

@@ -193,7 +193,8 @@ export const PROCESSES: Checks = {
 };
 
 /** Variables that change what a function does. The platform sets others, which no description has. */
-const OURS = /^(DEDUP|ORDER|DELAY|OUTBOX|HANDLER|SOURCE|COLLECTION|CONSUMER)/;
+const OURS =
+  /^(DEDUP|ORDER|DELAY|OUTBOX|HANDLER|SOURCE|COLLECTION|CONSUMER|COUNTER_|WAKE_|REPUBLISHER_|REDIS_PREFIX|POSTGRES_SCHEMA|FIRESTORE_DATABASE)/;
 /** Cloud Scheduler starts no run while one is in flight, and `HANDLER_TIMEOUT` may be 600 s. */
 const LONGEST_SWEEP_MS = 600_000;
 
