@@ -257,6 +257,30 @@ test('an added variable that moves a store or a task fails; a URL, which no desc
   assert.equal(await statusWith('POSTGRES_URL'), 'ok');
 });
 
+test('a republisher on Cloud Run must act as the account that its next task calls it as', async () => {
+  const granting = (...members: string[]) =>
+    deploymentAfter((w) => {
+      w.republisherService = 'projects/shop/locations/us-west1/services/republisher';
+      w.environment['REPUBLISHER_SERVICE_ACCOUNT'] = 'push@shop.iam.gserviceaccount.com';
+      w.grants.account.members.push(...members);
+    });
+  assert.equal(await statusOf('iam.enqueue', granting()), 'fail');
+  assert.equal(
+    await statusOf('iam.enqueue', granting('serviceAccount:republisher@shop.iam.gserviceaccount.com')),
+    'ok',
+  );
+});
+
+test('a return subscription without a token fails', async () => {
+  const bare = deploymentAfter((w) => Object.assign(w.returnPush, { oidcToken: undefined }));
+  assert.equal(await statusOf('topic.return', bare), 'fail');
+});
+
+test('a deleted service of App Engine fails while its application serves', async () => {
+  const deleted = deploymentAfter((w) => (w.refusal = [/apps\/shop\/services/, 404]));
+  assert.equal(await statusOf('republisher.serving', deleted), 'fail');
+});
+
 function prove(change: Change, isLive = false) {
   const deployment = deploymentAfter(change);
   return proveWindows(deployment, deployment.description.functions[0]!, isLive);

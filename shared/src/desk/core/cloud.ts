@@ -37,7 +37,7 @@ export type Resources = Readonly<{
   queue: { state?: string; retryConfig?: { maxAttempts?: number; maxRetryDuration?: string } };
   /** Of Cloud Scheduler. */
   job: { state?: string; lastAttemptTime?: string; status?: { code?: number } };
-  /** Of App Engine: `apps/P`. */
+  /** Of App Engine: `apps/P`, or `apps/P/services/S`, which has no status. */
   application: { servingStatus?: string };
   /** Of Cloud Run. */
   service: {

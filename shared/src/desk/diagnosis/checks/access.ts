@@ -47,11 +47,14 @@ export const ACCESS: Checks = {
   async *'iam.enqueue'({ account, delays, environment }, { cloud, description }) {
     const queues = delays?.queues ?? [];
     const callers = [environment['REPUBLISHER_SERVICE_ACCOUNT'], environment['WAKE_SERVICE_ACCOUNT']];
-    const names = callers.map((email) => email && `projects/${description.project}/serviceAccounts/${email}`);
+    const [caller, waker] = callers.map(
+      (email) => email && `projects/${description.project}/serviceAccounts/${email}`,
+    );
     yield* may(cloud, account, 'enqueue in', [...queues, wakeQueueOf(environment, description.project)]);
     // A delay beyond the reach of one task goes in hops, and the republisher creates the next one.
     yield* may(cloud, description.republisher?.account, 'enqueue in', queues);
-    yield* may(cloud, account, 'act as', names);
+    yield* may(cloud, account, 'act as', [caller, waker]);
+    yield* may(cloud, description.republisher?.account, 'act as', [caller]);
   },
 
   async *'iam.dead-lettering'({ source, deadLetterTopic }, { cloud, description: { projectNumber } }) {

@@ -1,8 +1,9 @@
 /** Do topics and subscriptions exist as they are described, and do they lead where they should? */
 import { toMilliseconds } from '../../../duration.ts';
+import type { Resources } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
 import { presentValue } from '../../core/traffic.ts';
-import { type Checks, DEPLOY_AGAIN, fail, ok, skipped, undescribed, warn } from './check.ts';
+import { type Checks, DEPLOY_AGAIN, fail, type Judgement, ok, skipped, undescribed, warn } from './check.ts';
 
 export const MESSAGING: Checks = {
   async *'subscription.exists'({ source, sourceTopic, deadLetterSubscription, deadLetterTopic }, { cloud }) {
@@ -40,21 +41,7 @@ export const MESSAGING: Checks = {
     const found = await cloud.read('subscription', source);
     if (url === undefined) return yield undescribed('the url');
     if (found === undefined) return;
-    const { pushEndpoint = '', oidcToken, noWrapper } = found.pushConfig ?? {};
-    const it = `The subscription ${idOf(source)}`;
-    if (!isSameUrl(pushEndpoint, url)) {
-      // The query of an endpoint may hold a token.
-      yield fail(
-        `${it} pushes to ${pushEndpoint.split('?')[0] || 'no endpoint'}, not to ${url}.`,
-        DEPLOY_AGAIN,
-      );
-    } else if (pushAccount !== undefined && oidcToken?.serviceAccountEmail !== pushAccount) {
-      yield fail(`${it} does not push as ${pushAccount}.`, DEPLOY_AGAIN);
-    } else if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url)) {
-      yield fail(`${it} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
-    } else if (noWrapper && noWrapper.writeMetadata !== true) {
-      yield fail(`${it} pushes bare data, without the ID and the attributes of a message.`, DEPLOY_AGAIN);
-    } else yield ok(`${it} pushes to ${url}.`);
+    yield judgePush(source, found, url, pushAccount);
   },
 
   async *'subscription.settings'({ source, deadLetterTopic, subscription = {} }, { cloud }) {
@@ -91,12 +78,13 @@ export const MESSAGING: Checks = {
     }
   },
 
-  async *'topic.return'({ returnTopic, url, consumer }, { cloud }) {
+  async *'topic.return'({ returnTopic, url, consumer, pushAccount }, { cloud }) {
     if (returnTopic === undefined || url === undefined)
       return yield undescribed('the returnTopic or the url');
     for (const name of (await cloud.read('subscriptions', returnTopic))?.subscriptions ?? []) {
-      yield isSameUrl((await cloud.read('subscription', name))?.pushConfig?.pushEndpoint ?? '', url)
-        ? ok(`The subscription ${idOf(name)} returns messages to ${consumer}.`)
+      const found = await cloud.read('subscription', name);
+      yield found !== undefined && isSameUrl(found.pushConfig?.pushEndpoint ?? '', url)
+        ? judgePush(name, found, url, pushAccount)
         : fail(
             `The subscription ${idOf(name)} gets what is relaunched for ${consumer}, and does not push to it.`,
             'Delete it if it is not the function’s; otherwise apply the deployment again.',
@@ -136,6 +124,29 @@ export const MESSAGING: Checks = {
 
 /** https://cloud.google.com/pubsub/docs/handling-failures */
 const LONGEST_BACKOFF_SECONDS = 600;
+
+function judgePush(
+  name: string,
+  { pushConfig = {} }: Resources['subscription'],
+  url: string,
+  pushAccount: string | undefined,
+): Judgement {
+  const { pushEndpoint = '', oidcToken, noWrapper } = pushConfig;
+  const it = `The subscription ${idOf(name)}`;
+  // The query of an endpoint may hold a token.
+  if (!isSameUrl(pushEndpoint, url))
+    return fail(
+      `${it} pushes to ${pushEndpoint.split('?')[0] || 'no endpoint'}, not to ${url}.`,
+      DEPLOY_AGAIN,
+    );
+  if (pushAccount !== undefined && oidcToken?.serviceAccountEmail !== pushAccount)
+    return fail(`${it} does not push as ${pushAccount}.`, DEPLOY_AGAIN);
+  if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url))
+    return fail(`${it} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
+  if (noWrapper && noWrapper.writeMetadata !== true)
+    return fail(`${it} pushes bare data, without the ID and the attributes of a message.`, DEPLOY_AGAIN);
+  return ok(`${it} pushes to ${url}.`);
+}
 
 const isSameUrl = (one: string, other: string): boolean =>
   one.replace(/\/$/, '') === other.replace(/\/$/, '');

@@ -95,6 +95,11 @@ export const PROCESSES: Checks = {
           `The App Engine application ${found ? 'is disabled' : 'does not exist'}: delayed messages are not delivered.`,
           'Enable it in the settings of App Engine: docs/incidents/app-engine-disabled.md.',
         );
+    if (found?.servingStatus === 'SERVING' && (await cloud.read('application', service)) === undefined)
+      yield fail(
+        `The App Engine service ${idOf(service)} does not exist: delayed messages are not delivered.`,
+        DEPLOY_AGAIN,
+      );
   },
 
   async *'republisher.answers'(described, deployment) {
