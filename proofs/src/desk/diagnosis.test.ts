@@ -281,6 +281,17 @@ test('a deleted service of App Engine fails while its application serves', async
   assert.equal(await statusOf('republisher.serving', deleted), 'fail');
 });
 
+test('Pub/Sub needs no grant for dead letters where no such policy is described or set', async () => {
+  const ungranted = (live: object) =>
+    deploymentAfter((w) => {
+      w.grants.subscription.members.pop();
+      Object.assign(w.planned, { maxDeliveryAttempts: undefined });
+      Object.assign(w.subscription, live);
+    });
+  assert.equal(await statusOf('iam.dead-lettering', ungranted({ deadLetterPolicy: undefined })), undefined);
+  assert.equal(await statusOf('iam.dead-lettering', ungranted({})), 'fail');
+});
+
 function prove(change: Change, isLive = false) {
   const deployment = deploymentAfter(change);
   return proveWindows(deployment, deployment.description.functions[0]!, isLive);

@@ -57,7 +57,12 @@ export const ACCESS: Checks = {
     yield* may(cloud, description.republisher?.account, 'act as', [caller]);
   },
 
-  async *'iam.dead-lettering'({ source, deadLetterTopic }, { cloud, description: { projectNumber } }) {
+  async *'iam.dead-lettering'(
+    { source, deadLetterTopic, subscription },
+    { cloud, description: { projectNumber } },
+  ) {
+    const isDescribed = subscription?.maxDeliveryAttempts !== undefined;
+    if (!isDescribed && (await cloud.read('subscription', source))?.deadLetterPolicy === undefined) return;
     const agent = projectNumber && `service-${projectNumber}@gcp-sa-pubsub.iam.gserviceaccount.com`;
     yield* may(cloud, agent, 'publish to', [deadLetterTopic]);
     yield* may(cloud, agent, 'acknowledge in', [source]);
