@@ -7,6 +7,7 @@ import type { Deployment } from '../../../shared/src/desk/core/deployment.ts';
 import { readTraffic } from '../../../shared/src/desk/core/traffic.ts';
 import { proveWindows } from '../../../shared/src/desk/diagnosis/windows.ts';
 import { storeUnavailable } from '../../../shared/src/errors.ts';
+import { deskWorld } from '../../../shared/src/testing/desk-world.ts';
 import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
 import { type Change, deploymentAfter, NOW } from './google-answers.ts';
 
@@ -346,6 +347,13 @@ test('a proof says where each value comes from, and a live one does not pass on 
   const [{ left, right } = assert.fail()] = (await prove(set({}), true)).inequalities;
   assert.deepEqual([left.from, right.from], ['default of DEDUP_RETENTION', 'subscription orders-sub']);
   assert.equal((await prove((w) => (w.refusal = [/snapshots/, 403]), true)).verdict, 'unknown');
+});
+
+test('a proof that compared nothing does not pass', async () => {
+  assert.partialDeepStrictEqual(await deskWorld().ask('windows', { consumer: 'plain' }), {
+    fit: false,
+    functions: [{ verdict: 'unknown' }],
+  });
 });
 
 test('a threshold is crossed by an hour of traffic, not by one peak, and is unknown without samples', async () => {

@@ -85,6 +85,8 @@ export async function proveWindows(
     ...(!rest.holds && { text: rest.code === 'RETENTION_TOO_SHORT' ? text + WHICH_RETENTION : text }),
   }));
   const { unread = [] } = live;
+  if (inequalities.length === 0 && !isLive)
+    unread.push({ text: `the description lacks subscription.ackDeadline of ${consumer}`, isOutage: false });
   const unbroken = unread.length > 0 ? 'unknown' : 'fit';
   const verdict = inequalities.every(({ holds }) => holds) ? unbroken : 'broken';
   return { consumer, verdict, inequalities, unread };
