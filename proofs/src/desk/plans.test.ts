@@ -181,8 +181,8 @@ async function mendStream(door: Door, key: string): Promise<void> {
     data: btoa('x'),
   });
   assert.match(forged.text, /the outbox has the true number 1/);
-  await door('repair', key);
   await door('fill', key, { number: '2', data: '2' });
+  await door('repair', key);
   await shows(stream, /"poison":\{"number":4.*"preview":"4"/);
   await door('skip', key);
   await shows(stream, /"poison":\{"number":5/);

@@ -1,5 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PermanentError, TransientError } from '../../errors.ts';
+import { silent } from '../../log.ts';
+import type { OutgoingMessage } from '../../message.ts';
+import { outbox } from '../../outbox/outbox.ts';
+import { relay } from '../../outbox/relay.ts';
 import { deskWorld, topicOf } from '../../testing/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 
@@ -48,4 +53,56 @@ test('a stream of a former subscription is listed apart from those that a plan r
   await world.clock.until(shop(world.published[0]!, { ...world.contextOf('shop'), source: 'former' }));
   const { streams, ofOtherSources } = await world.ask<Record<string, unknown[]>>('streams list');
   assert.deepEqual([streams?.length, ofOtherSources?.length], [0, 1]);
+});
+
+/** Of `count` rows only the last has arrived. Pub/Sub refuses number `skipped` for good, and an operator has skipped it. */
+async function afterLoss(count: number, skipped?: number) {
+  const world = deskWorld();
+  const { clock, desk, outbox: store } = world;
+  for (let number = 1; number <= count; number += 1) {
+    const message = { topic: topicOf('shop'), data: Buffer.from(`${number}`), attributes: {} };
+    await store.transact(async (transaction) =>
+      (await outbox(store).reserve(transaction, { sequenceKey: 'k' })).add(message),
+    );
+  }
+  const { publisher } = desk;
+  const failingOnce = new Set<number>();
+  let isLosing = true;
+  const publish = async (message: OutgoingMessage) => {
+    const number = Number(Buffer.from(message.data));
+    if (number === skipped) throw new PermanentError('SCHEMA', 'refused');
+    if (failingOnce.delete(number)) throw new TransientError('PUBLISH_TIMEOUT', 'once');
+    return isLosing && number < count ? 'lost' : publisher.publish(message);
+  };
+  Object.assign(desk, { publisher: { publish } });
+  const { repair, skip } = relay(store, { publish }, { clock, log: silent });
+  const drain = () => clock.until(repair.republish('k', { from: count, to: count }));
+  if (skipped !== undefined) {
+    await assert.rejects(drain());
+    await clock.until(skip('k', skipped));
+  }
+  await drain();
+  await world.sweep();
+  isLosing = false;
+  return { ...world, failingOnce };
+}
+
+test('repairs a gap that is longer than one call of the outbox publishes', async () => {
+  const { run, effects, published } = await afterLoss(1_003);
+  assert.equal(progressOf(await run('streams repair', { keys: 'k' })), '1 done');
+  assert.deepEqual([effects.length, published.length], [1_003, 1_003]);
+});
+
+test('a repair goes on with the remainder after a publish has failed', async () => {
+  const { run, effects, failingOnce } = await afterLoss(6);
+  failingOnce.add(3);
+  assert.equal(progressOf(await run('streams repair', { keys: 'k' })), '1 done');
+  assert.equal(effects.join(''), '123456');
+});
+
+test('a repair fails with the first number that the outbox does not publish', async () => {
+  const { run } = await afterLoss(4, 2);
+  assert.partialDeepStrictEqual((await run('streams repair', { keys: 'k' })).items, [
+    { status: 'failed', note: 'the outbox did not publish number 2' },
+  ]);
 });

@@ -2,7 +2,8 @@
  * The plans for streams that cannot go on: resume, skip, repair and fill.
  *
  * The version of an item is what holds its stream up, the poison or the gap. Messages that are held behind it since the
- * dry run change nothing; a stream that stands anywhere else is left alone.
+ * dry run change nothing; a stream that stands anywhere else is left alone. Only a repair goes on anywhere within its
+ * gap, because it moves the stream itself, part by part.
  */
 import { forEachAtMost } from '../../async/pool.ts';
 import { ATTRIBUTE } from '../../attributes.ts';
@@ -47,6 +48,7 @@ function open({ desk, input }: OfConsumer, key: string) {
 
 const versionOf = ({ last, poison, gap }: StreamDetails): string =>
   `${last}/${poison?.at.getTime()}/${gap?.to}`;
+const gapEndOf = ({ version }: Item): number => Number(version.split('/').at(-1));
 const MOVED = changed('the stream has changed since the dry run');
 const NO_STREAM = { 'no-stream': 'No message with this key has come to the function.' } as const;
 
@@ -88,11 +90,10 @@ async function* candidatesOf(
 const poisonText = ({ poison }: StreamDetails): string =>
   poison === undefined ? '' : `number ${poison.number}: ${poison.code}: ${poison.text}`;
 
-/** The receipt is the number that the stream is to pass. */
-async function confirm(run: OfConsumer, { id }: Item, { receipt }: Readonly<{ receipt: number }>) {
-  const stream = await open(run, id).inspect();
+/** Undefined while the stream may still pass `number`. */
+function judgeProgress(stream: StreamDetails | undefined, number: number) {
   if (stream === undefined) return MOVED;
-  if (stream.last >= receipt) return DONE;
+  if (stream.last >= number) return DONE;
   return stream.poison && failed(`it is blocked at ${poisonText(stream)}`);
 }
 
@@ -119,7 +120,8 @@ const resume = kind({
     await operations.resume(ref);
     return { status: 'sent', receipt: stream.next };
   },
-  confirm,
+  confirm: async (run, { id }, { receipt }: Readonly<{ receipt: number }>) =>
+    judgeProgress(await open(run, id).inspect(), receipt),
 });
 
 const skip = kind({
@@ -181,18 +183,25 @@ const repair = kind({
         note: `number ${rangeText(gap)}`,
       };
     }),
-  async act(run, { id, version }) {
-    const { described, inspect } = open(run, id);
+  async act(run, item) {
+    const { described, inspect } = open(run, item.id);
     const stream = await inspect();
-    if (stream?.gap === undefined || versionOf(stream) !== version) return MOVED;
+    if (stream === undefined || stream.last >= gapEndOf(item)) return MOVED;
+    const { gap, next } = stream;
+    if (gap === undefined) return { status: 'sent', receipt: next };
     const { publisher, clock, log, storesOf } = run.desk;
     const { outbox, payloads } = storesOf(described);
-    const [first] = await relay(outbox, publisher, { clock, log, payloads }).repair.republish(id, stream.gap);
-    return first === stream.next
-      ? { status: 'sent', receipt: first }
-      : failed(`the outbox did not publish number ${stream.next}`);
+    const numbers = await relay(outbox, publisher, { clock, log, payloads }).repair.republish(item.id, gap);
+    const receipt = numbers.findLast((number, index) => number === next + index);
+    return receipt === undefined
+      ? failed(`the outbox did not publish number ${next}`)
+      : { status: 'sent', receipt };
   },
-  confirm,
+  async confirm(run, item, { receipt }: Readonly<{ receipt: number }>) {
+    const stream = await open(run, item.id).inspect();
+    const needsMore = stream?.gap !== undefined && stream.last >= receipt;
+    return judgeProgress(stream, gapEndOf(item)) ?? (needsMore ? { status: 'pending' } : undefined);
+  },
 });
 
 const FILL = {

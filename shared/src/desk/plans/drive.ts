@@ -17,7 +17,7 @@ import { parseInput } from '../core/parameters.ts';
 import type { Write } from '../core/records.ts';
 import { advance } from './decide.ts';
 import { noteOf } from './draft.ts';
-import { failed, type Kind, type Outcome, RATE, WAITS } from './kind.ts';
+import { failed, type Kind, type Outcome, RATE, type Unfinished, WAITS } from './kind.ts';
 import { liveGuard } from './live-traffic.ts';
 import { changePlan, isActive, type Item, itemWrites, type Plan, progressOf, readItems } from './plan.ts';
 
@@ -166,7 +166,7 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
   };
 }
 
-const end = (item: Item, { status, note = item.note }: Outcome): Item => ({
+const end = (item: Item, { status, note = item.note }: Outcome | Unfinished): Item => ({
   ...item,
   status,
   note: noteOf(note),

@@ -19,6 +19,9 @@ export type Candidate = Omit<Item, 'status' | 'sent'> &
 
 export type Outcome = Readonly<{ status: 'done' | 'failed' | 'unknown' | 'changed'; note?: string }>;
 
+/** What was sent has arrived, and the item has more to send: the engine starts it again. */
+export type Unfinished = Readonly<{ status: 'pending'; note?: string }>;
+
 export type Run<Input> = Readonly<{ desk: Desk; plan: string; input: Input }>;
 
 export type Kind<Declared extends parameter.Parameters = parameter.Parameters, Receipt = unknown> = Pick<
@@ -48,7 +51,7 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
       run: Run<parameter.InputOf<Declared>>,
       item: Item,
       sent: Readonly<{ receipt: Receipt; isOverdue: boolean }>,
-    ): Promise<Outcome | undefined>;
+    ): Promise<Outcome | Unfinished | undefined>;
     /** Cleans up after an item that the plan gives up without a verdict. */
     abandon?(run: Run<parameter.InputOf<Declared>>, item: Item): Promise<void>;
     /** Whether this input lets messages out to other readers, which only an editor who sees data may ask for. */
