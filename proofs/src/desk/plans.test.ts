@@ -19,6 +19,7 @@ import { firestoreRecords } from '../../../shared/src/desk/firestore-records.ts'
 import { ACTIONS } from '../../../shared/src/desk/perform.ts';
 import { progressOf } from '../../../shared/src/desk/plans/plan.ts';
 import type { Report } from '../../../shared/src/desk/actions/plan-report.ts';
+import { PermanentError } from '../../../shared/src/errors.ts';
 import type { Attributes } from '../../../shared/src/message.ts';
 import { firestoreOutbox } from '../../../shared/src/outbox/firestore.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
@@ -342,4 +343,25 @@ test('hostile content is text on every page, and 10 MB come back byte for byte a
   );
   assert.match(file.headers.get('content-disposition')!, /^attachment/);
   assert.ok(large.equals(await file.bytes()));
+});
+
+test('the outbox in Firestore marks the row that an operator skips, and no other', async () => {
+  const store = firestoreOutbox(firestore, { rows: 'skipped-rows', streams: 'skipped-streams' });
+  const [sequenceKey, message] = [randomUUID(), { topic: 'unused', data: Buffer.from('x'), attributes: {} }];
+  await firestore.runTransaction(async (transaction) =>
+    (await outbox(store).reserve(transaction, { sequenceKey })).add(message, message),
+  );
+  const { repair, skip } = relay(store, {
+    async publish({ attributes }) {
+      if (attributes['sequence'] === '2') throw new PermanentError('SCHEMA', 'refused');
+      return '1';
+    },
+  });
+  await assert.rejects(repair.republish(sequenceKey, { from: 1, to: 2 }));
+  await skip(sequenceKey, 2);
+  const rows = await store.after((await store.streamOf(sequenceKey))!, 0, 2);
+  assert.deepEqual(
+    rows.map(({ isSkipped }) => isSkipped),
+    [undefined, true],
+  );
 });

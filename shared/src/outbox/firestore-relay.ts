@@ -76,13 +76,13 @@ export function firestoreRelay(
           nowMs: readTime.toMillis(),
         };
       }),
-    writeStream: (ref, version, state, ids, { parked = [], isOver } = {}) =>
+    writeStream: (ref, version, state, ids, { parked = [], isOver, isSkipped } = {}) =>
       unlessRefused('write of a stream', async () => {
         const batch = firestore.batch();
         const document = streams.doc(streamId(ref));
         if (version === undefined) batch.create(document, streamFields(ref, state));
         else batch.update(document, streamFields(ref, state), at(version));
-        for (const id of ids) batch.update(rows.doc(id), sent());
+        for (const id of ids) batch.update(rows.doc(id), { ...sent(), ...(isSkipped && { skipped: true }) });
         for (const id of parked) batch.update(rows.doc(id), { pendingAt: FieldValue.delete() });
         const watch = rows.doc(watchId(ref));
         if (isOver) batch.delete(watch);

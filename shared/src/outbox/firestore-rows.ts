@@ -142,7 +142,11 @@ function payloadOf(data: DocumentData): PayloadRef | undefined {
 /** One that cannot be used says so, and does not hide the rows before it. */
 export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): StreamRow {
   const { id } = document;
-  const rest = { createdMs: createdMsOf(document), isSent: document.get('state') !== 'pending' };
+  const rest = {
+    createdMs: createdMsOf(document),
+    isSent: document.get('state') !== 'pending',
+    ...(document.get('skipped') === true && { isSkipped: true as const }),
+  };
   try {
     const row = rowOfFields(id, document.data());
     if (row.place === undefined) throw unreadable(id, 'no place in a stream');

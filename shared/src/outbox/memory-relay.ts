@@ -77,12 +77,13 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         const state = table.get(nameOf(ref))?.value as StreamState | undefined;
         return { state, version: versionOf(nameOf(ref)), nowMs: now() };
       }),
-    writeStream: (ref, version, write, ids, { parked = [], isOver } = {}) =>
+    writeStream: (ref, version, write, ids, { parked = [], isOver, isSkipped } = {}) =>
       network(nameOfWrite(write.owner, ids, parked, isOver), async () => {
         const { leaseMs, ...state } = write;
         if (versionOf(nameOf(ref)) !== version) return undefined;
         if ([...ids, ...parked].some((id) => rowOf(id) === undefined)) return undefined;
         sent(ids);
+        if (isSkipped) for (const id of ids) change(id, { isSkipped });
         for (const id of parked) change(id, { dueMs: undefined });
         if (isOver) table.remove(WATCH + keyOf(ref));
         else select(ref, write);
@@ -93,10 +94,12 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       network('after', async () =>
         table
           .rows()
-          .flatMap(({ row, state, createdMs }): StreamRow[] => {
+          .flatMap(({ row, state, createdMs, isSkipped }): StreamRow[] => {
             const { place } = row;
             if (place === undefined || place.key !== ref.key || place.epoch !== ref.epoch) return [];
-            return place.number > number ? [{ ...row, place, createdMs, isSent: state === 'sent' }] : [];
+            return place.number > number
+              ? [{ ...row, place, createdMs, isSent: state === 'sent', ...(isSkipped && { isSkipped }) }]
+              : [];
           })
           .toSorted((left, right) => left.place.number - right.place.number)
           .slice(0, limit),

@@ -20,6 +20,7 @@ export type MemoryRow = Readonly<{
   isWriters: boolean;
   attempts: number;
   nextTryMs: number;
+  isSkipped?: true;
   failure?: Readonly<{ code: string; text: string }>;
 }>;
 

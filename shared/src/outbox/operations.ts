@@ -7,7 +7,7 @@ import { next } from './decide.ts';
 import type { RelayStore, StreamState, StreamWrite } from './outbox-store.ts';
 import type { StreamRef } from './rows.ts';
 
-type Change = Readonly<{ state: Partial<StreamWrite>; sent: readonly string[] }>;
+type Change = Readonly<{ state: Partial<StreamWrite>; skipped: readonly string[] }>;
 
 /** Changes in between that are followed up. */
 const ROUNDS = 10;
@@ -15,7 +15,7 @@ const ROUNDS = 10;
 /** Whether the stream was blocked: it goes on with the row that blocked it. */
 export async function resume(store: RelayStore, stream: string | StreamRef): Promise<boolean> {
   const change = async (state: StreamState) =>
-    state.blocked === undefined ? undefined : { state: {}, sent: [] };
+    state.blocked === undefined ? undefined : { state: {}, skipped: [] };
   return (await changed(store, stream, change)) !== undefined;
 }
 
@@ -38,7 +38,7 @@ export async function skip(
     if (number !== undefined && (!isBlocked || at !== number))
       throw notThere(ref, number, isBlocked ? at : undefined);
     if (!isBlocked || at === undefined) return undefined;
-    return { state: { sent: at }, sent: isMissing || row === undefined ? [] : [row.id] };
+    return { state: { sent: at }, skipped: isMissing || row === undefined ? [] : [row.id] };
   });
   return written?.sent;
 }
@@ -58,7 +58,8 @@ async function changed(
     const { untilMs: _until, ...before } = state;
     const open = { blocked: undefined, attempts: 0, nextTryMs: 0, owner: undefined, leaseMs: 0 };
     const write: StreamWrite = { ...before, ...open, ...wanted.state };
-    if ((await store.writeStream(ref, version, write, wanted.sent)) !== undefined) return write;
+    if ((await store.writeStream(ref, version, write, wanted.skipped, { isSkipped: true })) !== undefined)
+      return write;
   }
   throw storeUnavailable(`the stream of ${shown(ref)} changed ${ROUNDS} times in a row`);
 }

@@ -88,6 +88,8 @@ export type StreamRow = Row &
   Readonly<{
     place: Place;
     isSent: boolean;
+    /** An operator skipped it, so it counts as sent. Only the desk asks; Postgres, which it does not read, keeps no mark. */
+    isSkipped?: true;
     /** When it was committed, on the store's clock. */
     createdMs: number;
     /** Why the row cannot be used: it is not ours, or of a later version. It delays the rows behind it. */
@@ -160,14 +162,14 @@ export type RelayStore = Readonly<{
    *
    * With `parkedMs` and without an owner the stream is selected from then on: at `nextTryMs`, at once where that is 0, not
    * at all while it is blocked. `parked`: rows that leave the selection with this write. `isOver`: nothing is parked
-   * any more, and the stream leaves it.
+   * any more, and the stream leaves it. `isSkipped`: an operator skips the rows of `sent`.
    */
   writeStream(
     ref: StreamRef,
     version: string | undefined,
     state: StreamWrite,
     sent: readonly string[],
-    selection?: Readonly<{ parked?: readonly string[]; isOver?: true }>,
+    selection?: Readonly<{ parked?: readonly string[]; isOver?: true; isSkipped?: true }>,
   ): Promise<string | undefined>;
   /** Rows of the stream with a number above `number`, ascending, at most `limit`. Strongly consistent. */
   after(ref: StreamRef, number: number, limit: number): Promise<readonly StreamRow[]>;

@@ -106,3 +106,18 @@ test('a repair fails with the first number that the outbox does not publish', as
     { status: 'failed', note: 'the outbox did not publish number 2' },
   ]);
 });
+
+test('the dry run of a repair names a row that an operator has skipped', async () => {
+  const { ask } = await afterLoss(30, 28);
+  const [item] = (await ask('streams repair', { keys: 'k' })).items;
+  assert.match(`${item?.class} ${item?.note}`, /^skipped-in-outbox .*skipped: 28$/);
+});
+
+test('a number that was skipped in the outbox can be filled in, and no other that it has', async () => {
+  const { run, effects } = await afterLoss(4, 2);
+  const fill = (number: number) => run('streams fill', { key: 'k', number, data: btoa('x') });
+  await assert.rejects(fill(1), /the outbox has the true number 1/);
+  await run('streams repair', { keys: 'k' });
+  assert.equal(progressOf(await fill(2)), '1 done');
+  assert.equal(effects.join(''), '1x34');
+});

@@ -151,10 +151,26 @@ const skip = kind({
   },
 });
 
-async function isInOutbox(run: OfConsumer, key: string, number: number): Promise<boolean> {
+/** As a relay reads them: each row may hold 1 MB. */
+const ROWS_A_PAGE = 25;
+
+/** Whether the outbox has the first of these numbers, and which of them an operator has skipped there. */
+async function lookInOutbox(
+  run: OfConsumer,
+  key: string,
+  { from, to }: Readonly<{ from: number; to: number }>,
+) {
   const { outbox } = run.desk.storesOf(ORDERED.named(run.desk, run.input));
   const ref = await outbox.streamOf(key);
-  return ref !== undefined && (await outbox.after(ref, number - 1, 1))[0]?.place.number === number;
+  const skipped: number[] = [];
+  if (ref === undefined) return { hasFirst: false, skipped };
+  for (let last = from - 1; last < to; ) {
+    const rows = await outbox.after(ref, last, Math.min(ROWS_A_PAGE, to - last));
+    if (last < from && rows[0]?.place.number !== from) return { hasFirst: false, skipped };
+    for (const { isSkipped, place } of rows) if (isSkipped && place.number <= to) skipped.push(place.number);
+    last = rows.at(-1)?.place.number ?? to;
+  }
+  return { hasFirst: true, skipped };
 }
 
 const repair = kind({
@@ -164,6 +180,8 @@ const repair = kind({
   summary: 'Plans to publish missing numbers again from the outbox of their publisher.',
   classes: {
     'in-outbox': 'The outbox publishes the numbers again to their topic, so all its subscribers get a copy.',
+    'skipped-in-outbox':
+      'The outbox also publishes rows that an operator has skipped, to all subscribers. To keep them back, fill them in first.',
     'not-in-outbox': 'The outbox does not have the first missing number. Fill it in, or skip it.',
     'no-gap': 'No number is missing.',
     ...NO_STREAM,
@@ -176,11 +194,14 @@ const repair = kind({
   candidates: (run) =>
     candidatesOf(run, async ({ key, gap }) => {
       if (gap === undefined) return { class: 'no-gap', isIncluded: false };
-      const isIncluded = await isInOutbox(run, key, gap.from);
+      const { hasFirst, skipped } = await lookInOutbox(run, key, gap);
+      const note = `number ${rangeText(gap)}`;
+      if (!hasFirst) return { class: 'not-in-outbox', isIncluded: false, note };
+      if (skipped.length === 0) return { class: 'in-outbox', isIncluded: true, note };
       return {
-        class: isIncluded ? 'in-outbox' : 'not-in-outbox',
-        isIncluded,
-        note: `number ${rangeText(gap)}`,
+        class: 'skipped-in-outbox',
+        isIncluded: true,
+        note: `${note}; skipped: ${skipped.join(', ')}`,
       };
     }),
   async act(run, item) {
@@ -223,8 +244,8 @@ async function filling(run: Run<parameter.InputOf<typeof FILL>>) {
   const gap = (await inspect())?.gap;
   if (gap === undefined || number < gap.from || number > gap.to)
     return `the stream does not wait for number ${number}`;
-  if (await isInOutbox(run, key, number))
-    return `the outbox has the true number ${number}: use streams repair`;
+  const { hasFirst, skipped } = await lookInOutbox(run, key, { from: number, to: number });
+  if (hasFirst && skipped.length === 0) return `the outbox has the true number ${number}: use streams repair`;
   const place = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
   const attributes = { ...parameter.parseAttributes('set', set), ...place };
   const made: Message = { id: run.plan, data, attributes, publishTime: new Date(run.desk.clock.now()) };
