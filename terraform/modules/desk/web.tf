@@ -140,6 +140,7 @@ resource "google_project_iam_custom_role" "doctor" {
   title   = "Reads settings for the desk"
   permissions = [
     "appengine.applications.get",
+    "appengine.services.get",
     "cloudscheduler.jobs.get",
     "cloudtasks.queues.get",
     "cloudtasks.queues.getIamPolicy",
