@@ -121,3 +121,9 @@ test('lets a revision follow that reads, and is read by, the one before', () => 
     undefined,
   );
 });
+
+test('reads a long with a logical type as any other long', () => {
+  const timed = record({ name: 'at', type: { type: 'long', logicalType: 'timestamp-micros' } });
+  assert.equal(judge(timed, 'JSON', '{"at":1700000000000000}'), undefined);
+  assert.equal(judge(timed, 'BINARY', Buffer.from('feffffffffffffffff01', 'hex')), undefined);
+});

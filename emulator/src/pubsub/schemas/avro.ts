@@ -5,6 +5,7 @@
 import { createRequire } from 'node:module';
 import type avsc from 'avsc';
 import { jsonViolation } from './avro-json.ts';
+import { isObject } from './json.ts';
 import type { Judge, Language } from './language.ts';
 
 export const avro: Language = {
@@ -42,7 +43,9 @@ function typeOf(definition: string): avsc.Type {
   }
   const { Type, long } = load();
   const options = { registry: { long }, wrapUnions: 'always', omitRecordMethods: true } as const;
-  return Type.forSchema(schema as avsc.schema.AvroSchema, options);
+  // The registry answers for the bare name alone, and a long with a logical type is an object.
+  const typeHook = (part: unknown) => (isObject(part) && part['type'] === 'long' ? long : undefined);
+  return Type.forSchema(schema as avsc.schema.AvroSchema, { ...options, typeHook });
 }
 
 /** Of 64 bits: without this one avsc refuses what a number of JavaScript cannot hold. */
