@@ -4,6 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import type avsc from 'avsc';
+import { binaryViolation } from './avro-binary.ts';
 import { jsonViolation } from './avro-json.ts';
 import { isObject } from './json.ts';
 import type { Judge, Language } from './language.ts';
@@ -13,7 +14,7 @@ export const avro: Language = {
     const type = typeOf(definition);
     return {
       violation: (encoding, data) =>
-        encoding === 'JSON' ? jsonViolation(type, data) : binaryViolation(type, data),
+        encoding === 'JSON' ? jsonViolation(type, data) : binaryViolation(load(), type, data),
     };
   },
   conflict(newer, older) {
@@ -23,7 +24,7 @@ export const avro: Language = {
 };
 
 type Avsc = typeof avsc;
-type Loaded = Readonly<{ Type: Avsc['Type']; long: avsc.Type }>;
+type Loaded = Readonly<{ Type: Avsc['Type']; long: avsc.Type; string: avsc.Type }>;
 
 let loaded: Loaded | undefined;
 
@@ -31,7 +32,7 @@ let loaded: Loaded | undefined;
 function load(): Loaded {
   if (loaded === undefined) {
     const { Type, types } = createRequire(import.meta.url)('avsc') as Avsc;
-    loaded = { Type, long: longOf(types) };
+    loaded = { Type, long: longOf(types), string: Type.forSchema('string') };
   }
   return loaded;
 }
@@ -62,17 +63,6 @@ const longOf = ({ LongType }: Avsc['types']): avsc.Type =>
     isValid: (value: unknown) => typeof value === 'bigint',
     compare: (a: bigint, b: bigint) => (a < b ? -1 : a > b ? 1 : 0),
   });
-
-function binaryViolation(type: avsc.Type, data: Buffer): string | undefined {
-  try {
-    type.fromBuffer(data);
-    return undefined;
-  } catch (error) {
-    const { message } = error as Error;
-    // Recorded from the service: https://github.com/googleapis/google-cloud-php/issues/6463
-    return message === 'trailing data' ? 'Too much data to parse for schema.' : message;
-  }
-}
 
 function unreadable(reader: avsc.Type, writer: avsc.Type): string | undefined {
   try {
