@@ -25,6 +25,7 @@ function messageViolation(type: protobuf.Type, value: unknown, at: string): stri
     if (field === undefined) return `${type.name} has no field ${name}`;
     if (seen.has(field)) return `${type.name} has the field ${name} twice`;
     seen.add(field);
+    if (item === null && field.required) return `${type.name} misses the required field ${field.name}`;
     if (item === null) continue;
     const { partOf } = field;
     if (partOf && choices.has(partOf)) return `${type.name} has two fields of ${partOf.name}`;
@@ -36,9 +37,10 @@ function messageViolation(type: protobuf.Type, value: unknown, at: string): stri
   return missing && `${type.name} misses the required field ${missing.name}`;
 }
 
+/** protoc drops every underscore; `protobufjs` would keep the one in `line_1`. */
 const namesOf = ({ name, options }: protobuf.Field): readonly unknown[] => [
   name,
-  options?.['json_name'] ?? protobuf.util.camelCase(name),
+  options?.['json_name'] ?? name.replace(/_+(.?)/g, (_, next: string) => next.toUpperCase()),
 ];
 
 function fieldViolation(field: protobuf.Field, value: unknown, at: string): string | undefined {

@@ -154,3 +154,14 @@ test('lets a revision add and remove fields, and change none', () => {
   assert.match(protocolBuffer.conflict(before, r('required string c = 4;')) ?? '', /c is required/);
   assert.match(protocolBuffer.conflict(nested('string'), before) ?? '', /x of type string/);
 });
+
+test('knows a field by the JSON name that protoc gives it', () => {
+  const definition =
+    'syntax = "proto3"; message R { string line_1 = 1; string user_ID = 2; string _id = 3; }';
+  assert.equal(judge(definition, 'JSON', '{"line1":"x","userID":"x","Id":"x"}'), undefined);
+});
+
+test('takes null in JSON for a required field that is missing', () => {
+  const definition = 'syntax = "proto2"; message R { required string a = 1; }';
+  assert.match(judge(definition, 'JSON', '{"a":null}') ?? 'it fits', /required field a/);
+});
