@@ -22,7 +22,7 @@ export class DetailedError extends StatusError {
     super(code, message);
     this.name = 'DetailedError';
     const details = [{ type_url: PREFIX + type, value: encode(statusType(type), detail) }];
-    this.metadata.set(TRAILER, encode(statusType('Status'), { code, message, details }));
+    this.metadata.set(TRAILER, encode(statusType('Status'), { code, message: this.message, details }));
   }
 }
 

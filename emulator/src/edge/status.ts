@@ -1,11 +1,21 @@
 /** The errors that the methods of all three services answer with, over gRPC and over REST. */
 import { status } from '@grpc/grpc-js';
 
+/** A character takes up to nine bytes in a header, and HTTP/2 peers refuse headers of more than 64 KiB. */
+const MAX_CHARACTERS = 4_000;
+
+/**
+ * Makes a text that quotes a request safe to send with a status. @grpc/grpc-js throws on half of a surrogate pair, which a
+ * shortened quotation may hold, and that ends the process.
+ */
+export const fitForHeader = (text: string): string =>
+  (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS)}…` : text).toWellFormed();
+
 /** An error that a method answers: `code` is a gRPC status, as in `status.NOT_FOUND`. */
 export class StatusError extends Error {
   readonly code: number;
   constructor(code: number, message: string) {
-    super(message);
+    super(fitForHeader(message));
     this.name = 'StatusError';
     this.code = code;
   }
