@@ -32,7 +32,7 @@ export function onProtocol(socket: Socket, take: (isHttp2: boolean) => void): vo
 export function restServer(handle: RestHandler): Server {
   async function answer(request: IncomingMessage): Promise<RestAnswer> {
     const { method = 'GET', url = '/' } = request;
-    const [path = '/', query = ''] = url.split('?', 2);
+    const [path = '/', query = ''] = url.split(/\?(.*)/, 2);
     const body = await readBody(request, MAX_BODY_BYTES);
     if (body === undefined) throw invalidArgument(`The body has more than ${MAX_BODY_BYTES} bytes.`);
     return (

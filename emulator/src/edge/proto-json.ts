@@ -74,7 +74,7 @@ function readValue(field: protobuf.Field, json: unknown, at: string): unknown {
   if (type !== null && kind === 'message') return fromJson(type, json, at);
   const wrapped = wrappedIn(field);
   if (wrapped !== undefined) return { value: readField(wrapped, json, at) };
-  if (kind === 'bool') return typeof json === 'boolean' ? json : undefined;
+  if (kind === 'bool' && typeof json === 'boolean') return json;
   if (typeof json === 'number') return NUMBERS[kind]?.(Object.is(json, -0) ? '-0' : String(json));
   return typeof json === 'string' ? (NUMBERS[kind] ?? TEXTS[kind])?.(json) : undefined;
 }
@@ -93,6 +93,8 @@ const NUMBERS: Readers = {
 
 const TEXTS: Readers = {
   string: (text) => text,
+  /** Google's guide to pulling over REST sends `"returnImmediately": "false"`. */
+  bool: (text) => [true, false].find((value) => String(value) === text),
   /** Of both alphabets, with or without padding. */
   bytes(text) {
     const digits = text.replace(/={1,2}$/, '');

@@ -108,3 +108,22 @@ test('a connection that never says its protocol does not keep a server from clos
   await ask(server.address, 'GET', '/v1/projects/p/topics');
   await Promise.all([server.close(), once(silent, 'close')]);
 });
+
+test('a question mark within the query is a part of its value', async () => {
+  for (const [i, address] of [stack.addresses.firestore, new URL(stack.addresses.control).host].entries()) {
+    const { body } = await ask(address, 'POST', `/v1/${DOCUMENTS}/asked?documentId=why?${i}`, {});
+    assert.equal(body.name, `${DOCUMENTS}/asked/why?${i}`);
+  }
+});
+
+test('the system parameter $.xgafv is no field of the request', async () => {
+  assert.equal((await pubsub('GET', 'topics?$.xgafv=2')).status, 200);
+});
+
+test('a pull may quote its boolean, as the example in Google’s guide does', async () => {
+  await pubsub('PUT', 'topics/quoted');
+  await pubsub('PUT', 'subscriptions/quoted', { topic: 'projects/p/topics/quoted' });
+  await pubsub('POST', 'topics/quoted:publish', { messages: [{ data: 'AAE=' }] });
+  const request = { returnImmediately: 'false', maxMessages: '1' };
+  assert.equal((await pubsub('POST', 'subscriptions/quoted:pull', request)).status, 200);
+});

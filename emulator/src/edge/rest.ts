@@ -24,7 +24,7 @@ export type Rest = Readonly<{ handle: RestHandler; close(): void }>;
  * Parameters of every Google API (https://cloud.google.com/apis/docs/system-parameters) that are no fields of a request:
  * they name the caller, or the layout. `fields` and `callback` would change the answer, and are refused as unknown.
  */
-const SYSTEM = /^\$?(?:alt|access_token|key|oauth_token|prettyPrint|quotaUser|xgafv)$/;
+const SYSTEM = /^\$?(?:alt|access_token|key|oauth_token|prettyPrint|quotaUser|\.?xgafv)$/;
 
 /** Longer than a call can wait for the locks of a transaction, which lives for 270 s. */
 const LIMIT_MS = 300_000;

@@ -33,7 +33,7 @@ export async function startControl(
   const readable: Readonly<Record<string, () => unknown>> = { '/healthz': () => ({ status: 'ok' }), ...read };
   const answer = async (request: IncomingMessage): Promise<RestAnswer> => {
     const method = request.method ?? 'GET';
-    const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
+    const [path = '/', query = ''] = (request.url ?? '/').split(/\?(.*)/, 2);
     const limit = path === '/load' ? MAX_STATE_BYTES : MAX_BODY_BYTES;
     const body = await readBody(request, limit);
     if (body === undefined) return refusal(413, `the body has more than ${limit} bytes`);
