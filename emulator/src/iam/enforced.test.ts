@@ -178,3 +178,10 @@ test('basic roles read, write and own', () => {
   assert.ok(!has('roles/viewer', 'pubsub.topics.publish'));
   assert.ok(!has('projects/p/roles/mine', 'pubsub.topics.publish'));
 });
+
+test('a policy takes a Kubernetes service account as a member', async (t) => {
+  const { pubsub } = await stackOf(t);
+  const member = 'serviceAccount:demo-project.svc.id.goog[shop/worker]';
+  const [policy] = await pubsub.topic('orders').iam.setPolicy(grant('roles/pubsub.publisher', member));
+  assert.deepEqual(policy.bindings?.[0]?.members, [member]);
+});

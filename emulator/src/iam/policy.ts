@@ -34,7 +34,7 @@ export type GivenPolicy = Readonly<{
 const MAX_MEMBERS = 1_500;
 const VERSIONS: readonly number[] = [0, 1, 3];
 const MEMBER =
-  /^(?:allUsers|allAuthenticatedUsers|(?:user|serviceAccount|group):[^@\s]+@[^@\s]+|domain:[^@\s]+|deleted:\S+|principal(?:Set)?:\/\/\S+|project(?:Owner|Editor|Viewer):\S+)$/;
+  /^(?:allUsers|allAuthenticatedUsers|(?:user|serviceAccount|group):[^@\s]+@[^@\s]+|serviceAccount:[^@\s]+\.svc\.id\.goog\[[^/\s]+\/[^/\s]+\]|domain:[^@\s]+|deleted:\S+|principal(?:Set)?:\/\/\S+|project(?:Owner|Editor|Viewer):\S+)$/;
 
 /** Throws INVALID_ARGUMENT for what no policy is, and UNIMPLEMENTED for audit logs. */
 export function checkedBindings(given: GivenPolicy): readonly Binding[] {
