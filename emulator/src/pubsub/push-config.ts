@@ -1,4 +1,5 @@
 /** Where a push subscription's messages go and in which form: what may be asked for, and what is refused. */
+import { urlToHttpOptions } from 'node:url';
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import { refuseSet } from './refuse.ts';
 import type { PushConfig } from './wire.ts';
@@ -26,7 +27,7 @@ export function pushConfig(request: PushConfig | null, signs: boolean, version =
   if (request.pushEndpoint === '') return null;
   if (!isHttpUrl(request.pushEndpoint)) {
     throw invalidArgument(
-      `Invalid push endpoint given (endpoint=${request.pushEndpoint}): http:// or https:// is needed.`,
+      `Invalid push endpoint given (endpoint=${request.pushEndpoint}): a valid URL with http:// or https:// is needed.`,
     );
   }
   const { pushEndpoint, noWrapper } = request;
@@ -40,7 +41,12 @@ export function pushConfig(request: PushConfig | null, signs: boolean, version =
 /** The version of the envelope that the subscription has been configured to. */
 export const envelopeVersion = (config: PushConfig | null): string | undefined => config?.attributes[VERSION];
 
+/** Node decodes the user and the password for each request, and throws on a bad escape in them. */
 function isHttpUrl(text: string): boolean {
-  const protocol = URL.canParse(text) ? new URL(text).protocol : '';
-  return protocol === 'http:' || protocol === 'https:';
+  try {
+    const { protocol } = urlToHttpOptions(new URL(text));
+    return protocol === 'http:' || protocol === 'https:';
+  } catch {
+    return false;
+  }
 }

@@ -308,3 +308,9 @@ test('turns from pull to push and back', async (t) => {
   assert.equal(texts(await running.pull(SUB)), 'b');
   assert.equal(got.length, 1);
 });
+
+test('refuses an endpoint whose password has a bad escape', async (t) => {
+  const { create } = await testServer(t);
+  const pushConfig = { pushEndpoint: 'http://user:100%@127.0.0.1:9/' };
+  await assert.rejects(create('orders', SUB, { pushConfig }), { code: 3 });
+});
