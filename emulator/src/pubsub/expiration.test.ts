@@ -245,3 +245,12 @@ test('what is saved knows for how long it was not used; the time in a file does 
     );
   }
 });
+
+test('a stream whose first request was refused does not keep it', async (t) => {
+  const server = await started(t);
+  const refused = server.stream();
+  refused.write({ subscription: name, streamAckDeadlineSeconds: 10, modifyDeadlineSeconds: [10] });
+  await assert.rejects(refused.toArray(), { code: 3 });
+  server.clock.advance(2 * DAY_MS);
+  await isGone(server);
+});

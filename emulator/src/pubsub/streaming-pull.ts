@@ -115,8 +115,9 @@ function open(
     call.write(response);
   };
   call.write({ subscriptionProperties: properties(state.config()) });
-  state.open.set(consumer, abort);
+  // This may refuse the request, so it comes before the stream counts as open.
   settle(state, first, confirm, dropsAck);
+  state.open.set(consumer, abort);
   state.delivery.join(consumer);
   return {
     next(request: StreamingPullRequest): void {
