@@ -83,3 +83,20 @@ for (const [name, batch, end] of [
     assert.ok(draft.items.every(({ status }) => status === 'excluded'));
   });
 }
+
+test('sends only the last message of a scheduleKey in a batch, also when two drafts are applied', async () => {
+  const world = await afterBatch([SCHEDULE, REPLACEMENT, CANCEL]);
+  for (const draft of [await world.dryRun(), await world.dryRun()]) await world.apply(draft);
+  assert.deepEqual(
+    world.returned().map(({ attributes }) => attributes['cancel']),
+    ['true'],
+  );
+});
+
+test('one dead letter stands for one of several equal messages', async () => {
+  const world = await afterBatch([1, 2, 3].map(() => ({ data: Buffer.from('same') })));
+  await world.deadLetterByPolicy('same');
+  assert.deepEqual(classesOf(await world.apply(await world.dryRun())), ['dead-letter', 'unknown', 'unknown']);
+  await world.run('dead-letters relaunch', { consumer: 'shop' });
+  assert.equal(world.effects.length, 3);
+});

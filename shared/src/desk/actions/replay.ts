@@ -14,6 +14,7 @@ import { deadLetterId, findDeadLetter, nameByContent } from '../dead-letters/dea
 import type { DescribedFunction } from '../core/description.ts';
 import { functionOf, notPossible } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
+import { byPlace, MOST_ITEMS } from '../plans/draft.ts';
 import { type Candidate, changed, kind, type Run } from '../plans/kind.ts';
 import {
   asRepeatable,
@@ -57,7 +58,13 @@ function routeOf({ desk, input }: Replay) {
   return { topic, consumer, receiver };
 }
 
-async function judge({ desk, input }: Replay, receiver: DescribedFunction, message: Message) {
+/** `standsFor`: whether a dead letter that was found by its content stands for this message, and not for an equal one. */
+async function judge(
+  { desk, input }: Replay,
+  receiver: DescribedFunction,
+  message: Message,
+  standsFor: (deadLetter: string) => boolean,
+) {
   const judged = (name: keyof typeof CLASSES, note?: string) => {
     const isUnverified = name === 'unknown' || name === 'beyond-records';
     return { class: name, note, isIncluded: name === 'runs' || (isUnverified && input.unverified) };
@@ -68,9 +75,33 @@ async function judge({ desk, input }: Replay, receiver: DescribedFunction, messa
   const isUnnamed = message.attributes[ATTRIBUTE.dedupId] === `${source}/${message.id}`;
   for (const named of isUnnamed ? [message, nameByContent(consumer, message)] : [message]) {
     const dead = await findDeadLetter(desk.records, deadLetterId(consumer, named));
-    if (dead !== undefined) return judged('dead-letter', `${dead.id}, ${dead.value.state}`);
+    if (dead === undefined) continue;
+    if (named === message || standsFor(dead.id))
+      return judged('dead-letter', `${dead.id}, ${dead.value.state}`);
+    if (expected.class === 'runs') return judged('unknown', `an equal message is dead letter ${dead.id}`);
   }
   return judged(expected.class, expected.note);
+}
+
+/**
+ * Of the messages of one scheduleKey and one millisecond only the last is sent: the ledger orders them by message IDs, and a
+ * replay gives them new ones. `add` answers the candidates that are left out; the others stay `undecided` until all are read.
+ */
+function lastOfEachTie() {
+  const lasts = new Map<string, Candidate>();
+  const undecided = new Set<Candidate>();
+  const add = (candidate: Candidate): readonly Candidate[] => {
+    const tie = `${candidate.orderingKey} ${candidate.rank}`;
+    const other = lasts.get(tie);
+    const [earlier, last] = other && byPlace(other, candidate) > 0 ? [candidate, other] : [other, candidate];
+    lasts.set(tie, last);
+    if (candidate.isIncluded) undecided.add(candidate);
+    const leftOut = candidate.isIncluded ? [] : [candidate];
+    if (earlier && undecided.delete(earlier))
+      leftOut.push({ ...earlier, class: 'replaced', isIncluded: false });
+    return leftOut;
+  };
+  return { add, undecided };
 }
 
 export const replay = kind<typeof PARAMETERS, Receipt>({
@@ -90,6 +121,9 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
     if (period.toMs <= period.fromMs || period.toMs > desk.clock.now())
       throw refused('to', input.to, 'a time after from, and not in the future');
     const seen = new Set<string>();
+    const matched = new Set<string>();
+    const isFirstMatch = (id: string): boolean => matched.size < matched.add(id).size;
+    const schedules = lastOfEachTie();
     let bytes = 0;
     for await (const batch of desk.retained(receiver, `replay-${plan}`, period)) {
       const candidates: Candidate[] = [];
@@ -98,8 +132,14 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         if (seen.has(id)) return;
         seen.add(id);
         const message = withFixedDelay(asRepeatable(retained, dedupIdOf(retained, receiver)));
-        const judged = await judge(run, receiver, message);
-        if (!judged.isIncluded) return void candidates.push({ id, version: '', ...judged });
+        const judged = await judge(run, receiver, message, isFirstMatch);
+        const list = (version: string): void => {
+          const candidate = { id, version, consumer, ...judged, ...placeOf(message) };
+          candidates.push(
+            ...(ATTRIBUTE.scheduleKey in message.attributes ? schedules.add(candidate) : [candidate]),
+          );
+        };
+        if (!judged.isIncluded) return list('');
         const owner = {
           collection: 'plans',
           id: copyId(plan, id),
@@ -108,15 +148,17 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         const stored = await storeParts(desk.records, owner, message);
         await create(desk.records, { ...owner, value: stored.parts, bytes: stored.bytes });
         bytes += message.data.length;
-        const version = stored.parts.length === 0 ? IN_ONE_RECORD : '';
-        candidates.push({ id, version, consumer, ...judged, ...placeOf(message) });
+        list(stored.parts.length === 0 ? IN_ONE_RECORD : '');
       });
       yield* candidates;
+      // The draft refuses so many as soon as it sees them.
+      if (schedules.undecided.size > MOST_ITEMS) break;
     }
+    yield* schedules.undecided;
     remark(`The dry run read ${seen.size} messages that pass the filter of the subscription.`);
     remark('Pub/Sub does not say that a period is complete: repeat the dry run when this plan is done.');
     remark(
-      `It publishes ${bytes} bytes to ${topic}. No other subscription of ${receiver.sourceTopic} gets anything.`,
+      `It publishes up to ${bytes} bytes to ${topic}. No other subscription of ${receiver.sourceTopic} gets anything.`,
     );
   },
 
@@ -127,11 +169,8 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
     const parts =
       item.version === IN_ONE_RECORD ? undefined : await desk.records.get<readonly string[]>('plans', id);
     const message = await readMessage(desk.records, 'plans', [id, ...(parts?.value ?? [])]);
-    const now = await judge(run, route.receiver, message);
-    // The dry run saw no tie, so the other message is an item before this one, which this one is to replace.
-    return now.isIncluded || now.class === 'tied'
-      ? send(desk, route, message, 0)
-      : changed(`its class is now ${now.class}`);
+    const now = await judge(run, route.receiver, message, () => item.class === 'runs');
+    return now.isIncluded ? send(desk, route, message, 0) : changed(`its class is now ${now.class}`);
   },
 
   confirm: ({ desk }, _, sent) => verdictOn(desk, sent),

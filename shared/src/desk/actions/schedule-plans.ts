@@ -203,7 +203,8 @@ const cancel = kind({
   title: 'Cancel schedules',
   summary: 'Plans to withdraw schedules.',
   classes: {
-    cancelled: 'Its message is deleted and never delivered. This cannot be undone.',
+    cancelled:
+      'Its message is deleted, which cannot be undone. A later publish of its key, also a repeated one, schedules it anew.',
     ...NOT_PENDING,
   },
   candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${iso(dueMs)}`),

@@ -231,3 +231,17 @@ test('the audit does not show a viewer the attribute of an edit that was refused
   assert.match(audit, /NAME=VALUE/);
   assert.doesNotMatch(audit, /secret/);
 });
+
+test('a cancel of the same millisecond as its schedule stays open, and force sends it', async () => {
+  const world = deskWorld();
+  await world.publish('dead', 'a', OLD);
+  await world.publish('dead', '', {
+    scheduleKey: 'k',
+    cancel: 'true',
+    originPublishTime: OLD.originPublishTime,
+  });
+  assert.equal(progressOf(await world.run('dead-letters relaunch', ALL)), '1 done, 1 changed');
+  assert.equal(await classOf(world), 'tied');
+  await world.run('dead-letters relaunch', { ...ALL, force: true });
+  assert.partialDeepStrictEqual(await world.ask('schedules show', { key: 'k' }), { state: 'cancelled' });
+});

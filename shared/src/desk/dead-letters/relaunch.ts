@@ -37,6 +37,7 @@ export const CLASSES = {
   invalid: 'It breaks the wire contract or a limit of Pub/Sub. Edit it first.',
   late: `${FORECASTS.late} "unordered" sends it without its number.`,
   'beyond-records': `${FORECASTS['beyond-records']} "force" sends it.`,
+  tied: `${FORECASTS.tied} With "force" this one wins.`,
   unordered: 'It runs without its number, outside the order of its stream.',
   'delayed-again': 'Its delay would count from the relaunch. Choose "delay": original, restart or drop.',
   damaged: 'The dead letter does not hold the message: its publisher must send it again.',
@@ -73,7 +74,7 @@ const isIncluded = ({ class: name }: Judged, { force }: Options): boolean =>
   name === 'runs' ||
   name === 'unordered' ||
   name === 'unknown' ||
-  ((name === 'fails-again' || name === 'beyond-records') && force === true);
+  ((name === 'fails-again' || name === 'beyond-records' || name === 'tied') && force === true);
 
 /** `receiver`: the described function that gets what is published to `topic`, if it is the dead letter's own. */
 function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Options) {

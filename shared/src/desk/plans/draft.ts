@@ -14,7 +14,7 @@ import type { Candidate, Kind } from './kind.ts';
 import { countsOf, type Item, itemWrites, type Plan, planWrite } from './plan.ts';
 
 /** A driver keeps all items of a plan in memory, and reads them again with each sweep. */
-const MOST_ITEMS = 10_000;
+export const MOST_ITEMS = 10_000;
 /** Further excluded items of a class are counted and not listed. */
 const MOST_EXCLUDED = 200;
 /** Below the 300 s that Cloud Run gives a request by default. */
@@ -33,10 +33,7 @@ export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor:
   const id = randomBytes(6).toString('hex');
   const { listed, classes, remarks } = await dryRun(desk, kind, id, input);
   const items = listed
-    .toSorted(
-      (one, other) =>
-        Number(other.isIncluded) - Number(one.isIncluded) || compareVersions(placeOf(one), placeOf(other)),
-    )
+    .toSorted((one, other) => Number(other.isIncluded) - Number(one.isIncluded) || byPlace(one, other))
     .map(itemOf);
   const plan: Plan = {
     id,
@@ -95,6 +92,9 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
 }
 
 const placeOf = ({ rank = 0, messageId = '' }: Candidate) => ({ atMs: rank, id: messageId });
+
+export const byPlace = (one: Candidate, other: Candidate): number =>
+  compareVersions(placeOf(one), placeOf(other));
 
 const itemOf = ({ id, version, class: name, orderingKey, note, isIncluded }: Candidate): Item => ({
   id,
