@@ -108,3 +108,64 @@ test('a wake-up that opens a stream at its counter runs it too', async () => {
   await clock.until(streams.wake(async () => ack())(REF, contextFor(clock, { consumer: CONSUMER })));
   assert.equal(state().last, 10);
 });
+
+test('P19: a visit ends when its stream has caught up, although the traffic goes on', async () => {
+  const { clock, worker } = bench();
+  await clock.until(worker({ handler: async () => FAILED }).deliver(1));
+  await clock.advance(3_000);
+  const busy = worker({ callMs: 200, handler: () => sleep(clock, 100).then(() => ack()) });
+  let done: number | undefined;
+  for (let number = 2; number < 100; number += 1) {
+    void busy.deliver(number);
+    if (number === 10) void busy.sweep().then((swept) => (done = swept.done));
+    await clock.advance(150);
+  }
+  assert.equal(done, 1);
+});
+
+test('P16: other streams go on when a number that ran alone ends in the second half of its sweep', async () => {
+  const { clock, worker, state } = bench({ lease: '60s', retry: { maxAttempts: 2 } });
+  void worker({ handler: () => new Promise<never>(() => {}) }).deliver(1);
+  await clock.advance(63_000);
+  const busy = worker({
+    callMs: 30,
+    handler: ({ id }) => sleep(clock, id === 'k-1' ? 31_000 : 90).then(() => ack()),
+  });
+  await clock.until(busy.deliver(1));
+  void busy.sweep();
+  for (let number = 2; number < 340; number += 1) {
+    void busy.deliver(number);
+    if (number === 320) void busy.deliver(1, { key: 'other' });
+    await clock.advance(100);
+  }
+  assert.equal(state('other').last, 1);
+});
+
+test('P20: a repair that never answers takes no time from a handler, and the sweep ends', async () => {
+  const { clock, worker, state } = bench({
+    lease: '60s',
+    gap: { repair: { republish: () => new Promise(() => {}) } },
+  });
+  const failing = worker({ handler: async () => FAILED });
+  await clock.until(Promise.all([failing.deliver(2, { key: 'gap' }), failing.deliver(1)]));
+  await clock.advance(301_000);
+  const { isWhole } = await clock.until(
+    worker({ handler: () => sleep(clock, 20_000).then(() => ack()) }).sweep(),
+  );
+  assert.deepEqual([state().last, isWhole], [1, false]);
+});
+
+test('P18: a stop during the commit of a checkpoint gets a checkpoint of its own', async () => {
+  const { clock, worker, state } = bench({ lease: '60s' });
+  for (const number of [2, 3]) await clock.until(worker().deliver(number));
+  const { deliver, streams } = worker({
+    faults: { 'commit 2': { kind: 'none', beforeMs: 1_000, afterMs: 0 } },
+    handler: ({ id }) => sleep(clock, id === 'k-3' ? 15_000 : 600).then(() => ack()),
+  });
+  void deliver(1);
+  await clock.advance(10);
+  void deliver(9);
+  await clock.advance(1_500);
+  await clock.until(streams.stop());
+  assert.equal(state().last, 2);
+});

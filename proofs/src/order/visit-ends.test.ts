@@ -13,7 +13,7 @@ import { made } from '../../../shared/src/testing/stream-samples.ts';
 import { contextFor } from './schedule.ts';
 import { streamWorkers } from '../../../shared/src/order/in-order.ts';
 
-test('a visit ends with its time, also where deliveries start one batch after the other', async () => {
+test('a visit ends at once where deliveries start one batch after the other', async () => {
   const { clock, store } = bench();
   const workers = streamWorkers(streamPolicy(store, { clock }));
   const slow = async () => {
@@ -29,8 +29,7 @@ test('a visit ends with its time, also where deliveries start one batch after th
     outcomes.push(deliver(number));
   }
   await clock.advance(10_000);
-  const endedAt = await visited;
-  assert.ok(endedAt >= 1_500 && endedAt <= 2_400, `${endedAt} ms`);
+  assert.equal(await visited, 0);
   for (const one of outcomes) assert.equal((await one).kind, 'ack');
 });
 

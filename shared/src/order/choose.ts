@@ -124,5 +124,5 @@ const withMostTime = (situation: Situation, deliveries: readonly Delivery[]): De
     .filter((one) => hasTime(situation, one))
     .toSorted((left, right) => right.startUntil - left.startUntil)[0];
 
-const hasTime = ({ monotonic }: Situation, host: Delivery | Visit | undefined): boolean =>
+export const hasTime = ({ monotonic }: Situation, host: Delivery | Visit | undefined): boolean =>
   host !== undefined && !host.isOver() && monotonic < host.startUntil;

@@ -12,7 +12,7 @@
 import { TransientError } from '../errors.ts';
 import { ack, type Outcome, retry } from '../outcome.ts';
 import type { Batch, BatchEnd } from './batch.ts';
-import { choose, type Choice, type Request } from './choose.ts';
+import { choose, type Choice, hasTime, type Request } from './choose.ts';
 import {
   type Answer,
   type Draft,
@@ -226,7 +226,9 @@ function complete(situation: Situation, draft: Draft, choice: Choice): Plan {
     addToCommit(draft, { held: state.held + create.size - remove.size }, nowMs);
   }
   const isStarted = entries.length > 0;
-  const endsVisit = visit !== undefined && running === undefined && (!isStarted || visit.isOver());
+  // A visit stays as a host, or for a suspect, whose permit it carries. Other batches may follow each other without end.
+  const needsVisit = isStarted && hasTime(situation, visit) && (host === visit || isSuspect(state));
+  const endsVisit = visit !== undefined && running === undefined && !needsVisit;
   // An answer that no commit confirms rests on the document as it is, not as this process remembers it.
   if ((endsVisit || answers.length > 0) && !isWritten(draft) && !isFresh) return { kind: 'read' };
   const inBatchTime = running?.host ?? host;

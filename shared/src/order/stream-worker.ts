@@ -71,8 +71,9 @@ export function streamWorker(
     isStopping: stop.signal.aborted,
     mayStart: running === undefined && permits.mayStart(cycle, hasAlone),
   });
+  /** A permit is for one number: it is used up once there is a batch to settle. */
   const hasAlone = (): boolean =>
-    [...mailbox, joined()].some((one) => one?.permit === 'alone' && !one.isOver());
+    progress === undefined && [...mailbox, joined()].some((one) => one?.permit === 'alone' && !one.isOver());
   const isWaitedFor = (): boolean =>
     visiting !== undefined || [...mailbox, ...unsettled()].some((one) => !one.isOver());
   /** Deliveries that have run, and the one that was kept as their host. */
@@ -130,8 +131,10 @@ export function streamWorker(
       isRunning = false;
       notice();
     });
+    let wasStopping = false;
     while (isRunning) {
-      await waitedLong(batch, current, () => isRunning);
+      await waitedLong(batch, current, () => isRunning, wasStopping);
+      wasStopping = stop.signal.aborted;
       if (!isRunning) break;
       try {
         const { plan } = await cycle.next(
@@ -154,10 +157,14 @@ export function streamWorker(
   }
 
   /** Resolves when a delivery that a checkpoint could answer has waited for a second, or the batch has ended. */
-  function waitedLong(batch: Batch, { done }: Progress, isRunning: () => boolean): Promise<void> {
+  function waitedLong(
+    batch: Batch,
+    { done }: Progress,
+    isRunning: () => boolean,
+    wasStopping: boolean,
+  ): Promise<void> {
     // Behind the commit before it: a backlog has always waited, and is no reason for one commit after the other.
     const committedAt = clock.monotonic();
-    const wasStopping = stop.signal.aborted;
     return new Promise((resolve) => {
       let cancel: Cancel | undefined;
       const numbers = new Set(batch.entries.map(({ number }) => number));

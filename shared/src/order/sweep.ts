@@ -7,6 +7,7 @@
  * leases that expire.
  */
 import { forEachAtMost } from '../async/pool.ts';
+import { inTime } from '../async/time-limit.ts';
 import { codeOf, textOf } from '../errors.ts';
 import type { Handler } from '../handler.ts';
 import type { Sweep } from '../sweep.ts';
@@ -30,6 +31,8 @@ export type StreamSweep = Sweep<{
 
 /** Streams worked on at once. A slow handler of one must not keep the others waiting for the next sweep. */
 const CONCURRENCY = 8;
+/** Of a sweep's time. */
+const GAPS_SHARE = 1 / 4;
 /** The oldest waiting, and blocked, streams whose held messages are counted: what more of them hold is not in the sum. */
 const MEASURED = 10;
 
@@ -39,15 +42,17 @@ const MEASURED = 10;
  * `STORE_UNAVAILABLE` when the store cannot be asked.
  */
 export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Handler) => StreamSweep {
+  const { clock } = policy;
   const waiting = pagesInTurn(policy.store, { state: 'waiting', forMs: policy.gapTimeoutMs });
   const due = pagesInTurn(policy.store, { state: 'due' });
   return (next) => async (context) => {
     sweepContext('context', context);
     const total = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
+    const leftMs = (): number => context.deadline - clock.monotonic();
     /** Whether this share of the time that is left now has been used. */
     const overAfter = (share: number) => {
-      const endsAt = policy.clock.monotonic() * (1 - share) + context.deadline * share;
-      return (): boolean => policy.clock.monotonic() >= endsAt || context.signal.aborted;
+      const endsAt = clock.monotonic() + leftMs() * share;
+      return (): boolean => clock.monotonic() >= endsAt || context.signal.aborted;
     };
     const each = (work: (stream: Readable) => Promise<void>) => async (stream: ListedStream) => {
       try {
@@ -59,27 +64,34 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
         context.log.warn('in order: a stream was not swept; the next sweep tries again', fields);
       }
     };
-    // First, so that what a gap kept waiting runs in this very sweep. What is wrong with the list of gaps (an index that
-    // was turned off, for one) keeps nothing that is due from its turn.
-    if (closesGaps(policy)) {
+    /** Whether every gap had its turn. A list that fails (an index that was turned off, for one) stops nothing else. */
+    const closeGaps = async (): Promise<boolean> => {
+      if (!closesGaps(policy)) return true;
+      const isLate = overAfter(GAPS_SHARE);
+      let hasBegun = false;
       const close = each(async ({ ref, state, nowMs }) => {
+        hasBegun = true;
         const { repaired, skipped } = await closeGap(policy, ref, state, nowMs, context);
         total.repaired += repaired;
         total.skipped += skipped;
       });
-      const isLate = overAfter(1 / 4);
+      // One gap has its turn even where the list took all of the share.
+      const isOver = (): boolean => (hasBegun ? isLate() : leftMs() <= 0 || context.signal.aborted);
       try {
-        await forEachAtMost(CONCURRENCY, waiting(context.consumer, isLate), close);
-        total.isWhole = !isLate();
+        await forEachAtMost(CONCURRENCY, waiting(context.consumer, isOver), close);
+        return !isOver();
       } catch (error) {
         total.failed += 1;
-        total.isWhole = false;
         const fields = { consumer: context.consumer, code: codeOf(error), error: textOf(error) };
         context.log.error('in order: gaps were not closed; the next sweep tries again', fields);
+        return false;
       }
-    }
+    };
+    // First, so that what a gap kept waiting runs in this very sweep. A slow repair goes on beside the visits.
+    const closing = closeGaps();
+    await inTime(clock, leftMs() * GAPS_SHARE, context.signal, closing);
     // The second half belongs to handlers that have started: one that is cut short counts as dead.
-    const beganAt = policy.clock.monotonic();
+    const beganAt = clock.monotonic();
     const isOver = overAfter(1 / 2);
     const work = each(async ({ ref }) => {
       const { taken, drained } = await visit(ref, context, next, beganAt);
@@ -90,9 +102,10 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       total.due += 1;
       return work(stream);
     });
-    total.isWhole &&= !isOver();
+    total.isWhole = !isOver();
+    if ((await inTime(clock, leftMs(), context.signal, closing)) !== true) total.isWhole = false;
     await reportWaiting(policy, context);
-    return total;
+    return { ...total };
   };
 }
 
