@@ -6,18 +6,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/clock.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
+import { registerSdk } from '../telemetry/sdk.ts';
 import { message, world } from './world.ts';
 
 const { signal } = new AbortController();
 
-/** A topic that takes 10 ms for each message. */
-function slowWorld(options: Parameters<typeof world>[0] = {}) {
+/** A topic that takes `publishMs` for each message. */
+function slowWorld(options: Parameters<typeof world>[0] = {}, publishMs = 10) {
   const made = world(options);
   const { clock, publisher } = made;
   const { publish } = publisher;
   Object.assign(publisher, {
     publish: async (...args: Parameters<typeof publish>) => {
-      await sleep(clock, 10);
+      await sleep(clock, publishMs);
       return publish(...args);
     },
   });
@@ -127,4 +128,49 @@ test('a row that is committed just after the last read of the run that it joined
   const second = send('b');
   assert.deepEqual(await clock.until(first), ['a']);
   assert.deepEqual(await clock.until(second), ['a', 'b']);
+});
+
+/** A loop over one stream of 1,000 rows, which is more than a page. */
+async function backlog(publishMs: number) {
+  let passes = 0;
+  const made = slowWorld({}, publishMs);
+  const { clock, store, relayOf } = made;
+  const box = outbox(store, { clock });
+  const rows = Array.from({ length: 500 }, () => message('long'));
+  for (let commit = 0; commit < 2; commit += 1) {
+    await store.transact(async (transaction) =>
+      (await box.reserve(transaction, { sequenceKey: 'long' })).add(...rows),
+    );
+  }
+  const bound = (): Promise<number> => {
+    passes += 1;
+    return store.bound();
+  };
+  const end = new AbortController();
+  const run = relayOf({ interval: '30s' }, { ...store, bound }).run(end.signal);
+  const stop = (): Promise<void> => {
+    end.abort();
+    return clock.until(run);
+  };
+  return { ...made, stop, passes: () => passes };
+}
+
+test('the loop publishes later commits of other keys during a backlog, and sets its gauges', async (t) => {
+  const sdk = registerSdk();
+  t.after(() => sdk.close());
+  const { clock, add, texts, stop } = await backlog(100);
+  t.after(stop);
+  await clock.advance(1_000);
+  for (let key = 0; key < 40; key += 1) await add('later', { sequenceKey: `k${key}` });
+  await clock.advance(21_000);
+  assert.equal(texts().filter((text) => text === 'later').length, 40);
+  const age = (await sdk.points()).find(({ name }) => name === 'pubsub_guarantees.outbox.pending.age');
+  assert.ok((age?.value ?? 0) >= 10);
+});
+
+test('the loop publishes a twentieth of a backlog before it reads the backlog again', async (t) => {
+  const { clock, passes, stop } = await backlog(1_000);
+  t.after(stop);
+  await clock.advance(60_000);
+  assert.equal(passes(), 2);
 });

@@ -45,6 +45,8 @@ const PAGES = 400;
 const LEAST_PAGE = 25;
 /** How long a stream is drained before other streams are. */
 const TURN_MS = 10_000;
+/** Each pass reads all due rows. A loop that began anew after every turn would do little else in a large backlog. */
+const READS_PER_PUBLISH = 20;
 /** A row that cannot be read waits for a deployment that can. */
 const UNREADABLE_PAUSE_MS = 600_000;
 /** Rows that leave the selection in one commit. */
@@ -68,12 +70,17 @@ type Stream = {
 /** How far a shard was read. */
 type Reading = { after: string | undefined; lastMs: number };
 
-/** Rejects with STORE_UNAVAILABLE when the store cannot be asked. */
+/**
+ * `isLoop`: the pass leaves the rest of long streams (`hasBacklog`) to the next pass, which sees later commits too. A
+ * deadline would not do that: every pass would end within the first page, which the long stream fills.
+ * Rejects with STORE_UNAVAILABLE when the store cannot be asked.
+ */
 export async function passOver(
   ports: DrainPorts,
   context: PassContext,
-  waiting: Waiting = new Map(),
-): Promise<OutboxSwept> {
+  waiting: Waiting,
+  { isLoop = false } = {},
+): Promise<Readonly<{ swept: OutboxSwept; hasBacklog: boolean }>> {
   const { store, clock, log, retryMaxMs } = ports;
   const { signal, deadline = Infinity } = context;
   const total: Tally<Blocked> = { due: 0, done: 0, failed: 0, isWhole: false, blocked: 0 };
@@ -251,6 +258,7 @@ export async function passOver(
   const unfinished = (): Stream[] =>
     [...streams.values()].filter(({ isCut, sent, upTo }) => isCut && sent < upTo);
   for (let rest = unfinished(); rest.length > 0 && !isOver(); rest = unfinished()) {
+    if (isLoop && total.done * READS_PER_PUBLISH >= total.due) break;
     await inParallel(
       rest.map((stream) => () => relayStream(stream)),
       isOver,
@@ -260,7 +268,7 @@ export async function passOver(
   total.blocked = await store.countBlocked();
   if (total.isWhole) recordPass(total.blocked, Math.max(oldestMs, oldestOf(waiting, readMs)));
   if (bound >= from + STEP_MS) await store.raiseBound(bound);
-  return total;
+  return { swept: total, hasBacklog: unfinished().length > 0 };
 }
 
 /** It is blocked or backs off: its rows need not be seen. */

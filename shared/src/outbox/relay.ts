@@ -201,16 +201,16 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     },
     async sweep(context) {
       checkPass(context);
-      return passOver(ports, context, waiting);
+      return (await passOver(ports, context, waiting)).swept;
     },
     async run(signal) {
       aSignal('signal', signal);
       while (!signal.aborted) {
         let isBehind = false;
         await quietly({}, async () => {
-          const { done, due } = await passOver(ports, { signal }, waiting);
-          // Rows were committed during the pass: others may be waiting already.
-          isBehind = done > due;
+          const { swept, hasBacklog } = await passOver(ports, { signal }, waiting, { isLoop: true });
+          // Where rows were committed during the pass, others may be waiting already.
+          isBehind = hasBacklog || swept.done > swept.due;
         });
         if (!isBehind) await sleep(clock, intervalMs, signal);
       }
