@@ -161,3 +161,32 @@ test('a pass tries each row once, however long it takes, and comes to its end', 
   const { isWhole, failed } = await clock.until(relayOf().sweep({ signal }));
   assert.deepEqual([isWhole, failed, tried.length, new Set(tried).size], [true, 900, 900, 900]);
 });
+
+test('a group of the inbox ends with the deadline of a pass, and the next pass goes on', async () => {
+  const { clock, store, failing, relayOf, texts } = world();
+  const all = Array.from({ length: 9 }, (_, row) => `g.w.${row}`);
+  const rows = all.map((id) => {
+    failing.set(id, [{ milliseconds: 1_000 }]);
+    const bytes = encodeMessage({ ...message(id), data: Buffer.from(id), id, publishTime: new Date(0) });
+    return { id, topic: 'projects/p/topics/t', message: bytes, group: 'g.w' };
+  });
+  await store.transact(async (transaction) => store.writeSlot(transaction, { rows }));
+  const { isWhole } = await clock.until(relayOf().sweep({ signal, deadline: clock.monotonic() + 2_500 }));
+  assert.deepEqual([isWhole, texts()], [false, all.slice(0, 3)]);
+  await clock.until(relayOf().sweep({ signal }));
+  assert.deepEqual(texts(), all);
+});
+
+test('a pass that is stopped while it claims a row gives the lease back', async () => {
+  const { clock, store, add, relayOf, texts } = world();
+  await add('a');
+  const end = new AbortController();
+  const claim: typeof store.claim = (...asked) => {
+    end.abort();
+    return store.claim(...asked);
+  };
+  await clock.until(relayOf({}, { ...store, claim }).sweep({ signal: end.signal }));
+  assert.deepEqual(texts(), []);
+  await clock.until(relayOf().sweep({ signal }));
+  assert.deepEqual(texts(), ['a']);
+});

@@ -121,7 +121,11 @@ export async function passOver(
       failed();
       if (isUnreadable(error)) unreadable.add(id);
     };
-    const how = await attempt(log, { row: id }, fails, () => publishUnordered(ports, id, { signal }));
+    const how = await attempt(log, { row: id }, fails, () =>
+      withinPass(clock, context, ports.leaseMs, (limited) =>
+        publishUnordered(ports, id, { signal: limited }),
+      ),
+    );
     unordered.set(id, how);
     if (how === 'sent') total.done += 1;
     if (how === 'failed') total.failed += 1;

@@ -53,9 +53,11 @@ export async function publishUnordered(
   const { store, clock, leaseMs } = ports;
   const since = momentOf(clock);
   const claimed = await store.claim(id, owner, leaseMs, how);
+  const isExpired = (): boolean => elapsedMs(clock, since) >= leaseMs;
   // Without a lease, or with one that is over: another relay has the row, or may have it.
-  const isOver = (): boolean => signal?.aborted === true || elapsedMs(clock, since) >= leaseMs;
-  if (claimed === undefined || isOver()) return 'left';
+  if (claimed === undefined || isExpired()) return 'left';
+  // After an abort the run publishes nothing, and `setAside` gives the lease back.
+  const isOver = (): boolean => signal?.aborted === true || isExpired();
   const run = await publishRun(ports, claimed.row, claimed, isOver);
   if (run.at === undefined) {
     await (claimed.row.group === undefined ? store.markSent(run.done) : store.remove(run.done));
