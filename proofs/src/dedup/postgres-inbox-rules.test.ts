@@ -8,12 +8,16 @@ import { until } from 'pubsub-guarantees-emulator';
 import { claimed, request } from '../../../shared/src/dedup/contract.ts';
 import { inbox, type InboxOptions } from '../../../shared/src/dedup/inbox.ts';
 import type { InboxHandler } from '../../../shared/src/dedup/inbox-run.ts';
-import type { PostgresInboxOptions, PostgresTransaction } from '../../../shared/src/dedup/postgres-inbox.ts';
+import {
+  migrateInbox,
+  type PostgresInboxOptions,
+  type PostgresTransaction,
+} from '../../../shared/src/dedup/postgres-inbox.ts';
 import { codeOf } from '../../../shared/src/errors.ts';
 import { compose } from '../../../shared/src/handler.ts';
 import { ack, type Outcome } from '../../../shared/src/outcome.ts';
 import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
-import { memoryPublisher } from '../../../shared/src/testing/index.ts';
+import { memoryPublisher, virtualClock } from '../../../shared/src/testing/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
 import { faultyPool, type PostgresFaults } from '../servers/faulty-pool.ts';
@@ -350,3 +354,43 @@ test('a store whose table is not there, or of another version, touches nothing',
     { code: 'STORE_NOT_MIGRATED' },
   );
 });
+
+for (const level of ['repeatable read', 'serializable']) {
+  const options = `-c default_transaction_isolation=${level.replace(' ', '\\ ')}`;
+
+  test(`several processes migrate at once where the default is ${level}`, { skip }, async (t) => {
+    const pool = poolOf({ ...server.config, options });
+    t.after(() => pool.end());
+    const schema = level.replace(' ', '_');
+    const ends = await Promise.allSettled([1, 2, 3, 4].map(() => migrateInbox(pool, { schema })));
+    assert.deepEqual(
+      ends.filter(({ status }) => status === 'rejected'),
+      [],
+    );
+  });
+
+  test(`a claim that loses a race is in progress where the default is ${level}`, { skip }, async (t) => {
+    const pool = poolOf({ ...server.config, options });
+    const winner = await own.pool.connect();
+    t.after(() => winner.release(true));
+    // The store keeps a connection until its clock has moved on.
+    const clock = virtualClock();
+    t.after(() => Promise.all([clock.advance(2_000), pool.end()]));
+    const first = request();
+    await claimed(own.store, first);
+    await winner.query('begin');
+    await winner.query('update inbox.inbox_message set nonce = 1 where key = $1', [first.key]);
+    const commit = async (): Promise<void> => {
+      await until(
+        async () => (await own.pool.query('select 1 from pg_locks where not granted')).rows.length > 0,
+        'the claim waits for the row',
+      );
+      await winner.query('commit');
+    };
+    const [{ kind }] = await Promise.all([
+      own.storeWith({ clock }, pool).claim(request({ key: first.key })),
+      commit(),
+    ]);
+    assert.equal(kind, 'inProgress');
+  });
+}

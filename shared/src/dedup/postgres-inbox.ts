@@ -23,7 +23,7 @@ import {
 } from '../options.ts';
 import type { PostgresOutbox } from '../outbox/postgres.ts';
 import { connectionsOf, jsonOf, type PostgresPool, type Statement } from '../postgres/connection.ts';
-import { isCausedBy, mayRunAgain, translate } from '../postgres/errors.ts';
+import { isCausedBy, isSerializationFailure, mayRunAgain, translate } from '../postgres/errors.ts';
 import { lendTransaction } from '../postgres/lent-transaction.ts';
 import { checkVersion, migrateBy } from '../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../postgres/names.ts';
@@ -71,6 +71,8 @@ export type PostgresInbox = InboxStore<PostgresTransaction> &
 const SCHEMA = 'inbox';
 const MIGRATION_LIMIT_MS = 600_000;
 const PAUSES: Growth = { minMs: 50, maxMs: 2_000 };
+/** A single statement runs at the database's default isolation, where a lost race fails it: it is sent so often at most. */
+const SENDS = 3;
 const BATCH = 1_000;
 const BATCHES = 20;
 /** A process deletes a batch with each of so many claims: twice as many records as it makes. */
@@ -167,7 +169,13 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
     (statement: Statement): Statement =>
     async (what, text, values) => {
       await ready();
-      return statement(what, text, values);
+      for (let number = 1; ; number += 1) {
+        try {
+          return await statement(what, text, values);
+        } catch (error) {
+          if (!isSerializationFailure(error) || number === SENDS) throw error;
+        }
+      }
     };
   const query = guarded(connections.query);
   const documents = postgresDocuments({ schema: s, query, kept: guarded(connections.kept) });

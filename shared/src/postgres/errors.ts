@@ -73,6 +73,10 @@ export const isUnknown = (error: unknown): boolean =>
 /** A statement ran into its `statement_timeout`. */
 export const isTooSlow = (error: unknown): boolean => sqlState(error) === '57014';
 
+/** Of a translated error: above READ COMMITTED, another transaction has written since the statement's snapshot. */
+export const isSerializationFailure = (error: unknown): boolean =>
+  error instanceof TransientError && sqlState(error.cause) === '40001';
+
 function sqlState(error: unknown): string | undefined {
   const code: unknown = error instanceof Error && 'code' in error ? error.code : undefined;
   return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && !/^E[A-Z]{4}$/.test(code)

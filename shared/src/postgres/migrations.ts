@@ -72,7 +72,8 @@ async function tried(
     const connection = await take();
     const { query, release } = connection;
     try {
-      await query('begin', 'begin');
+      // At a higher level the snapshot is older than the lock, and hides what the lock's last holder has migrated.
+      await query('begin', 'begin isolation level read committed');
       await query('migrate', `set local lock_timeout = ${LOCK_MS}`);
       await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [`migrate ${schema}`]);
       await work(connection);
