@@ -63,7 +63,7 @@ function world(stuck: number, good: number) {
     for (let n = 0; n < good; n += 1) await plant(`good ${n}`);
     await clock.advance(60_000);
   };
-  return { clock, ledger, names, calls, planted, round };
+  return { clock, ledger, queue, names, calls, planted, round };
 }
 
 test('forty schedules that no queue answers for do not starve two hundred that it takes', async () => {
@@ -108,4 +108,24 @@ test('schedules that cannot be read are looked at once in a while, and not by ea
     await round();
   }
   assert.equal(looks, 250);
+});
+
+test('a sweep that leaves entries of its last page says that it has not seen all', async () => {
+  const { planted, round } = world(30, 0);
+  await planted();
+  const { due, isWhole } = await round();
+  assert.deepEqual([due, isWhole], [24, false]);
+});
+
+test('the end of a sweep costs no entry an attempt', async () => {
+  const { clock, queue, names, planted, round } = world(0, 80);
+  const create = queue.create.bind(queue);
+  queue.create = async (task, limits) => {
+    const leftMs = (limits?.deadline ?? Infinity) - clock.monotonic();
+    await sleep(clock, Math.min(9_000, leftMs));
+    if (leftMs < 9_000) throw new TransientError('TASK_QUEUE_UNAVAILABLE', 'cut off');
+    return create(task, limits);
+  };
+  await planted();
+  assert.deepEqual([(await round()).failed, (await round()).failed, names.size], [0, 0, 80]);
 });

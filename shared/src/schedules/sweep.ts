@@ -46,12 +46,18 @@ class Refused extends Error {
 const CONCURRENCY = 8;
 const PAGES = 200;
 const LEAST_PAGE = 10;
+/**
+ * No entry is begun so close to the deadline: a call that the deadline cuts off costs its entry an attempt and a longer
+ * pause. Cloud Tasks has 10 s for a call by default.
+ */
+const RESERVE_MS = 15_000;
 /** What cannot be read waits for a deployment. */
 const UNREADABLE_PAUSE_MS = 600_000;
 
 /**
- * Call it every five minutes or more often. Looks at the entries of `context.consumer`, to the end or until the
- * context's deadline. Rejects with `STORE_UNAVAILABLE` when the store cannot be asked.
+ * Call it every five minutes or more often. Looks at the entries of `context.consumer`, to the end or until 15 s before
+ * the context's deadline, and for half of its time at least.
+ * Rejects with `STORE_UNAVAILABLE` when the store cannot be asked.
  *
  * @example
  * const sweep = sweepSchedules(firestoreLedger(firestore), queue);
@@ -128,7 +134,9 @@ export function sweepSchedules(
   return async (context) => {
     sweepContext('context', context);
     const total: Total = { due: 0, done: 0, failed: 0, isWhole: false, refused: 0 };
-    const isOver = (): boolean => clock.monotonic() >= context.deadline || context.signal.aborted;
+    const startUntil = Math.max(context.deadline - RESERVE_MS, (clock.monotonic() + context.deadline) / 2);
+    const isOver = (): boolean => clock.monotonic() >= startUntil || context.signal.aborted;
+    let listed = 0;
     /** How far each shard was read; those that were read to their end are not in it. */
     const open = new Map<number, string | undefined>();
     for (let shard = 0; shard < ledger.shards; shard += 1) open.set(shard, undefined);
@@ -141,13 +149,14 @@ export function sweepSchedules(
       );
       // What was not tried for longest comes first, whatever its shard.
       const items = pages.flatMap(([, page]) => page.items).toSorted((one, other) => one.dueMs - other.dueMs);
+      listed += items.length;
       await forEachAtMost(CONCURRENCY, items, (item) => look(item, context, total), isOver);
       for (const [shard, { next }] of pages) {
         if (next === undefined) open.delete(shard);
         else open.set(shard, next);
       }
     } while (open.size > 0 && !isOver());
-    total.isWhole = open.size === 0;
+    total.isWhole = open.size === 0 && total.due === listed;
     if (isMeasured()) {
       const pending = await ledger.pending(context.consumer);
       gauge('pendingSchedules', pending, { [ATTR.consumer]: context.consumer });
