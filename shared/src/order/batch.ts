@@ -119,7 +119,7 @@ function runEntry(
   host: Delivery | Visit,
 ): Promise<Ran> {
   const { delivery, held } = entry;
-  return host.within(() =>
+  return withinHost(host, payloads, () =>
     runUnderLease(clock, lease, lost, sourceOf(entry), host.context, async (inner) => {
       if (held === undefined) return host.next(delivery.message, inner);
       // Decoded inside the run: bytes that no reader understands are a failure of their number like any other.
@@ -129,6 +129,13 @@ function runEntry(
     }),
   );
 }
+
+/** A host outlives the messages that run in it: their payloads count as its bytes in flight only while they run. */
+const withinHost = (
+  host: Delivery | Visit,
+  payloads: Ports['payloads'],
+  run: () => Promise<Ran>,
+): Promise<Ran> => host.within(() => payloads?.duringPart?.(run) ?? run());
 
 const sourceOf = ({ delivery, held }: Entry): string => delivery?.context.source ?? held?.source ?? '';
 
@@ -154,7 +161,7 @@ async function ended(
     entry.held === undefined
       ? Promise.resolve(entry.delivery.message)
       : loadHeld(ports.payloads, ref, entry.held);
-  const ran = await host.within(() =>
+  const ran = await withinHost(host, ports.payloads, () =>
     runUnderLease(ports.clock, lease, lost, sourceOf(entry), host.context, async (inner: Context) => {
       const poison = await message();
       assertInTime(ports.clock, inner);

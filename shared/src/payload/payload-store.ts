@@ -37,6 +37,11 @@ export type PayloadStore = Readonly<{
    */
   get(ref: PayloadRef): Promise<Uint8Array>;
   /**
+   * Only for a store that counts loaded bytes (`payloadsThatFit`). Calls `work` once and settles as it does; what `work`
+   * has loaded counts no longer after that.
+   */
+  duringPart?<Result>(work: () => Promise<Result>): Promise<Result>;
+  /**
    * The purpose of the content is fulfilled, for good. The content is removable `GRACE_MS` later, the mark itself
    * `KEEP_MS` later, so that a task that runs again finds the mark. Idempotent; for unknown content it does nothing.
    */

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { jsonLog, silent } from '../log.ts';
+import { orderedDelivery } from '../order/index.ts';
+import { memoryStreams } from '../order/memory.ts';
+import { ack } from '../outcome.ts';
 import { memoryPayloads } from '../payload/memory.ts';
+import { aContext, aMessage } from '../testing/deliveries.ts';
 import { virtualClock } from '../testing/index.ts';
 import { bytesFor, bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
 
@@ -95,4 +99,43 @@ test('the memory of a default instance has room for five of the largest messages
   const mebibyte = 1_048_576;
   assert.equal(Math.floor(bytesFor(512 * mebibyte) / mebibyte), 70);
   assert.equal(bytesFor(128 * mebibyte), 14 * mebibyte);
+});
+
+/** Number 1, with a body of one byte, hosts three held messages of 2 MiB. Answers whether a request fitted beside each. */
+async function fitsBesideHeld(limit: number): Promise<boolean[]> {
+  const clock = virtualClock();
+  const of = room(limit);
+  const payloads = payloadsThatFit(memoryPayloads({ clock }), of);
+  const fitted: boolean[] = [];
+  const handle = orderedDelivery(memoryStreams({ clock }), { clock, payloads }).middleware(async () => {
+    fitted.push(await of.during(async () => of.take(1)));
+    return ack();
+  });
+  for (const sequence of ['2', '3', '4', '1']) {
+    const message = {
+      ...aMessage(sequence),
+      attributes: { sequenceKey: 'k', sequence },
+      data: Buffer.alloc(2 << 20),
+    };
+    await clock.until(of.during(async () => of.take(1) && handle(message, aContext(clock))));
+  }
+  assert.deepEqual([request(of, 1).took, request(of, limit - 1, 1).took], [[true], [true, false]]);
+  return fitted;
+}
+
+test('the payload of a held message is given back when the message has run', async () => {
+  assert.deepEqual(await fitsBesideHeld(3 << 20), [true, true, true, true]);
+});
+
+test('a held message above the limit runs where its host is alone, and keeps others out', async () => {
+  assert.deepEqual(await fitsBesideHeld(100), [true, false, false, false]);
+});
+
+test('work that outlives its request takes nothing, for nothing would give it back', async () => {
+  const of = room(100);
+  const ended = Promise.withResolvers<void>();
+  const { late } = await of.during(async () => ({ late: ended.promise.then(() => of.take(100)) }));
+  ended.resolve();
+  await late;
+  assert.deepEqual(request(of, 1).took, [true]);
 });

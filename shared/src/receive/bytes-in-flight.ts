@@ -28,6 +28,8 @@ const LARGEST_BYTES = 14 * MIB;
 export type BytesInFlight = Readonly<{
   /** Runs the work of one request. What it takes is given back when the result settles. */
   during<Result>(work: () => Promise<Result>): Promise<Result>;
+  /** Runs a part of the calling request. What the part takes counts as the request's until the part settles. */
+  duringPart<Result>(work: () => Promise<Result>): Promise<Result>;
   /** For the request whose work calls it. False: there is no room, and nothing is taken. Outside any: always true. */
   take(bytes: number): boolean;
 }>;
@@ -55,6 +57,9 @@ export function bytesFor(memoryBytes: number): number {
   return Math.max(LARGEST_BYTES, Math.floor((memoryBytes - BASE_BYTES) / FACTOR));
 }
 
+/** What a request, or a part of it, has taken. `request.own` is the sum over the request and its parts. */
+type Share = { readonly request: { own: number }; bytes: number; isOver: boolean };
+
 /** A line of the log for the first refusal, and then one a minute at most: refusals come in bursts. */
 const LINE_EVERY_MS = 60_000;
 
@@ -73,7 +78,7 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
     capability: required(text),
   });
   const { limit, clock = systemClock(), log = consoleLog(), capability } = options;
-  const requests = new AsyncLocalStorage<{ own: number }>();
+  const shares = new AsyncLocalStorage<Share>();
   let total = 0;
   let refused = 0;
   let saidAt = -Infinity;
@@ -95,20 +100,32 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
     return false;
   };
 
+  const withShare = async <Result>(
+    request: Share['request'],
+    work: () => Promise<Result>,
+  ): Promise<Result> => {
+    const share: Share = { request, bytes: 0, isOver: false };
+    try {
+      return await shares.run(share, work);
+    } finally {
+      total -= share.bytes;
+      request.own -= share.bytes;
+      share.isOver = true;
+    }
+  };
+
   return {
-    async during(work) {
-      const request = { own: 0 };
-      try {
-        return await requests.run(request, work);
-      } finally {
-        total -= request.own;
-        request.own = 0;
-      }
+    during: (work) => withShare({ own: 0 }, work),
+    duringPart(work) {
+      const share = shares.getStore();
+      return share === undefined ? work() : withShare(share.request, work);
     },
     take(bytes) {
-      const request = requests.getStore();
-      if (request === undefined) return true;
+      const share = shares.getStore();
+      if (share === undefined || share.isOver) return true;
+      const { request } = share;
       if (total > request.own && total + bytes > limit) return refuse(bytes);
+      share.bytes += bytes;
       request.own += bytes;
       total += bytes;
       return true;
@@ -126,6 +143,7 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
 export function payloadsThatFit(payloads: PayloadStore, room: BytesInFlight): PayloadStore {
   return {
     ...payloads,
+    duringPart: (work) => room.duringPart(work),
     async get(ref) {
       if (!room.take(ref.bytes)) {
         throw new TransientError(
