@@ -20,7 +20,7 @@ export async function withSilenceLimit(
   const silence = Promise.withResolvers<never>();
   const listen = () =>
     clock.after(ANSWER_MS, () => {
-      const text = `the transaction was not withSilenceLimit within ${ANSWER_MS} ms; whether it was done is not known`;
+      const text = `the transaction was not answered within ${ANSWER_MS} ms; whether it was done is not known`;
       silence.reject(storeUnavailable(text));
     });
   let cancel = listen();
