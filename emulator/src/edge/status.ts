@@ -3,13 +3,18 @@ import { status } from '@grpc/grpc-js';
 
 /** A character takes up to nine bytes in a header, and HTTP/2 peers refuse headers of more than 64 KiB. */
 const MAX_CHARACTERS = 4_000;
+/** A text of this size stays whole, so that it can name a document, whose name may have 6 KiB. */
+const WHOLE_BYTES = 8_000;
 
 /**
  * Makes a text that quotes a request safe to send with a status. @grpc/grpc-js throws on half of a surrogate pair, which a
  * shortened quotation may hold, and that ends the process.
  */
 export const fitForHeader = (text: string): string =>
-  (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS)}…` : text).toWellFormed();
+  (text.length > MAX_CHARACTERS && Buffer.byteLength(text) > WHOLE_BYTES
+    ? `${text.slice(0, MAX_CHARACTERS)}…`
+    : text
+  ).toWellFormed();
 
 /** An error that a method answers: `code` is a gRPC status, as in `status.NOT_FOUND`. */
 export class StatusError extends Error {
