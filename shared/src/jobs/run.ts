@@ -68,6 +68,8 @@ export type Run = Readonly<{
   renewed(sent: Moment): void;
   /** The job was taken over, cancelled, or the process ends. */
   abort(reason: Abort): void;
+  /** Its handler has not returned, also after an abort. False from its `runTimeout` on, because some never return. */
+  isWorking(): boolean;
   /** Never rejects. */
   ended: Promise<RunEnd>;
 }>;
@@ -101,6 +103,7 @@ export function startRun<Tx>(
   let sent = claimSent;
   let phase: 'running' | 'committing' | 'over' = 'running';
   let hasAnswered = false;
+  let worksUntilMs = clock.monotonic() + settings.maxRunMs;
   let opened: Promise<JobTransaction<Tx>> | undefined;
 
   const isExpired = (): boolean => elapsedMs(clock, sent) >= leaseMs;
@@ -225,6 +228,7 @@ export function startRun<Tx>(
       if (handler === undefined) throw noHandler(job);
       return handler(job, contextWith(log));
     });
+    void working.then(() => (worksUntilMs = -Infinity));
     const first = await Promise.race([working, aborted.promise]);
     // After a stall the handler's answer may be read before the timer of its deadline.
     return first === 'aborted' || guard.isAborted() ? afterAbort(working) : finish(first);
@@ -245,6 +249,7 @@ export function startRun<Tx>(
     held,
     leaseMs,
     renewAtMs: () => (phase === 'running' && !guard.isAborted() ? sent.monotonicMs + leaseMs / 3 : Infinity),
+    isWorking: () => clock.monotonic() < worksUntilMs,
     confirmedMs: () => sent.monotonicMs,
     renewed(moment) {
       sent = moment;

@@ -300,6 +300,27 @@ test('T19: a wake-up that overtakes the reply to an empty claim causes another c
   await running.stop();
 });
 
+test('a suspect whose handler outlives its run keeps other suspects away until its runTimeout', async () => {
+  const started: string[] = [];
+  const { clock, table, other, enqueue, running } = world(
+    ({ id }) => {
+      started.push(id);
+      return never();
+    },
+    { concurrency: 2 },
+  );
+  await clock.advance(50);
+  await enqueue({}, {});
+  for (const [id, record] of table.jobs) table.jobs.set(id, { ...record, crashes: 1 });
+  await clock.advance(2_000);
+  await other.cancel(started[0]!);
+  await clock.advance(590_000);
+  assert.equal(started.length, 1);
+  await clock.advance(20_000);
+  assert.equal(started.length, 2);
+  await clock.until(running.stop());
+});
+
 test('T21: a worker that is stopped claims no more, lets runs end in their grace, and releases the others', async () => {
   const ended: unknown[] = [];
   const { clock, table, enqueue, ends, running } = world(

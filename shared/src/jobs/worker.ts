@@ -100,6 +100,8 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   const unsettled = new Map<string, Readonly<{ job: ClaimedJob; ending: Ending }>>();
   const stopped = new AbortController();
   const stopAsked = new AbortController();
+  /** Its handler may ignore an abort, and end the process after its run has ended. */
+  let lastSuspect: Run | undefined;
   let calls = 0;
   let claimAtMs = clock.monotonic();
   /** A reason to claim has come since the last call was sent: that call may not have seen it. */
@@ -152,6 +154,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
     const handler = Object.hasOwn(role.handle, job.kind) ? role.handle[job.kind] : undefined;
     const run = startRun({ store, clock, log, random }, job, sent, { ...role, handler });
     runs.add(run);
+    if (job.crashes > 0) lastSuspect = run;
     measureStart(job);
     const startedMs = clock.monotonic();
     void run.ended.then((end) => {
@@ -198,7 +201,8 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
   const claimQuery = (): ClaimQuery | undefined => {
     const limit = concurrency - runs.size;
     if (isStopping || limit <= 0 || clock.monotonic() < claimAtMs) return undefined;
-    const suspects = [...runs].filter(({ job }) => job.crashes > 0).length;
+    const suspects = new Set([...runs].filter(({ job }) => job.crashes > 0));
+    if (lastSuspect?.isWorking()) suspects.add(lastSuspect);
     return {
       roles: [...settings.roles].map(([role, { leaseMs, limits }]) => ({
         role,
@@ -206,7 +210,7 @@ export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: 
         ...(limits !== undefined && { limits }),
       })),
       limit,
-      suspect: rules.asksForSuspect(suspects),
+      suspect: rules.asksForSuspect(suspects.size),
       ageingMs: settings.ageingMs,
     };
   };
