@@ -326,6 +326,17 @@ test('what counts no more is deleted, and nothing else', { skip }, async () => {
   assert.deepEqual(new Set(rows.map(({ key }) => key)), new Set([keys[1], keys[3]]));
 });
 
+test('a record of a later version is not deleted, whatever its times say', { skip }, async () => {
+  const { store } = bank();
+  const { held } = await claimed(store, request());
+  const { key } = held.request;
+  await own.pool.query('update inbox.inbox_message set v = 2, since_ms = 0, expires_ms = 0 where key = $1', [
+    key,
+  ]);
+  await store.tidy();
+  assert.equal((await store.claim(request({ key }))).kind, 'unrecognised');
+});
+
 test('a record takes its place among the expired with its claim, and no renewal or completion moves it', {
   skip,
 }, async () => {

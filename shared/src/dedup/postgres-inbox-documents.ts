@@ -110,10 +110,13 @@ export const completionStatement = (s: string, setting: string): string =>
       and current_setting('${setting}', true) = $4
     returning 'true' as answer`;
 
-/** What does not count any more, and some of it: `$1` records. A claim counts for its lease, what is done for its retention. */
+/**
+ * Deletes at most `$1` records that count no more. A claim counts for its lease, what is done for its retention. A record of
+ * another version stays: only that version knows how long it counts.
+ */
 export const tidyStatement = (s: string): string =>
   `with x as (delete from ${s}.inbox_message where key = any (array(select key from ${s}.inbox_message
-      where expires_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint
+      where expires_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint and v = ${VERSION}
         and since_ms + case state when ${DONE} then retention_ms else lease_ms end
           < floor(extract(epoch from statement_timestamp()) * 1000)::bigint
       order by expires_ms limit $1 for update skip locked)) returning 1) select count(*)::text as answer from x`;
