@@ -127,10 +127,12 @@ for (const how of ['permanent', 'refused'] as const) {
   });
 }
 
-test('a blocked stream with more rows than a pass has time for delays no other stream', async () => {
+test('a blocked stream with more rows than a pass has time for starves no stream of its shard', async () => {
   const { clock, add, texts, relayOf, store } = await blocked('permanent', 3_000);
   await clock.advance(1_000);
-  await add('other', { sequenceKey: 'other' });
+  // Shards are chosen by random epochs: of so many streams, some share the shard of the blocked one.
+  const others = Array.from({ length: 100 }, (_, n) => `other ${n}`);
+  for (const other of others) await add(other, { sequenceKey: other });
   // A store that takes a second for each page: a pass of three seconds sees few of them.
   const { pending } = store;
   Object.assign(store, {
@@ -139,12 +141,11 @@ test('a blocked stream with more rows than a pass has time for delays no other s
       return pending(...asked);
     },
   });
-  // Three pages of 25 rows in each of 16 shards leave the selection with a pass: 1,200 of 3,000, less where the names
-  // of the rows, which are random, are unevenly spread.
-  for (let pass = 0; pass < 5 && texts().length === 0; pass += 1) {
+  // A page of 25 rows and two of 400 leave the selection with each pass: 825 of 3,000.
+  for (let pass = 0; pass < 5; pass += 1) {
     await clock.until(relayOf().sweep({ signal, deadline: clock.monotonic() + 3_000 }));
   }
-  assert.deepEqual(texts(), ['other']);
+  assert.deepEqual(texts().toSorted(), others.toSorted());
 });
 
 test('a pass tries each row once, however long it takes, and comes to its end', async () => {

@@ -218,10 +218,11 @@ export async function passOver(
   let bound = Infinity;
   let readMs = 0;
   let startMs: number | undefined;
-  const limit = Math.max(Math.ceil(PAGES / store.shards), LEAST_PAGE);
   const open = new Map<number, Reading>();
   for (let shard = 0; shard < store.shards; shard += 1) open.set(shard, { after: undefined, lastMs: from });
   do {
+    // A stream's rows are in one shard: when the others are read to their end, it gets their share.
+    const limit = Math.max(Math.ceil(PAGES / open.size), LEAST_PAGE);
     const pages = await Promise.all(
       [...open].map(
         async ([shard, { after }]) => [shard, await store.pending(shard, from, after, limit)] as const,
