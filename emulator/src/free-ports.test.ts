@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
@@ -16,4 +17,16 @@ test('servers can listen on them, and no system hands them out by itself', async
     t.after(() => server.close());
     await once(server, 'listening');
   }
+});
+
+test('another process is not given a port whose server has not started yet', async () => {
+  const port = await freePort();
+  // The first draw of the other process is that very port.
+  const program = `
+    const { freePort } = await import(${JSON.stringify(new URL('./free-ports.ts', import.meta.url))});
+    const [random, draws] = [Math.random, [${(port - 20_000 + 0.5) / 12_000}]];
+    Math.random = () => draws.pop() ?? random();
+    process.stdout.write(String(await freePort()));`;
+  const other = Number(execFileSync(process.execPath, ['--input-type=module', '--eval', program]));
+  assert.ok(other >= 20_000 && other !== port, `${other} beside ${port}`);
 });
