@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, readdirSync, realpathSync } from 'node:fs';
+import { chownSync, closeSync, existsSync, openSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -113,20 +113,26 @@ export async function startPostgres(
     unix_socket_directories: '',
     // A killed process loses nothing that the kernel has: only a power failure would.
     fsync: 'off',
-    log_min_messages: 'panic',
+    log_min_messages: 'fatal',
     max_connections: '200',
     ...settings,
   }).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
 
+  const logFile = join(directory, 'postgres.log');
   const start = async (): Promise<ChildProcess> => {
+    const log = openSync(logFile, 'w');
     // A group of its own, out of the reach of Ctrl-C. Its children end when they notice that it is gone.
     const child = spawn(join(folder, 'postgres'), ['-D', data, ...flags], {
-      stdio: ['ignore', 'ignore', 'ignore'],
+      stdio: ['ignore', 'ignore', log],
       detached: true,
       cwd: directory,
       ...account,
     });
-    await answering(child, config);
+    closeSync(log);
+    await answering(child, config).catch((cause: unknown) => {
+      const said = readFileSync(logFile, 'utf8').trim().split('\n').at(-1);
+      throw new Error(`postgres ended at its start on port ${port}: ${said}`, { cause });
+    });
     return child;
   };
   let server = await start();
@@ -167,7 +173,7 @@ export async function startPostgres(
 export async function answering(server: ChildProcess, address: PostgresAddress): Promise<void> {
   while (!(await takesQueries(address))) {
     if (server.exitCode !== null || server.signalCode !== null)
-      throw new Error('postgres ended at its start');
+      throw new Error(`${server.spawnfile} ended at its start`);
     await pause(50);
   }
 }
