@@ -55,3 +55,16 @@ test('a handler is aborted as soon as a checkpoint finds its lease gone', async 
   assert.equal(kindOf(await clock.until(first)), 'retry LEASE_LOST');
   assert.ok(abortedAt <= 2_000, `${abortedAt} ms`);
 });
+
+test('a checkpoint that is planned after its batch has ended leaves the last answer to the release', async () => {
+  const { clock, worker, state } = bench();
+  const { deliver } = worker({ callMs: 100, handler: () => sleep(clock, 1_100).then(() => ack()) });
+  const answers = [deliver(1)];
+  await clock.advance(250);
+  answers.push(deliver(3));
+  // Another process holds a message: the checkpoint is refused, and planned again.
+  await clock.until(worker().deliver(4));
+  const kinds = (await clock.until(Promise.all(answers))).map(kindOf);
+  // On a function the instance may be frozen now.
+  assert.deepEqual([kinds, state().last, state().lease], [['ack handled', 'ack held'], 1, null]);
+});

@@ -262,9 +262,9 @@ const situations: Readonly<Record<string, readonly [Given, object]>> = {
     { waiting: [2], closedForMs: 0 },
     { holds: [2], answers: ['2 ack held'], readyAt: null, gapAt: 0 },
   ],
-  'a checkpoint holds what has waited, and counts what has run': [
-    { state: { lease: { ...MINE, to: 9 } }, ran: [1], waiting: [4], isRunning: true },
-    { holds: [4], answers: ['1 ack handled', '4 ack held'], last: 1 },
+  'a checkpoint holds what has waited, counts what has run, and answers all but the last of its batch': [
+    { state: { lease: { ...MINE, to: 9 } }, ran: [1, 2], waiting: [4], isRunning: true },
+    { holds: [4], answers: ['1 ack handled', '4 ack held'], last: 2 },
   ],
   'a checkpoint that finds its lease lost makes the stream due with the next number that it holds': [
     { state: { ...GAP }, held: [3], ran: [], waiting: [1], isRunning: true },

@@ -44,9 +44,10 @@ function settleOwned(situation: Situation, draft: Draft, progress: Progress): Ne
     situation.nowMs,
   );
   draft.drained = fresh.length;
+  // The batch may have ended while its checkpoint was reading: an answer is left for the commit that releases the lease.
   for (const { entry, outcome } of progress.done) {
-    if (entry.delivery !== undefined && entry.delivery !== running?.host)
-      answer(draft, entry.delivery, outcome);
+    if (entry.delivery !== running?.host && entry !== running?.entries.at(-1))
+      answerEntry(draft, entry, outcome);
   }
   const { end } = progress;
   if (running !== undefined || end === undefined) return undefined;

@@ -10,7 +10,8 @@
  *             with that one, or when something has waited for a second, which is then held.
  *   running   entered when the commit has started a batch (batch.ts). It ends with the batch, and is interrupted by
  *             the checkpoint alone: once something has waited for a second, a commit beside the handler holds it, and
- *             counts what has run. A checkpoint starts nothing, changes no lease and never answers the batch's host.
+ *             counts what has run. A checkpoint starts nothing, changes no lease and never answers the batch's host
+ *             or its last number.
  *
  * The loop lives only while something waits for an answer, so that it needs no time after a response: on a function an
  * instance may be frozen then, and would take a lease with it.
