@@ -113,12 +113,20 @@ export function visit(
   refuse: (error: unknown) => void,
 ): Visit {
   const { context, clock } = parts;
+  // A commit of unknown outcome may be recognised after the answer, and its batch still names this visit as its host.
+  let isAnswered = false;
   return {
     ...hostParts(parts),
-    isOver: () => context.signal.aborted || clock.monotonic() >= context.deadline,
+    isOver: () => isAnswered || context.signal.aborted || clock.monotonic() >= context.deadline,
     context,
-    answer,
-    refuse,
+    answer(end) {
+      isAnswered = true;
+      answer(end);
+    },
+    refuse(error) {
+      isAnswered = true;
+      refuse(error);
+    },
   };
 }
 
