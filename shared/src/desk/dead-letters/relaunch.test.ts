@@ -245,3 +245,19 @@ test('a cancel of the same millisecond as its schedule stays open, and force sen
   await world.run('dead-letters relaunch', { ...ALL, force: true });
   assert.partialDeepStrictEqual(await world.ask('schedules show', { key: 'k' }), { state: 'cancelled' });
 });
+
+test('force lets a message win a tie only where the dry run has shown the tie', async () => {
+  const world = deskWorld();
+  await world.publish('dead', 'a', OLD);
+  const draft = await world.ask('dead-letters relaunch', { ...ALL, force: true });
+  await world.publish('shop', 'b', { ...OLD, ...NEW });
+  assert.equal((await world.apply(draft)).items[0]!.note, 'its class is now tied');
+  assert.deepEqual(world.returned(), []);
+});
+
+test('the reason of a dead letter does not hide its tie from a dry run with force', async () => {
+  const world = deskWorld();
+  await world.publish('dead', 'a', { ...OLD, deadLetterReason: 'TASK_TOO_LARGE' });
+  await world.publish('shop', 'b', { ...OLD, ...NEW });
+  assert.equal(await classOf(world, { force: true }), 'tied');
+});

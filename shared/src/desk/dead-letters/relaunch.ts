@@ -117,7 +117,9 @@ async function judge(
   const hasDelay = (message.attributes[ATTRIBUTE.delay] ?? '0') !== '0';
   if (hasDelay && options.delay === undefined) return { class: 'delayed-again' };
   const isAltered = letter.edits.length > 0 || (hasDelay && options.delay === 'drop');
-  return byReason === undefined || isAltered ? expected : { class: byReason, note: letter.reason };
+  // With `force` a tie replaces a schedule, so the operator must see it under its own name.
+  if (byReason === undefined || isAltered || expected.class === 'tied') return expected;
+  return { class: byReason, note: letter.reason };
 }
 
 /** What a relaunch would come to now. A store that does not answer makes it `unknown`; the plan asks again before it sends. */
@@ -196,8 +198,9 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
     const message = await messageOf(desk.records, letter);
     const isUnordered = item.class === 'unordered';
     const now = await judge(desk, letter, message, input, isUnordered);
+    const isUnseenTie = now.class === 'tied' && item.class !== 'tied';
     // In a repeat, a duplicate is this plan's own first publish.
-    if (!isIncluded(now, input) && !(isRepeat && now.class === 'duplicate')) {
+    if (isUnseenTie || (!isIncluded(now, input) && !(isRepeat && now.class === 'duplicate'))) {
       if (isRepeat) await update(desk, stored, { state: 'open' });
       return changed(`its class is now ${now.class}`);
     }
