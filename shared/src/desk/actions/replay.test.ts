@@ -100,3 +100,9 @@ test('one dead letter stands for one of several equal messages', async () => {
   await world.run('dead-letters relaunch', { consumer: 'shop' });
   assert.equal(world.effects.length, 3);
 });
+
+test('an invalid message does not replace the schedule before it in its batch', async () => {
+  const world = await afterBatch([SCHEDULE, { attributes: { scheduleKey: 'k', deliverAt: 'soon' } }]);
+  assert.deepEqual(classesOf(await world.apply(await world.dryRun())), ['invalid', 'runs']);
+  assert.match(await world.schedule(), /2030-02-01/);
+});

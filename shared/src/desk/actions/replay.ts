@@ -5,7 +5,7 @@
  * plan. So the plan publishes exactly what the dry run has shown, and the subscription lives only as long as the dry run.
  */
 import { forEachAtMost } from '../../async/pool.ts';
-import { ATTRIBUTE } from '../../attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../../attributes.ts';
 import { refused } from '../../errors.ts';
 import { hashOf } from '../../hash.ts';
 import type { Message } from '../../message.ts';
@@ -24,6 +24,7 @@ import {
   type Receipt,
   send,
   verdictOn,
+  whyInvalid,
   withFixedDelay,
 } from '../dead-letters/resend.ts';
 import { create, readMessage, storeParts } from '../core/stored-messages.ts';
@@ -83,25 +84,28 @@ async function judge(
   return judged(expected.class, expected.note);
 }
 
+/** `dueMs` of a cancel is its publish time. */
+type OfSchedule = Candidate & Readonly<{ dueMs: number }>;
+
 /**
- * Of the messages of one scheduleKey and one millisecond only the last is sent: the ledger orders them by message IDs, and a
- * replay gives them new ones. `add` answers the candidates that are left out; the others stay `undecided` until all are read.
+ * Answers the included ones, and leaves out each whose successor was published by its due time. A schedule that is overdue
+ * would fire before the plan sends its cancel. And within one millisecond the ledger orders by message IDs, which a replay
+ * does not keep.
  */
-function lastOfEachTie() {
-  const lasts = new Map<string, Candidate>();
-  const undecided = new Set<Candidate>();
-  const add = (candidate: Candidate): readonly Candidate[] => {
-    const tie = `${candidate.orderingKey} ${candidate.rank}`;
-    const other = lasts.get(tie);
-    const [earlier, last] = other && byPlace(other, candidate) > 0 ? [candidate, other] : [other, candidate];
-    lasts.set(tie, last);
-    if (candidate.isIncluded) undecided.add(candidate);
-    const leftOut = candidate.isIncluded ? [] : [candidate];
-    if (earlier && undecided.delete(earlier))
-      leftOut.push({ ...earlier, class: 'replaced', isIncluded: false });
-    return leftOut;
-  };
-  return { add, undecided };
+function* withoutReplaced(all: readonly OfSchedule[]): Generator<Candidate> {
+  const successors = new Map<string | undefined, Candidate>();
+  for (const one of all.toSorted(byPlace).toReversed()) {
+    const isReplaced = (successors.get(one.orderingKey)?.rank ?? Infinity) <= one.dueMs;
+    successors.set(one.orderingKey, one);
+    if (one.isIncluded) yield isReplaced ? { ...one, class: 'replaced', isIncluded: false } : one;
+  }
+}
+
+/** Undefined for a message that changes no schedule, which an invalid one never does. */
+function dueMsOf(message: Message): number | undefined {
+  if (whyInvalid(message) !== undefined) return undefined;
+  const { scheduleKey, deliverAtMs = 0 } = parseDeliveryOptions(message);
+  return scheduleKey === undefined ? undefined : Math.max(deliverAtMs, placeOf(message).rank ?? 0);
 }
 
 export const replay = kind<typeof PARAMETERS, Receipt>({
@@ -123,7 +127,7 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
     const seen = new Set<string>();
     const matched = new Set<string>();
     const isFirstMatch = (id: string): boolean => matched.size < matched.add(id).size;
-    const schedules = lastOfEachTie();
+    const schedules: OfSchedule[] = [];
     let bytes = 0;
     for await (const batch of desk.retained(receiver, `replay-${plan}`, period)) {
       const candidates: Candidate[] = [];
@@ -135,9 +139,9 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         const judged = await judge(run, receiver, message, isFirstMatch);
         const list = (version: string): void => {
           const candidate = { id, version, consumer, ...judged, ...placeOf(message) };
-          candidates.push(
-            ...(ATTRIBUTE.scheduleKey in message.attributes ? schedules.add(candidate) : [candidate]),
-          );
+          const dueMs = dueMsOf(message);
+          if (dueMs !== undefined) schedules.push({ ...candidate, dueMs });
+          if (dueMs === undefined || !judged.isIncluded) candidates.push(candidate);
         };
         if (!judged.isIncluded) return list('');
         const owner = {
@@ -151,10 +155,11 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         list(stored.parts.length === 0 ? IN_ONE_RECORD : '');
       });
       yield* candidates;
+      const missing = schedules.filter(({ isIncluded }) => isIncluded);
       // The draft refuses so many as soon as it sees them.
-      if (schedules.undecided.size > MOST_ITEMS) break;
+      if (missing.length > MOST_ITEMS) return yield* missing;
     }
-    yield* schedules.undecided;
+    yield* withoutReplaced(schedules);
     remark(`The dry run read ${seen.size} messages that pass the filter of the subscription.`);
     remark('Pub/Sub does not say that a period is complete: repeat the dry run when this plan is done.');
     remark(

@@ -159,3 +159,23 @@ for (const hasFired of [false, true]) {
     );
   });
 }
+
+test('a replay delivers a missed schedule only if it was due before its publisher cancelled or replaced it', async () => {
+  const world = scheduling();
+  const { clock, desk, published } = world;
+  const from = new Date(clock.now()).toISOString();
+  for (const [scheduleKey, delay] of Object.entries({ cancelled: '3600', replaced: '3600', due: '10' }))
+    await world.publish('missed', scheduleKey, { scheduleKey, delay });
+  await clock.advance(60_000);
+  await world.publish('missed', 'replacement', { scheduleKey: 'replaced', delay: '60' });
+  for (const scheduleKey of ['cancelled', 'due'])
+    await world.publish('missed', '', { scheduleKey, cancel: 'true' });
+  await clock.advance(DAY_MS);
+  Object.assign(desk, {
+    async *retained() {
+      yield published.toReversed();
+    },
+  });
+  await world.run('replay', { consumer: 'shop', from, to: new Date(clock.now()).toISOString() });
+  assert.deepEqual(world.delivered.map(({ data }) => data).toSorted(), ['due', 'replacement']);
+});
