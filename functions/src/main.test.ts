@@ -47,6 +47,14 @@ test('a function that is led to an emulator which no client can reach does not s
   assert.match(err, /^cannot start: PUBSUB_EMULATOR_HOST is "::1:21000"; accepted: host:port[^\n]+\n$/);
 });
 
+test('a function that enforces its windows does not start where one is broken', async () => {
+  const env = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead' };
+  const broken = { CHECK_WINDOWS: 'enforce', PUBLISHER_REPEATS_WITHIN: '9d' };
+  const { code, err } = await start('dedup', { ...env, ...broken, METADATA_SERVER_DETECTION: 'none' });
+  assert.equal(code, 1);
+  assert.match(err, /^cannot start: CHECK_WINDOWS is "enforce".*REPEAT_OUTLIVES_RECORDS/);
+});
+
 test('an unknown target does not start, and the known ones are named', async () => {
   const { code, err } = await start('nonsense', { GOOGLE_CLOUD_PROJECT: 'p' });
   assert.equal(code, 1);

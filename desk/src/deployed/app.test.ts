@@ -111,7 +111,10 @@ test('no request without a valid assertion reaches a store', async (t) => {
   };
   const { send, asked } = setUp();
   for (const [name, headers] of Object.entries(forgeries)) {
-    for (const path of PATHS) assert.equal((await send(path, { headers })).status, 401, `${name} at ${path}`);
+    for (const path of PATHS) {
+      for (const method of ['GET', 'POST'])
+        assert.equal((await send(path, { method, headers })).status, 401, `${name}: ${method} ${path}`);
+    }
   }
   assert.deepEqual(asked, []);
   assert.equal((await send('/health')).status, 200);
@@ -119,7 +122,9 @@ test('no request without a valid assertion reaches a store', async (t) => {
   assert.match(await page.text(), /on-call@example\.com \(editor\)/);
   assert.match(page.headers.get('content-security-policy') ?? '', /frame-ancestors 'none'/);
   assert.notDeepEqual(asked, []);
-  t.diagnostic(`refused ${Object.keys(forgeries).length} forgeries at ${PATHS.length} paths each`);
+  t.diagnostic(
+    `refused ${Object.keys(forgeries).length} forgeries at ${PATHS.length} paths each, by GET and POST`,
+  );
 });
 
 test('no change from another site or under another host reaches a store', async (t) => {
@@ -160,6 +165,11 @@ test('an address decides the role before its domain, and a domain only for the a
   assert.equal(await roleOf({ email: 'team@example.com', hd: 'example.com' }), 'operator');
   assert.equal(await roleOf({ email: 'Guest@example.com', hd: 'example.com' }), 'viewer');
   assert.equal(await roleOf({ email: 'team@example.com' }), 'viewer');
+});
+
+test('an unsigned header does not raise the role of a valid assertion', async () => {
+  const unsigned = { 'x-goog-authenticated-user-email': 'accounts.google.com:on-call@example.com' };
+  assert.equal(await setUp().change({ ...(await signed({ email: 'guest@example.com' })), ...unsigned }), 403);
 });
 
 test('a desk is read-only unless it is told otherwise, also for an editor', async () => {

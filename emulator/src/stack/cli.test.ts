@@ -41,6 +41,15 @@ for (const [args, says] of REFUSED) {
   });
 }
 
+test('prints the address of the desk, whose first page publishes and moves the clock', async (t) => {
+  const stack = run(t, ['--toolkit', '--port-base', String(await freeBase())]);
+  const printed = () => /the desk, for your browser: (\S+)/.exec(stack.out())?.[1];
+  await until(() => printed() !== undefined, 'the address is printed');
+  const page = await (await fetch(printed()!)).text();
+  for (const action of ['publish', 'clock/advance'])
+    assert.ok(page.includes(`action="/desk/${action}"`), action);
+});
+
 test('names a port that is taken', async (t) => {
   const base = await freeBase();
   const holder = createServer().listen(base + 3, '127.0.0.1');
