@@ -5,7 +5,7 @@
  * plan. So the plan publishes exactly what the dry run has shown, and the subscription lives only as long as the dry run.
  */
 import { forEachAtMost } from '../../async/pool.ts';
-import { ATTRIBUTE, parseDeliveryOptions } from '../../attributes.ts';
+import { ATTRIBUTE } from '../../attributes.ts';
 import { refused } from '../../errors.ts';
 import { hashOf } from '../../hash.ts';
 import type { Message } from '../../message.ts';
@@ -14,7 +14,6 @@ import { deadLetterId, findDeadLetter, nameByContent } from '../dead-letters/dea
 import type { DescribedFunction } from '../core/description.ts';
 import { functionOf, notPossible } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { byPlace, MOST_ITEMS } from '../plans/draft.ts';
 import { type Candidate, changed, kind, type Run } from '../plans/kind.ts';
 import {
   asRepeatable,
@@ -22,9 +21,9 @@ import {
   forecast,
   placeOf,
   type Receipt,
+  scheduleOf,
   send,
   verdictOn,
-  whyInvalid,
   withFixedDelay,
 } from '../dead-letters/resend.ts';
 import { create, readMessage, storeParts } from '../core/stored-messages.ts';
@@ -84,30 +83,6 @@ async function judge(
   return judged(expected.class, expected.note);
 }
 
-/** `dueMs` of a cancel is its publish time. */
-type OfSchedule = Candidate & Readonly<{ dueMs: number }>;
-
-/**
- * Answers the included ones, and leaves out each whose successor was published by its due time. A schedule that is overdue
- * would fire before the plan sends its cancel. And within one millisecond the ledger orders by message IDs, which a replay
- * does not keep.
- */
-function* withoutReplaced(all: readonly OfSchedule[]): Generator<Candidate> {
-  const successors = new Map<string | undefined, Candidate>();
-  for (const one of all.toSorted(byPlace).toReversed()) {
-    const isReplaced = (successors.get(one.orderingKey)?.rank ?? Infinity) <= one.dueMs;
-    successors.set(one.orderingKey, one);
-    if (one.isIncluded) yield isReplaced ? { ...one, class: 'replaced', isIncluded: false } : one;
-  }
-}
-
-/** Undefined for a message that changes no schedule, which an invalid one never does. */
-function dueMsOf(message: Message): number | undefined {
-  if (whyInvalid(message) !== undefined) return undefined;
-  const { scheduleKey, deliverAtMs = 0 } = parseDeliveryOptions(message);
-  return scheduleKey === undefined ? undefined : Math.max(deliverAtMs, placeOf(message).rank ?? 0);
-}
-
 export const replay = kind<typeof PARAMETERS, Receipt>({
   name: 'replay',
   title: 'Replay a period',
@@ -127,7 +102,6 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
     const seen = new Set<string>();
     const matched = new Set<string>();
     const isFirstMatch = (id: string): boolean => matched.size < matched.add(id).size;
-    const schedules: OfSchedule[] = [];
     let bytes = 0;
     for await (const batch of desk.retained(receiver, `replay-${plan}`, period)) {
       const candidates: Candidate[] = [];
@@ -138,10 +112,8 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         const message = withFixedDelay(asRepeatable(retained, dedupIdOf(retained, receiver)));
         const judged = await judge(run, receiver, message, isFirstMatch);
         const list = (version: string): void => {
-          const candidate = { id, version, consumer, ...judged, ...placeOf(message) };
-          const dueMs = dueMsOf(message);
-          if (dueMs !== undefined) schedules.push({ ...candidate, dueMs });
-          if (dueMs === undefined || !judged.isIncluded) candidates.push(candidate);
+          const place = { ...placeOf(message), ...scheduleOf(consumer, message, true) };
+          candidates.push({ id, version, consumer, ...judged, ...place });
         };
         if (!judged.isIncluded) return list('');
         const owner = {
@@ -155,11 +127,7 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         list(stored.parts.length === 0 ? IN_ONE_RECORD : '');
       });
       yield* candidates;
-      const missing = schedules.filter(({ isIncluded }) => isIncluded);
-      // The draft refuses so many as soon as it sees them.
-      if (missing.length > MOST_ITEMS) return yield* missing;
     }
-    yield* withoutReplaced(schedules);
     remark(`The dry run read ${seen.size} messages that pass the filter of the subscription.`);
     remark('Pub/Sub does not say that a period is complete: repeat the dry run when this plan is done.');
     remark(

@@ -179,3 +179,24 @@ test('a replay delivers a missed schedule only if it was due before its publishe
   await world.run('replay', { consumer: 'shop', from, to: new Date(clock.now()).toISOString() });
   assert.deepEqual(world.delivered.map(({ data }) => data).toSorted(), ['due', 'replacement']);
 });
+
+test('a relaunch delivers a dead schedule only if it was due before its publisher cancelled or replaced it', async () => {
+  const world = scheduling();
+  const ago = (days: number): string => new Date(world.clock.now() - days * DAY_MS).toISOString();
+  for (const [scheduleKey, days] of Object.entries({ cancelled: 1, replaced: 1, due: 3 }))
+    await world.publish('dead', scheduleKey, {
+      scheduleKey,
+      deliverAt: ago(days),
+      originPublishTime: ago(4),
+    });
+  const originPublishTime = ago(2);
+  await world.publish('dead', 'replacement', {
+    scheduleKey: 'replaced',
+    deliverAt: ago(1),
+    originPublishTime,
+  });
+  for (const scheduleKey of ['cancelled', 'due'])
+    await world.publish('dead', '', { scheduleKey, cancel: 'true', originPublishTime });
+  await world.run('dead-letters relaunch', { consumer: 'shop' });
+  assert.deepEqual(world.delivered.map(({ data }) => data).toSorted(), ['due', 'replacement']);
+});

@@ -12,7 +12,16 @@ import type { Message } from '../../message.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, failed, kind } from '../plans/kind.ts';
-import { FORECASTS, forecast, placeOf, type Receipt, send, verdictOn, withFixedDelay } from './resend.ts';
+import {
+  FORECASTS,
+  forecast,
+  placeOf,
+  type Receipt,
+  scheduleOf,
+  send,
+  verdictOn,
+  withFixedDelay,
+} from './resend.ts';
 import { link } from '../core/view.ts';
 import { changedSince, OF_DEAD_LETTERS, update } from './changes.ts';
 import { type DeadLetter, findDeadLetter, messageOf, readDeadLetter } from './dead-letter.ts';
@@ -173,14 +182,15 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
     candidatesOf(desk.records, ['open'], input, async (letter) => {
       const message = await messageOf(desk.records, letter);
       const judged = await dryRun(desk, letter, message, input);
-      if (!isIncluded(judged, input)) return { ...judged, isIncluded: false };
+      const place = { ...placeOf(message), ...scheduleOf(letter.consumer, message, false) };
+      if (!isIncluded(judged, input)) return { ...judged, ...place, isIncluded: false };
       const { topic, receiver } = routeOf(desk, letter, input);
       const reach =
         topic === receiver?.returnTopic ? `${letter.consumer} alone` : 'every subscription of that topic';
       remark(`It publishes to ${topic}, which reaches ${reach}.`);
       return {
         ...judged,
-        ...placeOf(message),
+        ...place,
         isIncluded: true,
         ...(receiver && { consumer: receiver.consumer }),
       };

@@ -82,6 +82,19 @@ export function placeOf(message: Message): Pick<Candidate, 'rank' | 'messageId' 
   return { rank: firstPublishMs(message), messageId: message.id, orderingKey: key && hashOf(key) };
 }
 
+/** Nothing for a message that changes no schedule, which an invalid one never does. */
+export function scheduleOf(
+  consumer: string,
+  message: Message,
+  hasFirstId: boolean,
+): Pick<Candidate, 'schedule'> {
+  if (whyInvalid(message) !== undefined) return {};
+  const { scheduleKey, deliverAtMs = 0 } = parseDeliveryOptions(withFixedDelay(message));
+  if (scheduleKey === undefined) return {};
+  const dueMs = Math.max(deliverAtMs, firstPublishMs(message));
+  return { schedule: { name: hashOf(consumer, scheduleKey), dueMs, hasFirstId } };
+}
+
 /** Where a function records that it has a message, and what it records. */
 type Trace =
   | Readonly<{ in: 'ledger'; id: string; atMs: number; isCancel: boolean; dedupId: string | undefined }>

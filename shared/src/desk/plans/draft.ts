@@ -69,10 +69,18 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
   const remarks = new Set<string>();
   const classes = new Map<string, { name: string; isIncluded: boolean; count: number }>();
   const listed: Candidate[] = [];
+  const list = (candidate: Candidate): void => {
+    const { class: name, isIncluded } = candidate;
+    const tally = classes.get(name) ?? { name, isIncluded, count: 0 };
+    classes.set(name, tally);
+    tally.count += 1;
+    if (isIncluded || tally.count <= MOST_EXCLUDED) listed.push(candidate);
+  };
+  const ofSchedules: Candidate[] = [];
   // A list that changes while it is read may show an item twice.
   const included = new Set<string>();
   for await (const candidate of kind.candidates({ desk, plan, input }, (text) => remarks.add(text))) {
-    const { id, class: name, isIncluded } = candidate;
+    const { id, isIncluded } = candidate;
     if (included.has(id)) continue;
     if ((isIncluded && included.size === MOST_ITEMS) || desk.clock.monotonic() > deadline) {
       const limit = `a plan takes ${MOST_ITEMS} items, and its dry run ${DRY_RUN_MS / 60_000} minutes`;
@@ -82,19 +90,34 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
       );
       break;
     }
-    const tally = classes.get(name) ?? { name, isIncluded, count: 0 };
-    classes.set(name, tally);
-    tally.count += 1;
     if (isIncluded) included.add(id);
-    if (isIncluded || tally.count <= MOST_EXCLUDED) listed.push(candidate);
+    if (candidate.schedule === undefined) list(candidate);
+    else ofSchedules.push(candidate);
   }
+  for (const candidate of excludeReplaced(ofSchedules)) list(candidate);
   return { listed, classes: [...classes.values()], remarks: [...remarks] };
+}
+
+/**
+ * Excludes each message whose successor was published by its due time. An overdue schedule would fire before the plan sends
+ * its cancel. And within one millisecond the ledger orders by message IDs, which a second publish does not keep.
+ */
+function excludeReplaced(ofSchedules: readonly Candidate[]): readonly Candidate[] {
+  const successorMs = new Map<string, number>();
+  const latestFirst = ofSchedules.toSorted(byPlace).toReversed();
+  return latestFirst.map((candidate) => {
+    const { schedule, rank = 0, isIncluded } = candidate;
+    if (schedule === undefined) return candidate;
+    const nextMs = successorMs.get(schedule.name) ?? Infinity;
+    successorMs.set(schedule.name, rank);
+    const isReplaced = nextMs <= schedule.dueMs && (nextMs > rank || schedule.hasFirstId);
+    return isIncluded && isReplaced ? { ...candidate, class: 'replaced', isIncluded: false } : candidate;
+  });
 }
 
 const placeOf = ({ rank = 0, messageId = '' }: Candidate) => ({ atMs: rank, id: messageId });
 
-export const byPlace = (one: Candidate, other: Candidate): number =>
-  compareVersions(placeOf(one), placeOf(other));
+const byPlace = (one: Candidate, other: Candidate): number => compareVersions(placeOf(one), placeOf(other));
 
 const itemOf = ({ id, version, class: name, orderingKey, note, isIncluded }: Candidate): Item => ({
   id,

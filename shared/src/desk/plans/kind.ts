@@ -15,6 +15,12 @@ export type Candidate = Omit<Item, 'status' | 'sent'> &
     rank?: number;
     /** Decides between equal ranks: messages of one batch have one publish time. */
     messageId?: string;
+    /**
+     * Of a message with a scheduleKey: which schedule it changes, and when it was due; a cancel is due when it is published.
+     * The draft gives it the class `replaced` where the next message of that schedule was published by then.
+     * Within one millisecond only the IDs of the first publish say which is the next (`hasFirstId`).
+     */
+    schedule?: Readonly<{ name: string; dueMs: number; hasFirstId: boolean }>;
   }>;
 
 export type Outcome = Readonly<{ status: 'done' | 'failed' | 'unknown' | 'changed'; note?: string }>;
