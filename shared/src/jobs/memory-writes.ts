@@ -51,12 +51,13 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   };
 
   /** Waits while another transaction is writing the key. */
-  const lock = async (staged: Staged, key: string): Promise<void> => {
+  const lock = async (tx: MemoryJobTransaction, key: string): Promise<void> => {
+    const staged = stagedIn(tx);
     if (staged.unlock.has(key)) return;
     for (let held = table.locks.get(key); held !== undefined; held = table.locks.get(key)) {
       await held;
-      // Another write of this transaction may have waited beside this one.
-      if (staged.unlock.has(key)) return;
+      // The transaction may have ended meanwhile, or another of its writes may have waited beside this one.
+      if (stagedIn(tx).unlock.has(key)) return;
     }
     const { promise, resolve } = Promise.withResolvers<void>();
     table.locks.set(key, promise);
@@ -73,10 +74,11 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     return record;
   };
 
-  const writeOne = async (staged: Staged, job: CheckedJob): Promise<Enqueued> => {
+  const writeOne = async (tx: MemoryJobTransaction, job: CheckedJob): Promise<Enqueued> => {
+    const staged = stagedIn(tx);
     if (job.key === undefined) return { kind: 'enqueued', id: String(put(staged, job, undefined).id) };
     const key = keyHash(job.key);
-    await lock(staged, key);
+    await lock(tx, key);
     const fingerprint = fingerprintOf(job);
     const found = staged.keys.get(key) ?? table.keys.get(key);
     if (found === undefined || (found.expiresMs ?? Infinity) <= clock.now()) {
@@ -121,14 +123,14 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     },
     async write(tx, jobs) {
       const checked = checkJobs(jobs);
-      const staged = stagedIn(tx);
+      stagedIn(tx);
       // In the order of keys, so that two batches never wait for each other.
       const sorted = [...checked.entries()].toSorted(([, one], [, other]) =>
         (one.key ?? '') < (other.key ?? '') ? -1 : 1,
       );
       return network('write', async () => {
         const answers: Enqueued[] = [];
-        for (const [index, job] of sorted) answers[index] = await writeOne(staged, job);
+        for (const [index, job] of sorted) answers[index] = await writeOne(tx, job);
         return answers;
       });
     },

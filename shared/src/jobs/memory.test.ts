@@ -27,3 +27,18 @@ test('rows are dropped from a list that is longer than a call has arguments', ()
   const rows = Array.from({ length: 300_000 }, (_, n) => n);
   assert.deepEqual([drop(rows, (n) => n < 2), rows.length, rows[0]], [2, 299_998, 2]);
 });
+
+test('a transaction that ends while it waits for a key leaves the key unlocked', async () => {
+  const table = memoryJobTable();
+  const store = memoryJobs({ clock: virtualClock(), table });
+  const jobs = [{ role: 'r', kind: 'k', payload: 1, key: 'a' }];
+  const held = { id: '1', token: '1' };
+  const [first, second] = [await store.begin(held), await store.begin(held)];
+  await store.write(first.tx, jobs);
+  const waiting = store.write(second.tx, jobs);
+  await second.rollback();
+  await first.rollback();
+  await Promise.allSettled([waiting]);
+  assert.equal(table.locks.size, 0);
+  assert.equal((await store.submit(jobs))[0]?.kind, 'enqueued');
+});
