@@ -53,6 +53,23 @@ function suite(): void {
     assert.equal((await claim({})).claimed.length, 1);
   });
 
+  test('T15: a completion that fails to serialize is not refused, and is settled when it is sent again', async () => {
+    await migrate(pool, { schema: 'strict' });
+    // The exchange fails, and so does the settlement alone. A rollback does not take back a sequence.
+    await pool.query(`create sequence strict.sent;
+      create function strict.fail() returns trigger language plpgsql as $$ begin
+        if nextval('strict.sent') <= 2 then raise serialization_failure; end if; return old; end $$;
+      create trigger fail before delete on strict.job for each row execute function strict.fail()`);
+    const store = postgresJobs(pool, { schema: 'strict' });
+    await store.submit([{ role: 'r', kind: 'k', payload: 1 }]);
+    const claim = { roles: [{ role: 'r', leaseMs: 30_000 }], limit: 1, suspect: true, ageingMs: 0 };
+    const { claimed } = await store.exchange('w', 1, { ...NOTHING, claim });
+    const settle = claimed.map((held) => ({ held, ending: { kind: 'done' } as const }));
+    await assert.rejects(store.exchange('w', 2, { ...NOTHING, settle }), { code: 'TRANSACTION_CONTENTION' });
+    const { settled } = await store.exchange('w', 3, { ...NOTHING, settle });
+    assert.deepEqual(settled, [{ kind: 'settled', state: 'done' }]);
+  });
+
   test('a role that is named twice is granted once', async () => {
     await pool.query('create role twice');
     await migrate(pool, { grants: { twice: ['a', 'a'] } });

@@ -1,7 +1,7 @@
 /**
  * The exchange of a worker over Postgres: one call of a function for all of it, part by part where the database refuses that.
  */
-import { isUnknown } from '../postgres/errors.ts';
+import { isSerializationFailure, isUnknown } from '../postgres/errors.ts';
 import { jsonOf, type Statement } from '../postgres/connection.ts';
 import { STRICT_MS } from './decide.ts';
 import type { ClaimedJob, JobState } from './job.ts';
@@ -96,7 +96,8 @@ export function exchanging(ports: ExchangePorts): Talk {
     try {
       return await again(settlement, TRIES);
     } catch (error) {
-      if (isUnknown(error)) throw error;
+      // A failure to serialize says nothing against the settlement: the worker sends it again.
+      if (isUnknown(error) || isSerializationFailure(error)) throw error;
       return { kind: 'refused', error };
     }
   };
