@@ -70,6 +70,27 @@ function suite(): void {
     assert.deepEqual(settled, [{ kind: 'settled', state: 'done' }]);
   });
 
+  test('T2: an exchange that fails after its commit claims no second time', async (t) => {
+    const other = connect(t, {});
+    const client = await other.connect();
+    const send = client.query.bind(client);
+    const cancelled = Object.assign(new Error('statement timeout'), { code: '57014' });
+    // The question about a settlement that met no run is a statement of its own.
+    t.mock.method(client, 'query', (text: string, values: unknown[]) =>
+      text.includes('job_log') ? Promise.reject(cancelled) : send(text, values),
+    );
+    client.release();
+    const store = postgresJobs(other);
+    await store.submit([1, 2].map((payload) => ({ role: 'committed', kind: 'k', payload })));
+    const claim = { roles: [{ role: 'committed', leaseMs: 30_000 }], limit: 1, suspect: true, ageingMs: 0 };
+    const settle = [{ held: { id: '1', token: '1' }, ending: { kind: 'done' } as const }];
+    const known = await store.exchange('committed', 1, { renew: [], settle, claim }).then(
+      ({ claimed }) => claimed,
+      () => store.adopt('committed', 1),
+    );
+    assert.deepEqual([known.length, (await postgresJobs(pool).look('committed')).running], [1, 1]);
+  });
+
   test('a role that is named twice is granted once', async () => {
     await pool.query('create role twice');
     await migrate(pool, { grants: { twice: ['a', 'a'] } });

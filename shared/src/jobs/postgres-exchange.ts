@@ -20,6 +20,9 @@ export type ExchangePorts = Readonly<{
 
 export type Talk = (owner: string, call: number, what: Exchange) => Promise<ExchangeAnswer>;
 
+/** The settlements that met their run, by their place in the question. */
+type Met = readonly Readonly<{ n: number; state: JobState }>[];
+
 /** A settlement meets its job while a cancellation changes it at most so often in a row. */
 const TRIES = 5;
 
@@ -28,7 +31,7 @@ export function exchanging(ports: ExchangePorts): Talk {
   const text = `select renewed, settled, claimed
     from ${schema}.exchange_jobs($1, $2, $3, $4, $5, $6, $7, $8, $9)`;
 
-  const once: Talk = async (owner, call, { renew, settle, claim }) => {
+  const once = async (owner: string, call: number, { renew, settle, claim }: Exchange) => {
     const asked = claim === undefined ? undefined : levels.next(claim);
     const limited = (claim?.roles ?? []).flatMap(({ role, limits }) =>
       limits ? limitLine(role, limits) : [],
@@ -58,7 +61,7 @@ export function exchanging(ports: ExchangePorts): Talk {
           missing: { kind: 'lost' },
         },
       ),
-      settled: await settledOf(settle, jsonOf(row, 'settled'), TRIES),
+      settled: jsonOf<Met>(row, 'settled'),
       claimed,
     };
   };
@@ -66,7 +69,7 @@ export function exchanging(ports: ExchangePorts): Talk {
   /** Those that met no running row of theirs are asked about: they may have been settled before. */
   const settledOf = async (
     settle: readonly Settlement[],
-    found: readonly Readonly<{ n: number; state: JobState }>[],
+    found: Met,
     tries: number,
   ): Promise<readonly Settled[]> => {
     const answers: Settled[] = [];
@@ -103,8 +106,9 @@ export function exchanging(ports: ExchangePorts): Talk {
   };
 
   return async (owner, call, what) => {
+    let answer: Awaited<ReturnType<typeof once>>;
     try {
-      return await once(owner, call, what);
+      answer = await once(owner, call, what);
     } catch (error) {
       // A definite error of one part has undone all: each alone, so that the culprit alone fails.
       if (isUnknown(error) || what.settle.length === 0) throw error;
@@ -112,6 +116,8 @@ export function exchanging(ports: ExchangePorts): Talk {
       for (const settlement of what.settle) settled.push(await alone(settlement));
       return { ...(await once(owner, call, { ...what, settle: [] })), settled };
     }
+    // The claim is committed. After an error from here on the worker asks what it took.
+    return { ...answer, settled: await settledOf(what.settle, answer.settled, TRIES) };
   };
 }
 
