@@ -109,8 +109,8 @@ export const JOB_LIMITS = {
   batch: 10_000,
 } as const;
 
-const DEFAULT_PRIORITY: Priority = 5;
-const DEFAULT_ATTEMPTS = 3;
+export const DEFAULT_PRIORITY: Priority = 5;
+export const DEFAULT_ATTEMPTS = 3;
 /** Runs that may end with their process before the job is dead, whatever `maxAttempts` says. */
 export const MOST_CRASHES = 3;
 

@@ -8,7 +8,7 @@
  * State: 0 ready, 1 running, 2 waiting. `enqueue_jobs` is what every writer calls, in whatever language.
  */
 import { quote } from '../postgres/names.ts';
-import { JOB_LIMITS } from './job.ts';
+import { DEFAULT_ATTEMPTS, DEFAULT_PRIORITY, JOB_LIMITS } from './job.ts';
 
 /** Tables of this version, and of the next one, are understood. */
 export const TABLES_VERSION = 4;
@@ -141,9 +141,9 @@ begin
   select array_agg(row(j.n, nextval('${s}.job_id_seq'), j.role, j.kind, j.payload,
       case when j.key is not null then sha256(convert_to(j.key, 'UTF8')) end,
       case when j.key is not null then sha256(convert_to(concat_ws(E'\\n', j.role, j.kind, j.payload::text), 'UTF8')) end,
-      coalesce(j.priority, 5),
+      coalesce(j.priority, ${DEFAULT_PRIORITY}),
       greatest(coalesce(j.at, clock_timestamp() + coalesce(j.after_ms, 0) * interval '1 ms'), clock_timestamp()),
-      coalesce(j.max_attempts, 3), j.traceparent, j.limit_key)::${s}.new_job order by j.n)
+      coalesce(j.max_attempts, ${DEFAULT_ATTEMPTS}), j.traceparent, j.limit_key)::${s}.new_job order by j.n)
     into items
     from (select e.ordinality::integer as n, r.* from jsonb_array_elements(jobs) with ordinality e,
       lateral (select (e.value->>'role') as role, (e.value->>'kind') as kind, (e.value->'payload') as payload,

@@ -7,7 +7,15 @@ import { type Connection, jsonOf, type Statement } from '../postgres/connection.
 import { isUnknown, translate } from '../postgres/errors.ts';
 import { lendTransaction } from '../postgres/lent-transaction.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
-import { type CheckedJob, checkJobs, type Completion, type Enqueued, type JobState } from './job.ts';
+import {
+  type CheckedJob,
+  checkJobs,
+  type Completion,
+  DEFAULT_ATTEMPTS,
+  DEFAULT_PRIORITY,
+  type Enqueued,
+  type JobState,
+} from './job.ts';
 import {
   type HeldJob,
   type JobOutboxOf,
@@ -123,16 +131,16 @@ export async function writeJobs(
   return answers;
 }
 
-/** As `enqueue_jobs` reads it. */
+/** As `enqueue_jobs` reads it. Defaults are left out, because the server parses each number twice. */
 export const lineOf = (job: CheckedJob) => ({
   role: job.role,
   kind: job.kind,
   payload: job.payload,
   key: job.key,
   limit_key: job.limitKey,
-  priority: job.priority,
+  priority: job.priority === DEFAULT_PRIORITY ? undefined : job.priority,
   at: job.atMs === undefined ? undefined : new Date(job.atMs).toISOString(),
-  after_ms: job.delayMs,
-  max_attempts: job.maxAttempts,
+  after_ms: job.delayMs === 0 ? undefined : job.delayMs,
+  max_attempts: job.maxAttempts === DEFAULT_ATTEMPTS ? undefined : job.maxAttempts,
   traceparent: job.traceparent,
 });
