@@ -61,6 +61,17 @@ if (binaries === undefined) {
     const count = async (text: string, values: unknown[] = []): Promise<number> =>
       Number((await pool.query<{ count: string }>(text, values)).rows[0]?.count);
 
+    test('T11: a token is above that of a claim which the database has lost', async () => {
+      await enqueue(job('failover'));
+      await pool.query(`create table before_claim as select * from jobs.job where role = 'failover'`);
+      const [lost] = await claim(open(), 'failover');
+      await pool.query(
+        `delete from jobs.job where role = 'failover'; insert into jobs.job overriding system value table before_claim`,
+      );
+      const [again] = await claim(open(), 'failover');
+      assert.ok(lost && again && again.id === lost.id && BigInt(again.token) > BigInt(lost.token));
+    });
+
     test('T18: what commits behind the bound of the claims is found by the next one that looks at everything', async () => {
       // Every claim is slow by this clock.
       let nowMs = 0;

@@ -14,7 +14,7 @@ import type { Candidate, Kind } from './kind.ts';
 import { countsOf, type Item, itemWrites, type Plan, planWrite } from './plan.ts';
 
 /** A driver keeps all items of a plan in memory, and reads them again with each sweep. */
-export const MOST_ITEMS = 10_000;
+const MOST_ITEMS = 10_000;
 /** Further excluded items of a class are counted and not listed. */
 const MOST_EXCLUDED = 200;
 /** Below the 300 s that Cloud Run gives a request by default. */
