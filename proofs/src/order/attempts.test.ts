@@ -8,7 +8,7 @@ import { codeOf, inProgressElsewhere, storeUnavailable, TransientError } from '.
 import type { Handler, Middleware } from '../../../shared/src/handler.ts';
 import { ack, type Outcome, retry } from '../../../shared/src/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
-import { bench, REF } from './bench.ts';
+import { bench, kindOf, REF } from './bench.ts';
 
 const failed = (): Outcome => retry(new Error('its handler failed'));
 /** Failures that say nothing about the message. */
@@ -138,4 +138,28 @@ test('a stream that is resumed, or goes on behind what was skipped, gets all its
   assert.deepEqual([state().blocked, state().attempts, runs.at(-1)], [null, 1, '2:a']);
   await sweeps();
   assert.deepEqual([state().blocked !== null, state().last], [true, 1]);
+});
+
+test('W9: an aborted run is no attempt, also where its handler throws an error of its own', async () => {
+  const { clock, worker, runs, state } = bench();
+  const { deliver, sweep } = worker({
+    handler: async (_, { signal }) => {
+      await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
+      throw new Error('the request was aborted');
+    },
+  });
+  assert.equal(kindOf(await clock.until(deliver(1))), 'ack held');
+  await clock.advance(1_000);
+  await clock.until(sweep());
+  assert.deepEqual([runs.length, state().last, state().attempts, state().lease], [2, 0, 0, null]);
+});
+
+test('W11: a failure counts once, whatever becomes of its commit and of the read behind it', async () => {
+  for (const kind of ['reply lost', 'repeated', 'refused'] as const) {
+    const { clock, worker, runs, state } = bench();
+    const faults = { 'commit 2': { kind }, 'read 2': { kind: 'refused' } } as const;
+    const { deliver } = worker({ handler: inTurn(failed), faults });
+    assert.equal(kindOf(await clock.until(deliver(1))), 'ack held', kind);
+    assert.deepEqual([runs.length, state().attempts], [1, 1], kind);
+  }
 });

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
 import { compose, type Handler } from '../../../shared/src/handler.ts';
 import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
@@ -130,6 +130,21 @@ test('a pause that is not a number, or is infinite, keeps no failure from being 
     assert.equal(kindOf(await deliver(1)), 'ack held');
     assert.deepEqual([state().attempts, heldNumbers()], [1, [1]]);
     assert.ok(Number.isSafeInteger(state().nextTryAt), `${state().nextTryAt}`);
+  }
+});
+
+test('a handler that asks for a pause without end gets ten years, and one that asks for no time gets the usual one', async () => {
+  const tenYearsMs = 315_360_000_000;
+  const busy = (retryAfterMs: number): Outcome => retry(new TransientError('BUSY', 'busy', { retryAfterMs }));
+  for (const [outcome, pauseMs] of [
+    [busy(Number.NaN), 1_000],
+    [busy(-5), 1_000],
+    [busy(Infinity), tenYearsMs],
+    [retry(new Error('not yet'), '99999999d'), tenYearsMs],
+  ] as const) {
+    const { clock, worker, state } = bench();
+    assert.equal(kindOf(await worker({ handler: async () => outcome }).deliver(1)), 'ack held');
+    assert.deepEqual([state().nextTryAt, state().readyAt], Array(2).fill(clock.now() + pauseMs));
   }
 });
 

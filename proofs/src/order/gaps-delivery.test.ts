@@ -173,6 +173,24 @@ test('a next message that fails behind a gap that is over is no gap', async () =
   assert.deepEqual([state().last, state().attempts, state().skipped], [1, 2, []]);
 });
 
+test('a stream whose next message has come and fails waits for no number, in whatever order the others come', async () => {
+  for (const order of [
+    [1, 2, 3],
+    [3, 1, 2],
+    [1, 3, 2],
+    [1, 2, 4, 3],
+  ]) {
+    const { worker, store, state } = bench();
+    const { deliver } = worker({
+      handler: async ({ attributes }) =>
+        attributes['sequence'] === '2' ? Promise.reject(new Error('down')) : ack(),
+    });
+    for (const number of order) await deliver(number);
+    // The sweep takes what it reports as an old gap from the streams that wait.
+    assert.deepEqual([state().attempts, await store.count(CONSUMER, 'waiting')], [1, 0], String(order));
+  }
+});
+
 test('gaps of more streams than one page holds are all handled', async () => {
   const { clock, worker, state } = bench({ onGap: 'skip', gap: { timeout: '1m' } });
   const { deliver, sweep } = worker({ handler: async () => ack() });

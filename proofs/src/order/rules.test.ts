@@ -263,6 +263,19 @@ test('P8: held messages that cannot be read refuse the delivery, and nothing is 
   }
 });
 
+test('a document that cannot be read refuses its messages: none runs, and none is held', async () => {
+  const { clock, worker, runs, heldNumbers } = bench();
+  await worker().deliver(1);
+  const unreadable = (store: Store): Store => ({
+    ...store,
+    read: () => Promise.reject(new TransientError('UNREADABLE_STATE', 'written by another program')),
+  });
+  const { deliver } = worker({ wrap: unreadable });
+  for (const number of [1, 2, 3])
+    assert.equal(kindOf(await clock.until(deliver(number))), 'retry UNREADABLE_STATE');
+  assert.deepEqual([runs, heldNumbers()], [['1:a'], []]);
+});
+
 test('P9: a batch that begins with a held message runs in the time of a delivery further back in the batch', async () => {
   const { clock, worker, runs, contexts, state } = bench();
   await worker({ handler: failing('1', 1, () => retry(inProgressElsewhere('busy'))) }).deliver(1);
