@@ -76,3 +76,19 @@ test('a gap comes with the commands that fill it from a file or skip it', async 
   assert.match((await run(world, 'streams show k')).printed, /streams fill k .*--number=1 --data=FILE/);
   assert.match((await run(world, 'streams repair k')).printed, /streams fill k .*\n.*streams skip k/);
 });
+
+test('the printed commands lead from skipped conflicts of dedupId to one run of each', async () => {
+  const world = deskWorld();
+  for (const key of ['a', 'b'])
+    for (const sequence of ['1', '2'])
+      await world.publish('shop', key + sequence, { sequenceKey: key, sequence, dedupId: key });
+  await world.run('streams skip', { state: 'blocked' });
+  let { printed } = await run(world, 'dead-letters relaunch --consumer shop --unordered');
+  for (const hint of ['Give each a new dedupId', 'Relaunch them', 'Send them without their numbers']) {
+    const [, command] = new RegExp(`${hint}: .* desk (.*)`).exec(printed) ?? assert.fail(printed);
+    ({ printed } = await run(world, command!));
+    const [, apply] = /desk (plans apply .*)/.exec(printed) ?? [];
+    if (apply !== undefined) ({ printed } = await run(world, apply));
+  }
+  assert.deepEqual(world.effects.toSorted(), ['a1', 'a2', 'b1', 'b2']);
+});

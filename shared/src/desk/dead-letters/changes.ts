@@ -1,13 +1,14 @@
 /** The plans that change a stored dead letter and publish nothing: edit, discard and restore. */
-import { ATTRIBUTE } from '../../attributes.ts';
+import { ATTRIBUTE, without } from '../../attributes.ts';
 import { refusedAs, storeUnavailable } from '../../errors.ts';
-import { byteLength } from '../../message.ts';
+import { hashOf } from '../../hash.ts';
+import { byteLength, type Message } from '../../message.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, kind, type Outcome, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import type { Stored } from '../core/records.ts';
-import { whyInvalid } from './resend.ts';
+import { DEDUP_CONFLICT_NOTE, forecast, whyInvalid } from './resend.ts';
 import { link } from '../core/view.ts';
 import {
   applyEdit,
@@ -43,12 +44,12 @@ export const changedSince = (stored: Stored<DeadLetter> | undefined): Outcome =>
 async function change(
   { desk, plan }: Run<unknown>,
   item: Item,
-  fields: (letter: DeadLetter) => Partial<DeadLetter>,
+  fields: (letter: DeadLetter) => Partial<DeadLetter> | Promise<Partial<DeadLetter>>,
 ): Promise<Outcome> {
   const stored = await findDeadLetter(desk.records, item.id);
   if (stored?.value.plan === plan) return DONE;
   if (stored?.version !== item.version) return changedSince(stored);
-  await update(desk, stored, { ...fields(stored.value), plan });
+  await update(desk, stored, { ...(await fields(stored.value)), plan });
   return DONE;
 }
 
@@ -96,12 +97,14 @@ export const edit = kind({
   parameters: {
     set: { ...parameter.list('attributes to set, as NAME=VALUE'), placeholder: 'NAME=VALUE' },
     unset: parameter.list('names of attributes to remove'),
+    newDedupIds: parameter.flag('give a dedupId of its own to each whose dedupId is done with other data'),
     ...SELECTION,
   },
   classes: {
     edited: 'The edited message fits the wire contract. A relaunch publishes it.',
     invalid: 'The edited message would be refused; the note says why.',
     unchanged: 'It has these attributes already.',
+    'no-conflict': 'Its dedupId is not done with other data, so under a new one it might run twice.',
     ...LEFT_OUT,
   },
   candidates({ desk, input }) {
@@ -110,12 +113,15 @@ export const edit = kind({
       throw refusedAs(
         'set',
         'one dedupId for a selection',
-        'a dedupId for a single dead letter, named by its ID',
+        'a dedupId for a single dead letter, named by its ID, or newDedupIds',
       );
     return candidatesOf(desk.records, ['open'], input, async (letter) => {
       const before = await messageOf(desk.records, letter);
-      const after = applyEdit(before, asked);
-      const isFull = byteLength(JSON.stringify([...letter.edits, asked])) > EDITS_BYTES;
+      if (input.newDedupIds && !(await hasConflict(desk, letter, before)))
+        return { class: 'no-conflict', isIncluded: false };
+      const own = input.newDedupIds ? withNewDedupId(asked, before) : asked;
+      const after = applyEdit(before, own);
+      const isFull = byteLength(JSON.stringify([...letter.edits, own])) > EDITS_BYTES;
       const note = isFull ? `its edits would have more than ${EDITS_BYTES} bytes` : whyInvalid(after);
       if (note !== undefined) return { class: 'invalid', isIncluded: false, note };
       const isIncluded = JSON.stringify(after.attributes) !== JSON.stringify(before.attributes);
@@ -123,12 +129,20 @@ export const edit = kind({
     });
   },
   act: (run, item) =>
-    change(run, item, ({ edits }) => ({ edits: [...edits, { plan: run.plan, ...editOf(run.input) }] })),
+    change(run, item, async (letter) => {
+      const { desk, plan, input } = run;
+      const asked = editOf(input);
+      const own = input.newDedupIds ? withNewDedupId(asked, await messageOf(desk.records, letter)) : asked;
+      return { edits: [...letter.edits, { plan, ...own }] };
+    }),
   afterwards: (input) => link('Relaunch them', 'dead-letters relaunch', selectionOf(input)),
 });
 
-function editOf({ set, unset }: Readonly<Record<'set' | 'unset', readonly string[]>>): Omit<Edit, 'plan'> {
-  if (set.length + unset.length === 0) throw refusedAs('the edit', 'empty', 'set, unset or both');
+type Asked = Readonly<{ set: readonly string[]; unset: readonly string[]; newDedupIds: boolean }>;
+
+function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
+  if (set.length + unset.length === 0 && !newDedupIds)
+    throw refusedAs('the edit', 'empty', 'some of set, unset and newDedupIds');
   const attributes = parameter.parseAttributes('set', set);
   const { dedupId, originPublishTime } = ATTRIBUTE;
   // By these two a function tells a repeated publish from a new message, and an old schedule from a newer one.
@@ -139,4 +153,21 @@ function editOf({ set, unset }: Readonly<Record<'set' | 'unset', readonly string
       `edits that leave a ${dedupId} and keep ${originPublishTime}`,
     );
   return { set: attributes, unset };
+}
+
+/** Without its number, because a stream that has passed the message would hide what the claims say. */
+async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Message): Promise<boolean> {
+  const { sequence, sequenceKey, sequenceEpoch } = ATTRIBUTE;
+  const attributes = without(message.attributes, [sequence, sequenceKey, sequenceEpoch]);
+  const receiver = desk.description.functions.find((one) => one.consumer === consumer);
+  return (await forecast(desk, receiver, { ...message, attributes })).note === DEDUP_CONFLICT_NOTE;
+}
+
+/** Copies of one message get the same name, so that the function still runs only one of them. */
+function withNewDedupId(
+  { set, unset }: Omit<Edit, 'plan'>,
+  { attributes, data }: Message,
+): Omit<Edit, 'plan'> {
+  const name = `edited/${hashOf(attributes[ATTRIBUTE.dedupId] ?? '', hashOf(data))}`;
+  return { set: { [ATTRIBUTE.dedupId]: name, ...set }, unset };
 }

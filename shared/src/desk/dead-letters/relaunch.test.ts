@@ -261,3 +261,17 @@ test('the reason of a dead letter does not hide its tie from a dry run with forc
   await world.publish('shop', 'b', { ...OLD, ...NEW });
   assert.equal(await classOf(world, { force: true }), 'tied');
 });
+
+test('new dedupIds go only to conflicts, and copies of one message get the same', async () => {
+  const world = deskWorld();
+  await world.publish('shop', 'done', { dedupId: 'd' });
+  await world.publish('dead', 'done', { dedupId: 'd' });
+  for (const data of ['copy', 'copy', 'other']) {
+    await world.clock.advance(1_000);
+    await world.publish('shop', data, { dedupId: 'd' });
+  }
+  const { items } = await world.run('dead-letters edit', { ...ALL, newDedupIds: true });
+  assert.deepEqual(items.map((item) => item.class).toSorted(), ['edited', 'edited', 'edited', 'no-conflict']);
+  await world.run('dead-letters relaunch', ALL);
+  assert.deepEqual(world.effects.toSorted(), ['copy', 'done', 'other']);
+});

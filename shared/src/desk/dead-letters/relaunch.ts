@@ -13,6 +13,7 @@ import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, failed, kind } from '../plans/kind.ts';
 import {
+  DEDUP_CONFLICT_NOTE,
   FORECASTS,
   forecast,
   placeOf,
@@ -163,13 +164,21 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
   summary: 'Plans to give dead letters back to their function. The dry run says what each would do.',
   parameters: PARAMETERS,
   classes: CLASSES,
-  instead(input, classes) {
+  instead(input, classes, first) {
     const has = (...names: readonly Judged['class'][]): boolean =>
       names.some((name) => classes.includes(name));
     const again = (text: string, options: Options) =>
       link(text, 'dead-letters relaunch', { ...input, ...options });
+    const editing =
+      first.note === DEDUP_CONFLICT_NOTE
+        ? link('Give each a new dedupId', 'dead-letters edit', {
+            ...selectionOf(input),
+            set: [],
+            newDedupIds: true,
+          })
+        : link('Edit them', 'dead-letters edit', selectionOf(input));
     return [
-      has('invalid', 'fails-again') && link('Edit them', 'dead-letters edit', selectionOf(input)),
+      has('invalid', 'fails-again') && editing,
       has('fails-again', 'beyond-records') && again('Send them regardless', { force: true }),
       has('late') && again('Send them without their numbers', { unordered: true }),
       has('delayed-again') && again('Send them for their original time', { delay: 'original' }),

@@ -34,6 +34,8 @@ export const FORECASTS = {
     'No store tells whether it has run. It counts as passed if it is no dead letter by the end of the wait.',
 } as const;
 
+export const DEDUP_CONFLICT_NOTE = 'its dedupId is done with other data: edit it with "newDedupIds"';
+
 type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string; mayHaveRun?: true }>;
 
 /** With the name and the first publish time by which a function recognises it, where they find room. */
@@ -229,7 +231,7 @@ async function inClaims(
       : environment['DEDUP_ON_CONFLICT'];
     if (onConflict === 'ack') return { class: 'duplicate' };
     if (onConflict === 'process') return { class: 'unknown' };
-    return { class: 'fails-again', note: 'its dedupId is done with other data: set another dedupId' };
+    return { class: 'fails-again', note: DEDUP_CONFLICT_NOTE };
   }
   return { class: 'runs' };
 }
