@@ -37,7 +37,10 @@ export type Proof = Readonly<{
 }>;
 
 /** The library's text names its option, which an operator could take for the retention of the subscription. */
-const WHICH_RETENTION = ' (the variable DEDUP_RETENTION; see docs/incidents/short-records.md)';
+function withVariable({ code, left: [name], text }: Comparison): string {
+  const named = name === 'record lifetime' ? text.replaceAll(/\bretention\b/g, 'DEDUP_RETENTION') : text;
+  return code === 'RETENTION_TOO_SHORT' ? `${named} (see docs/incidents/short-records.md)` : named;
+}
 
 type Live = Partial<Awaited<ReturnType<typeof readLive>>>;
 
@@ -82,7 +85,7 @@ export async function proveWindows(
     ...rest,
     left: valueOf(left),
     right: valueOf(right),
-    ...(!rest.holds && { text: rest.code === 'RETENTION_TOO_SHORT' ? text + WHICH_RETENTION : text }),
+    ...(!rest.holds && { text: withVariable({ ...rest, left, right, text }) }),
   }));
   const { unread = [] } = live;
   if (inequalities.length === 0 && !isLive)
