@@ -24,8 +24,11 @@ export function blockHtml(block: Block, reader: Reader): Html {
     }
     case 'data':
       return section(block.title, html`<pre tabindex="0">${block.text}</pre>`);
-    case 'links':
-      return html`<p class="links">${block.links.filter(reader.may).map(linkHtml)}</p>`;
+    case 'links': {
+      const links = html`<p class="links">${block.links.filter(reader.may).map(linkHtml)}</p>`;
+      if (block.warning === undefined) return links;
+      return html`<section><h2 class="warning">${block.warning}</h2>${links}</section>`;
+    }
     case 'form':
       return reader.may(block.call)
         ? html`<section>${formOf(block.call, block.ask, reader)}</section>`

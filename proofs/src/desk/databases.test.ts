@@ -126,8 +126,8 @@ test('parked sagas in Postgres are listed, settled and retried', { skip }, async
 test('missing tables of jobs count as unknown, unless JOBS_SCHEMA is none', { skip }, async (t) => {
   const overview = async (schema: string) =>
     JSON.stringify(await deskAt(t, POSTGRES, {}, schema).ask('overview'));
-  assert.match(await overview('misspelt'), /Jobs are dead: unknown/);
-  assert.doesNotMatch(await overview('none'), /Jobs are dead/);
+  assert.match(await overview('misspelt'), /"unread":\["the jobs"\]/);
+  assert.doesNotMatch(await overview('none'), /Jobs are dead|the jobs/);
 });
 
 test('a DATABASE_URL that cannot serve is named, and its password is not', async (t) => {

@@ -87,7 +87,10 @@ test('a look-up follows a message through claims, streams and schedules', async 
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: waiting/);
   await comesToShow('lookup?sequenceKey=customer-7&number=1', /fifo: no record/);
   await comesToShow('api/v1/overview', /"waitingStreams":1/);
-  await comesToShow('overview', /Streams of fifo wait behind a gap/);
+  await comesToShow(
+    'overview',
+    /<h1>(?:(?!The doctor found).)*Needs an operator.*Streams of fifo wait behind a gap/s,
+  );
   await publish('fifo-in', { sequenceKey: 'customer-7', sequenceEpoch: 'e', sequence: '1' });
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: done/);
 });
@@ -217,8 +220,9 @@ test('the command overview names a failed store before the sweeps, and ends with
   assert.equal(code, 1);
   assert.match(
     stdout,
-    /fail: streams.readable.*fail: sweep.*are parked: unknown.*of all consumers: unknown/s,
+    /fail: streams.readable.*fail: sweep.*could not read the outbox of fifo, the sagas of saga.*of all consumers: unknown/s,
   );
+  assert.doesNotMatch(stdout, /cannot publish|are parked|Needs an operator/);
 });
 
 test('a command does not crash where it answers while the client of Firestore still repeats a call', () => {

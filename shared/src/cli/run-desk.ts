@@ -90,7 +90,7 @@ function blockLines(block: Block): readonly string[] {
     case 'data':
       return [block.title, ...block.text.split('\n').map((text) => `  | ${text}`)];
     case 'links':
-      return commandLines(block.links);
+      return [...(block.warning === undefined ? [] : [block.warning]), ...commandLines(block.links)];
     case 'form':
       return commandLines([block.call]);
   }

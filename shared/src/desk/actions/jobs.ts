@@ -124,6 +124,7 @@ const NOT_DEAD = { 'not-dead': 'The dead table does not have it.' } as const;
 const GONE = changed('it was relaunched or discarded since the dry run');
 
 export const jobWatch = (desk: Desk): Watch => ({
+  subject: 'the jobs',
   link: link('Jobs are dead', 'jobs list'),
   holds: async () =>
     desk.jobs !== undefined && (await (await desk.jobs()).queue.dead({ limit: 1 })).items.length > 0,

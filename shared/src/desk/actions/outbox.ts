@@ -43,6 +43,7 @@ export function outboxWatches({ description, storesOf }: Desk): readonly Watch[]
   return [...sharing.values()]
     .flatMap((all) => all.slice(0, 1))
     .map((described) => ({
+      subject: `the outbox of ${described.consumer}`,
       link: link(`The outbox of ${described.consumer} cannot publish some rows`, 'outbox status', {
         consumer: described.consumer,
       }),

@@ -14,3 +14,13 @@ test('the overview does not pass where it may not read the subscriptions', async
   assert.match(JSON.stringify(view), /could not read the subscriptions/);
   assert.equal(exitCode, 1);
 });
+
+test('the overview puts what needs an operator under a warning', async () => {
+  const world = deskWorld();
+  const { desk, clock } = world;
+  await world.publish('dead', 'a');
+  const { view } = await clock.until(perform(desk, EDITOR, 'overview', {}));
+  assert.partialDeepStrictEqual(view, [
+    { warning: 'Needs an operator', links: [{ text: 'Dead letters are open' }] },
+  ]);
+});

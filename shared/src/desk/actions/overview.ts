@@ -9,7 +9,7 @@ import type { Desk } from '../core/desk.ts';
 import { jobWatch } from './jobs.ts';
 import { oldestPendingMs, outboxWatches } from './outbox.ts';
 import { sagaWatches } from './sagas.ts';
-import { type Block, type Cell, type Link, link, links, type Values } from '../core/view.ts';
+import { type Block, type Cell, type Link, link, type Values } from '../core/view.ts';
 import { problemBlocks, tallyOf } from './diagnosis.ts';
 import { askingOnce, type SeriesName } from '../core/cloud.ts';
 import { diagnose, hasPassed } from '../diagnosis/doctor.ts';
@@ -34,7 +34,7 @@ export const overview = action({
   parameters: {},
   async run(given) {
     const desk = { ...given, cloud: askingOnce(given.cloud) };
-    const [{ at, findings }, rows, stuck] = await Promise.all([
+    const [{ at, findings }, rows, { stuck, unread }] = await Promise.all([
       diagnose(desk),
       Promise.all(desk.description.functions.map((described) => figuresOf(desk, described))),
       stuckWork(desk),
@@ -46,6 +46,7 @@ export const overview = action({
       // Also those of the republisher, and of a function that is no longer described.
       openDeadLetters: await countOpen(desk.records).catch((): Figure => 'unknown'),
       stuck,
+      unread,
       problems: findings.filter(({ status }) => status === 'fail' || status === 'warn'),
       functions: rows.map((row) => ({
         ...row,
@@ -53,19 +54,14 @@ export const overview = action({
       })),
     };
   },
-  view: ({ passed, problems, skippedChecks, openDeadLetters, stuck, functions }) => [
+  view: ({ passed, problems, skippedChecks, openDeadLetters, stuck, unread, functions }) => [
     !passed &&
       problems.every(({ status }) => status !== 'fail') && {
         kind: 'text',
         text: { ...link('The doctor could not read the subscriptions.', 'doctor'), tone: 'error' },
       },
-    passed &&
-      problems.length === 0 && {
-        kind: 'text',
-        text: `The doctor found no problem. Checks that it skipped: ${skippedChecks}.`,
-      },
     ...problemBlocks(problems.filter(({ status }) => status === 'fail')),
-    links(
+    needsOperator(
       isSome(openDeadLetters) && link('Dead letters are open', 'dead-letters groups'),
       ...functions.flatMap(({ consumer, blockedStreams, waitingStreams, lateSchedules }) => [
         isSome(blockedStreams) &&
@@ -81,6 +77,15 @@ export const overview = action({
         (text): Block => ({ kind: 'text', text: { tone: 'warning', text: `${consumer}: ${text}` } }),
       ),
     ),
+    unread.length > 0 && {
+      kind: 'text',
+      text: { tone: 'warning', text: `The desk could not read ${unread.join(', ')}.` },
+    },
+    passed &&
+      problems.length === 0 && {
+        kind: 'text',
+        text: `The doctor found no problem. Checks that it skipped: ${skippedChecks}.`,
+      },
     {
       kind: 'table',
       title: 'Functions',
@@ -130,18 +135,19 @@ export const overview = action({
   exitCode: ({ passed }) => (passed ? 0 : 1),
 });
 
-/** What waits for an operator and shows in no function's figures. */
-async function stuckWork(desk: Desk): Promise<readonly Link[]> {
+function needsOperator(...all: readonly (Link | false)[]): Block | false {
+  const links = all.filter((one) => one !== false);
+  return links.length > 0 && { kind: 'links', warning: 'Needs an operator', links };
+}
+
+/** What waits for an operator and shows in no function's figures, and where the desk could not look for it. */
+async function stuckWork(desk: Desk) {
   const watches = [...outboxWatches(desk), ...sagaWatches(desk), jobWatch(desk)];
-  const found = await Promise.all(
-    watches.map((watch) =>
-      watch.holds().then(
-        (holds) => (holds ? [watch.link] : []),
-        () => [{ ...watch.link, text: `${watch.link.text}: unknown` }],
-      ),
-    ),
-  );
-  return found.flat();
+  const answers = await Promise.all(watches.map((watch) => watch.holds().catch(() => 'unknown')));
+  return {
+    stuck: watches.flatMap((watch, index) => (answers[index] === true ? watch.link : [])),
+    unread: watches.flatMap(({ subject }, index) => (answers[index] === 'unknown' ? subject : [])),
+  };
 }
 
 async function figuresOf(desk: Desk, described: DescribedFunction) {

@@ -187,6 +187,7 @@ const NOT_PARKED = { 'not-parked': 'It does not wait for an operator.' } as cons
 
 export const sagaWatches = (desk: Desk): readonly Watch[] =>
   ORCHESTRATING.all(desk).map((described) => ({
+    subject: `the sagas of ${described.consumer}`,
     link: link(`Sagas of ${described.consumer} are parked`, 'sagas list', { consumer: described.consumer }),
     holds: async () => (await sagasOf(desk, described).list({ parked: true, pageSize: 1 })).sagas.length > 0,
   }));

@@ -60,8 +60,8 @@ export type Action<Declared extends Parameters = Parameters, Result extends obje
   exitCode?(result: Result): number;
 }>;
 
-/** A sentence that the overview says while it `holds`, as a link to the list behind it. */
-export type Watch = Readonly<{ link: Link; holds(): Promise<boolean> }>;
+/** A sentence that the overview says while it `holds`, as a link to the list behind it. `subject` names what it reads. */
+export type Watch = Readonly<{ subject: string; link: Link; holds(): Promise<boolean> }>;
 
 /** Infers the types of input and result within the declaration, and hides them from the list of all actions. */
 export const action = <Declared extends Parameters, Result extends object>(

@@ -53,7 +53,8 @@ export type Block =
   /** A fact without a value is left out. */
   | Readonly<{ kind: 'facts'; title: string; facts: readonly (readonly [string, Cell])[] }>
   | Readonly<{ kind: 'data'; title: string; text: string }>
-  | Readonly<{ kind: 'links'; links: readonly Link[] }>
+  /** With a `warning` as their heading, the links lead to what is wrong. */
+  | Readonly<{ kind: 'links'; links: readonly Link[]; warning?: string }>
   /** A call whose parameters `ask` the operator fills in. */
   | Readonly<{ kind: 'form'; call: Link; ask: readonly string[] }>;
 
