@@ -106,3 +106,10 @@ test('an invalid message does not replace the schedule before it in its batch', 
   assert.deepEqual(classesOf(await world.apply(await world.dryRun())), ['invalid', 'runs']);
   assert.match(await world.schedule(), /2030-02-01/);
 });
+
+test('a dry run that finds nothing to send does not speak of what its plan does', async () => {
+  const remarksOf = async (isDelivered: boolean) =>
+    (await (await afterBatch([{}], isDelivered)).dryRun()).remarks.join();
+  assert.match(await remarksOf(false), /repeat the dry run.*It publishes/);
+  assert.doesNotMatch(await remarksOf(true), /repeat the dry run|It publishes/);
+});

@@ -103,6 +103,7 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
     const matched = new Set<string>();
     const isFirstMatch = (id: string): boolean => matched.size < matched.add(id).size;
     let bytes = 0;
+    let isEmpty = true;
     for await (const batch of desk.retained(receiver, `replay-${plan}`, period)) {
       const candidates: Candidate[] = [];
       await forEachAtMost(10, batch, async (retained) => {
@@ -123,12 +124,14 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         } as const;
         const stored = await storeParts(desk.records, owner, message);
         await create(desk.records, { ...owner, value: stored.parts, bytes: stored.bytes });
+        isEmpty = false;
         bytes += message.data.length;
         list(stored.parts.length === 0 ? IN_ONE_RECORD : '');
       });
       yield* candidates;
     }
     remark(`The dry run read ${seen.size} messages that pass the filter of the subscription.`);
+    if (isEmpty) return;
     remark('Pub/Sub does not say that a period is complete: repeat the dry run when this plan is done.');
     remark(
       `It publishes up to ${bytes} bytes to ${topic}. No other subscription of ${receiver.sourceTopic} gets anything.`,
