@@ -92,3 +92,26 @@ test('the printed commands lead from skipped conflicts of dedupId to one run of 
   }
   assert.deepEqual(world.effects.toSorted(), ['a1', 'a2', 'b1', 'b2']);
 });
+
+test('the printed command that moves schedules has a place for the length', async () => {
+  const world = deskWorld();
+  await world.publish('shop', 'a', { scheduleKey: 'k', delay: '3600' });
+  const [, move = ''] = /desk (schedules move .*)/.exec(
+    (await run(world, 'schedules list --prefix k')).printed,
+  )!;
+  assert.equal((await run(world, move.replace('DURATION', '1d'))).exitCode, 3);
+});
+
+test('an empty list speaks of its page only where there are others', async () => {
+  const world = deskWorld();
+  for (const data of ['a', 'b']) await world.publish('dead', data);
+  for (const words of ['dead-letters list --key none', 'schedules list'])
+    assert.doesNotMatch((await run(world, words)).printed, /this page/);
+  assert.match((await run(world, 'dead-letters list --error none --page-size 1')).printed, /this page/);
+});
+
+test('the list shortens a key that the toolkit made of the source and the message ID', async () => {
+  const world = deskWorld();
+  await world.publish('shop', 'a', { delay: 'soon' });
+  assert.match((await run(world, 'dead-letters list')).printed, / …\/[^/ ]+ /);
+});

@@ -9,7 +9,7 @@ import { type Desk, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
-import { link, links, nextPage, type Values } from '../core/view.ts';
+import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
 
 const NO_DATABASE = 'database of jobs: the desk has no DATABASE_URL, or JOBS_SCHEMA is none';
 
@@ -60,7 +60,7 @@ const list = action({
     const jobs = items.map((job) => (seesData(actor) ? job : { ...job, payload: 'hidden' }));
     return { hasDatabase: true, jobs, nextPageToken: next };
   },
-  view: ({ hasDatabase, jobs, nextPageToken }, { role, error, pageSize }) => [
+  view: ({ hasDatabase, jobs, nextPageToken }, { role, error, pageSize, pageToken }) => [
     (role ?? error) !== undefined && links(...changesOf('all', { role, error })),
     {
       kind: 'table',
@@ -74,7 +74,9 @@ const list = action({
         errorOf(job),
         JSON.stringify(job.payload).replace(/^(.{200}).+/su, '$1 …'),
       ]),
-      empty: hasDatabase ? 'No dead job on this page fits the filter.' : `There is no ${NO_DATABASE}.`,
+      empty: hasDatabase
+        ? `No dead job${onThisPage(pageToken, nextPageToken)} fits the filter.`
+        : `There is no ${NO_DATABASE}.`,
       select: { parameter: 'ids', values: jobs.map(({ id }) => id), calls: changesOf('the selected', {}) },
     },
     nextPage('jobs list', { role, error, pageSize }, nextPageToken),

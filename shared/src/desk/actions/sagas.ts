@@ -15,7 +15,7 @@ import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
-import { link, links, nextPage } from '../core/view.ts';
+import { link, links, nextPage, onThisPage } from '../core/view.ts';
 
 const ORCHESTRATING = consumersAmong(({ description: { functions, orchestrators } }) => [
   ...functions.filter((described) => described.kind === 'saga'),
@@ -63,6 +63,7 @@ const list = action({
     return { ...whose, instances, nextPageToken: page.nextPageToken };
   },
   view: ({ consumer, otherConsumers, instances, nextPageToken }, input) => [
+    otherConsumerLinks('sagas list', otherConsumers),
     links(input.saga !== undefined && link('Retry all', 'sagas retry', { consumer, saga: input.saga })),
     {
       kind: 'table',
@@ -74,7 +75,7 @@ const list = action({
         startedAt,
         problems.join('; '),
       ]),
-      empty: 'No instance on this page is parked.',
+      empty: `No instance${onThisPage(input.pageToken, nextPageToken)} is parked.`,
       select: {
         parameter: 'instances',
         values: instances.map(({ name }) => name),
@@ -86,7 +87,6 @@ const list = action({
       },
     },
     nextPage('sagas list', input, nextPageToken),
-    otherConsumerLinks('sagas list', otherConsumers),
   ],
 });
 

@@ -129,7 +129,7 @@ async function retime(
 }
 
 const TARGET = {
-  by: parameter.duration('later by so long, such as 1d'),
+  by: { ...parameter.duration('later by so long, such as 1d'), placeholder: 'DURATION' },
   earlierBy: parameter.duration('earlier by so long'),
   to: parameter.time('to this time'),
 } as const;

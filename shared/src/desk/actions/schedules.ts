@@ -8,7 +8,7 @@ import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
-import { link, links, nextPage, type Values } from '../core/view.ts';
+import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
 
 export const SCHEDULING = consumersWith(({ delays }) => delays !== undefined && delays.ledger !== 'off');
 
@@ -67,10 +67,14 @@ const list = action({
     }));
     return { ...whose, schedules, nextPageToken: next };
   },
-  view: ({ consumer, otherConsumers, schedules, nextPageToken }, { prefix, from, before, pageSize }) => [
+  view: (
+    { consumer, otherConsumers, schedules, nextPageToken },
+    { prefix, from, before, pageSize, pageToken },
+  ) => [
     (prefix ?? from ?? before) !== undefined &&
       links(...changesOf('all', { consumer, prefix, from, before })),
     { kind: 'text', text: `These are the schedules of ${consumer}.` },
+    otherConsumerLinks('schedules list', otherConsumers),
     {
       kind: 'table',
       title: 'Pending',
@@ -80,7 +84,7 @@ const list = action({
         deliverAt,
         isLate ? { text: `${state}, late`, tone: 'warning' } : state,
       ]),
-      empty: 'No schedule on this page fits the filter.',
+      empty: `No schedule${onThisPage(pageToken, nextPageToken)} fits the filter.`,
       select: {
         parameter: 'keys',
         values: schedules.map(({ key }) => key),
@@ -88,7 +92,6 @@ const list = action({
       },
     },
     nextPage('schedules list', { consumer, prefix, from, before, pageSize }, nextPageToken),
-    otherConsumerLinks('schedules list', otherConsumers),
   ],
 });
 

@@ -73,6 +73,7 @@ const list = action({
     { state, pageSize },
   ) => [
     { kind: 'text', text: `These are the streams of ${consumer}.` },
+    otherConsumerLinks('streams list', otherConsumers, { state }),
     links(
       ...['blocked', 'waiting'].map(
         (one) => one !== state && link(`Only the ${one} ones`, 'streams list', { consumer, state: one }),
@@ -109,7 +110,6 @@ const list = action({
     },
     unreadable.length > 0 && { kind: 'text', text: `This version cannot read: ${unreadable.join(', ')}` },
     nextPage('streams list', { consumer, state, pageSize }, nextPageToken),
-    otherConsumerLinks('streams list', otherConsumers, { state }),
   ],
 });
 

@@ -70,3 +70,7 @@ export const links = (...all: readonly (Link | false | undefined)[]): Block | un
 
 export const nextPage = (action: string, input: Values, pageToken: string | undefined): Block | undefined =>
   links(pageToken !== undefined && link('Next page', action, { ...input, pageToken }));
+
+/** For the text of an empty list, which says nothing of the pages before and after it. */
+export const onThisPage = (pageToken: string | undefined, nextPageToken: string | undefined): string =>
+  (pageToken ?? nextPageToken) === undefined ? '' : ' on this page';

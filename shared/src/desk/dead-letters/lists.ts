@@ -4,7 +4,7 @@ import { notPossible } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
 import { rangeOf, type Records } from '../core/records.ts';
-import { link, links, nextPage, type Values } from '../core/view.ts';
+import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
 import {
   applyEdit,
   type DeadLetter,
@@ -144,15 +144,16 @@ const list = action({
         kind: 'table',
         title: `The ${state} ones`,
         columns: ['ID', 'Last seen', 'Consumer', 'Key', 'Attempts', 'Why'],
-        rows: deadLetters.map(({ id, lastSeenMs, consumer, key, attempts, reason, error }) => [
+        rows: deadLetters.map(({ id, lastSeenMs, consumer, source, key, attempts, reason, error }) => [
           link(id, 'dead-letters show', { id }),
           new Date(lastSeenMs),
           consumer,
-          key,
+          // The toolkit's name for a message without a key is long, and only its end differs.
+          key?.startsWith(`${source}/`) ? `…${key.slice(source.length)}` : key,
           attempts,
           `${reason}: ${error}`,
         ]),
-        empty: 'No dead letter on this page fits the filter.',
+        empty: `No ${state} dead letter${onThisPage(input.pageToken, nextPageToken)} fits the filter.`,
         select: {
           parameter: 'ids',
           values: deadLetters.map(({ id }) => id),
