@@ -26,8 +26,8 @@ export type Frame = Readonly<{
 const PAGES = [
   ['/desk/', 'Start'],
   ['/desk/topics', 'Topics'],
-  ['/desk/waiting', 'Schedules and tasks'],
-  ['/desk/streams', 'Streams'],
+  ['/desk/waiting', 'What is due'],
+  ['/desk/streams', 'What is held'],
   ['/desk/documents', 'Documents'],
   ['/desk/faults', 'Faults'],
   ['/desk/log', 'Log'],
@@ -108,8 +108,8 @@ function clockBar({ nowMs, isFrozen }: StackTime, path: string): Html {
 ${STEPS.map(([by, name]) => html`<button name="by" value="${by}">${name}</button>`)}
 </form>
 <form method="post" action="/desk/clock/advance" class="row">${back}
-<label>by <input name="by" size="5" placeholder="45d" required pattern="[0-9]+(ms|s|m|h|d)" title="a whole number and ms, s, m, h or d"></label>
-<button>Move</button>
+<label>clock + <input name="by" size="5" placeholder="45d" required pattern="[0-9]+(ms|s|m|h|d)" title="a whole number and ms, s, m, h or d"></label>
+<button>Advance</button>
 </form>
 <form method="post" action="/desk/clock/${isFrozen ? 'resume' : 'freeze'}" class="row">${back}
 <button>${isFrozen ? 'Let it run' : 'Freeze'}</button>

@@ -270,9 +270,17 @@ for (const [path, fields] of [
 
 test('an action leads to a page of the desk alone, whatever the form names', async () => {
   const { send } = fake();
-  for (const back of ['https://example.org/', '//example.org/', '/desk/../x', '/desk/log']) {
+  for (const back of ['https://example.org/', '//example.org/', '/desk/../x', '/desk/log?x']) {
     const response = await send('/desk/clock/freeze', { back });
     assert.match(response.headers.get('location') ?? '', /^\/desk\/\?notice=[0-9a-f-]{36}$/);
+  }
+});
+
+test('the clock leads back to the page that it was moved on, unless it has a refusal to show', async () => {
+  const { send, follow } = fake();
+  for (const back of ['/desk/topics', '/desk/schedules/list']) {
+    assert.equal((await send('/desk/clock/freeze', { back })).headers.get('location'), back);
+    assert.match(await follow(await send('/desk/clock/to', { back, at: 'soon' })), /Not done/);
   }
 });
 

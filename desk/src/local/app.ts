@@ -20,7 +20,9 @@ import { dataOf, subscriptionPage, topicsPage } from './topics.ts';
 import { waitingPage } from './waiting.ts';
 
 /** Pages that a form may name to be shown next. */
-const BACK = /^\/desk\/(?:waiting)?$/;
+const BACK = /^\/desk\/[a-z/-]*$/;
+/** Those of them that show a notice. On the others the clock itself shows that it was moved. */
+const WITH_NOTICE = /^\/desk\/(?:waiting|faults)?$/;
 
 export function localDesk(ports: DeskPorts): Desk {
   const app = site();
@@ -66,11 +68,11 @@ export function localDesk(ports: DeskPorts): Desk {
   });
   app.get('/desk/waiting', (context) =>
     context.html(
-      page(frame('Schedules and tasks', '/desk/waiting', context.req.query('notice')), waitingPage(ports)),
+      page(frame('What is due', '/desk/waiting', context.req.query('notice')), waitingPage(ports)),
     ),
   );
   app.get('/desk/streams', (context) =>
-    context.html(page(frame('Streams', '/desk/streams', undefined), streamsPage(ports))),
+    context.html(page(frame('What is held', '/desk/streams', undefined), streamsPage(ports))),
   );
   app.get('/desk/documents', (context) => {
     const { database, path, after = '' } = context.req.query();
@@ -109,12 +111,11 @@ export function localDesk(ports: DeskPorts): Desk {
   app.post('/desk/clock/:action', async (context) => {
     const given = await formOf(context.req.raw);
     const back = textIn(given, 'back');
-    const next = BACK.test(back) ? back : '/desk/';
+    const next = WITH_NOTICE.test(back) ? back : '/desk/';
     try {
-      return seeOther(next, {
-        kind: 'done',
-        text: await moveClock(ports, context.req.param('action'), given),
-      });
+      const text = await moveClock(ports, context.req.param('action'), given);
+      if (next !== back && BACK.test(back)) return context.redirect(back, 303);
+      return seeOther(next, { kind: 'done', text });
     } catch (error) {
       return seeOther(next, failure(error));
     }
