@@ -242,7 +242,8 @@ test('the desk works by keyboard and without its script', { skip: needsChromium 
     await page.goto(urlOf('/desk/?example=later'));
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    assert.match(page.url(), /#main$/, 'the first stop skips to the content');
+    // The first stop skips to the content.
+    await page.waitForURL(/#main$/);
     await page.getByLabel('Data').focus();
     for (const name of ['Attributes', 'Ordering key', 'Copies']) {
       await page.keyboard.press('Tab');
