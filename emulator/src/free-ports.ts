@@ -35,7 +35,7 @@ export async function freePort(): Promise<number> {
 }
 
 /** Undefined where this process or another has reserved the port. */
-function reserve(port: number): Promise<Socket | undefined> {
+export function reserve(port: number): Promise<Socket | undefined> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4').unref();
     socket.once('error', () => socket.close(() => resolve(undefined)));

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { assertFree } from '../edge/grpc-server.ts';
+import { reserve } from '../free-ports.ts';
 import { until } from '../until.ts';
 import { listens } from './child.ts';
 
@@ -50,14 +51,12 @@ export async function ready<Addresses>({ process: started, out, err }: Run): Pro
 
 const FIRST_BASE = 12_000;
 const BASES = 800;
-const givenBases = new Set<number>();
 
-/** Ten free ports in a row, below those that systems and `freePorts` hand out, and not the same twice. */
+/** Ten free ports in a row, below those that systems and `freePorts` hand out, and reserved as those are. */
 export async function freeBase(): Promise<number> {
   for (let attempt = 0; attempt < BASES; attempt += 1) {
     const base = FIRST_BASE + 10 * Math.floor(Math.random() * BASES);
-    if (givenBases.has(base)) continue;
-    givenBases.add(base);
+    if ((await reserve(base)) === undefined) continue;
     const ports = Array.from({ length: 10 }, (_, index) => base + index);
     const free = await Promise.allSettled(ports.map(assertFree));
     if (free.every(({ status }) => status === 'fulfilled')) return base;
