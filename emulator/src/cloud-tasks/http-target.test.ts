@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { afterEach, beforeEach, test } from 'node:test';
+import { freePort } from '../free-ports.ts';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
 
 let fixture: Fixture;
@@ -101,11 +102,7 @@ test('gives the schedule time in seconds with microseconds', async () => {
 
 test('retries a target that refuses the connection, and delivers when it is there', async () => {
   const server = createServer();
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, 'close');
+  const port = await freePort();
   const name = await create({ httpRequest: { url: `http://127.0.0.1:${port}/` } });
   await idle();
   const [task] = await fixture.client.getTask({ name });

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
-import { createServer } from 'node:net';
-import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type DocumentData, FieldValue, Firestore, Timestamp } from '@google-cloud/firestore';
-import { startFirestore, turnsDuring } from 'pubsub-guarantees-emulator';
+import { freePort, startFirestore, turnsDuring } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { codeOf, storeUnavailable } from '../../../shared/src/errors.ts';
 import { compose } from '../../../shared/src/handler.ts';
@@ -212,11 +210,7 @@ if (official === undefined) {
 }
 
 test('a Firestore that is down is unavailable within the bound, and the late claim is its owner’s', async () => {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as { port: number };
-  probe.close();
-  await once(probe, 'close');
+  const port = await freePort();
   const firestore = connect({ address: `127.0.0.1:${port}`, close: async () => {} });
   const asked = request();
   const { claim } = firestoreClaims(firestore, { callTimeout: '300ms' });

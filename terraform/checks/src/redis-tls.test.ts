@@ -7,11 +7,11 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, describe, test } from 'node:test';
+import { freePort } from 'pubsub-guarantees-emulator';
 import { at } from './facts/values.ts';
 import { readPlan } from './plans.ts';
 import { authority, certificate, claimWith } from './tls-claims.ts';
@@ -21,15 +21,6 @@ const lacks = ['redis-server', 'openssl'].filter(
   (name) => spawnSync(name, [name === 'openssl' ? 'version' : '--version']).status !== 0,
 );
 const skip = lacks.length > 0 && `not on the path: ${lacks.join(', ')}`;
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  await once(server, 'close');
-  return typeof address === 'object' && address !== null ? address.port : 0;
-}
 
 describe('a function with Redis', { skip: skip !== false }, () => {
   let folder: string;
