@@ -1,13 +1,13 @@
 /** What a table of claims in a real Postgres promises beyond the contract: tokens, writes, deletions, accounts, failures. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { after, before, describe, mock, test } from 'node:test';
 import { Pool } from 'pg';
 import { until } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
 import { claimed, request } from '../../../shared/src/dedup/contract.ts';
 import { postgresRows, sweepStatement } from '../../../shared/src/dedup/postgres-rows.ts';
 import { migrateClaims, postgresClaims } from '../../../shared/src/dedup/postgres.ts';
 import { silent } from '../../../shared/src/log.ts';
+import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
 import { type ClaimsDatabase, claimsDatabase } from './postgres-claims.ts';
@@ -16,6 +16,14 @@ const [binaries] = postgresBinaries();
 const DAY_MS = 86_400_000;
 /** Far from what a busy machine takes. */
 const PATIENT = { callTimeout: '2m' } as const;
+
+/** A store that deletes with its 500th claim first, and not with a random one, whose deletion would meet the test's calls. */
+function tidyingLate<Store>(make: () => Store): Store {
+  const random = mock.method(Math, 'random', () => 1);
+  const store = make();
+  random.mock.restore();
+  return store;
+}
 
 if (binaries === undefined) {
   test('rules of claims in Postgres', { skip: 'no postgres on this machine' }, () => {});
@@ -29,7 +37,7 @@ if (binaries === undefined) {
     });
     after(() => database.close());
 
-    const open = () => database.open(PATIENT);
+    const open = () => tidyingLate(() => database.open(PATIENT));
     const count = async (where = 'true', values: unknown[] = []): Promise<number> => {
       const text = `select count(*) from claims.claim where ${where}`;
       return Number((await database.pool.query<{ count: string }>(text, values)).rows[0]?.count);
@@ -218,18 +226,15 @@ if (binaries === undefined) {
       const proxy = await startHangingProxy(server.config.port);
       const pool = new Pool({ ...server.config, port: proxy.port, max: 1 });
       pool.on('error', () => {});
-      const real = systemClock();
-      let isHasty = false;
-      const clock = { ...real, after: (ms: number, then: () => void) => real.after(isHasty ? 1 : ms, then) };
+      const clock = virtualClock();
       try {
-        const store = postgresClaims(pool, { ...PATIENT, clock, log: silent });
+        const store = tidyingLate(() => postgresClaims(pool, { ...PATIENT, clock, log: silent }));
         await claimed(store, request());
         const asked = request();
         proxy.hang();
-        isHasty = true;
-        await assert.rejects(store.claim(asked), { code: 'STORE_UNAVAILABLE' });
-        isHasty = false;
+        const unanswered = assert.rejects(store.claim(asked), { code: 'STORE_UNAVAILABLE' });
         await until(async () => (await count('key = $1', [asked.key])) === 1, 'the claim has arrived');
+        await Promise.all([unanswered, clock.advance(120_000)]);
         const again = await claimed(store, asked);
         assert.equal(again.adopted, true);
         assert.equal(await store.complete(again.held), 'completed');
