@@ -11,7 +11,7 @@ import { codeOf } from '../../../shared/src/errors.ts';
 import { compose, type Context } from '../../../shared/src/handler.ts';
 import { silent } from '../../../shared/src/log.ts';
 import { ack } from '../../../shared/src/outcome.ts';
-import { countOperations } from '../servers/firestore-client.ts';
+import { countOperations, followReads } from '../servers/firestore-client.ts';
 import {
   clientOf,
   firestoreServers,
@@ -151,7 +151,10 @@ test('a server that is down gives STORE_UNAVAILABLE in time, and works once it i
   const port = await freePort();
   const firestore = clientOf(`127.0.0.1:${port}`);
   const transactions = followTransactions(firestore);
-  const store = firestoreStreams(firestore, { callTimeout: '300ms', transactionTimeout: '400ms' });
+  const reads = followReads(firestore);
+  // Ahead of the server's: a list whose answer is late would take this clock for one that is behind, and ask again.
+  const clock = { ...systemClock(), now: () => Date.now() + 3_600_000 };
+  const store = firestoreStreams(firestore, { callTimeout: '300ms', transactionTimeout: '400ms', clock });
   const ref = newStream();
   const calls = [
     store.read(ref),
@@ -171,7 +174,7 @@ test('a server that is down gives STORE_UNAVAILABLE in time, and works once it i
   const server = await startFirestore({ port, clock: systemClock() });
   const { state } = await firestoreStreams(firestore, { callTimeout: '30s' }).read(ref);
   assert.equal(state?.epoch ?? null, null);
-  await Promise.allSettled(transactions);
+  await Promise.allSettled([...transactions, ...reads]);
   await firestore.terminate();
   await server.close();
 });

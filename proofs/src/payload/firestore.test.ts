@@ -12,6 +12,7 @@ import { firestorePayloads } from '../../../shared/src/payload/firestore.ts';
 import { GRACE_MS, UNFINISHED_MS } from '../../../shared/src/payload/payload-store.ts';
 import { opened, type Opened } from './firestore-store.ts';
 import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { followReads } from '../servers/firestore-client.ts';
 
 const LARGE = 10_150_000;
 /** The smallest that takes two commits. */
@@ -182,6 +183,7 @@ for (const [name, open] of servers) {
 test('a server that is down gives STORE_UNAVAILABLE in time', async () => {
   const port = await freePort();
   const firestore = new Firestore({ projectId: 'demo-project', host: '127.0.0.1', port, ssl: false });
+  const reads = followReads(firestore);
   const store = firestorePayloads(firestore, { callTimeout: '300ms' });
   const ref = { id: 'i', bytes: 1, digest: 'd' };
   const calls = () => [
@@ -199,6 +201,7 @@ test('a server that is down gives STORE_UNAVAILABLE in time', async () => {
   // A client that is closed while it still retries has an unhandled rejection of its own: first it gets its answers.
   const server = await startFirestore({ port, clock: systemClock() });
   await firestorePayloads(firestore, { callTimeout: '30s' }).done(ref);
+  await Promise.allSettled(reads);
   await firestore.terminate();
   await server.close();
 });

@@ -26,6 +26,19 @@ export function countOperations(firestore: Firestore): () => { reads: number; wr
   };
 }
 
+/** Every read and query that the client sends from now on. Each settles when the client has ceased to repeat it. */
+export function followReads(firestore: Firestore): readonly Promise<unknown>[] {
+  const client = firestore as unknown as Client;
+  const { requestStream } = client;
+  const sent: Promise<unknown>[] = [];
+  client.requestStream = (...call) => {
+    const answer = requestStream.call(firestore, ...call);
+    sent.push(answer);
+    return answer;
+  };
+  return sent;
+}
+
 /** Names of the fields that each query asks for, sorted: undefined where it asks for whole documents. */
 export function watchSelected(firestore: Firestore): () => readonly (readonly string[] | undefined)[] {
   const client = firestore as unknown as Client;
