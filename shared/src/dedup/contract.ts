@@ -102,9 +102,8 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
     });
 
     test('a renewed claim outlives its first lease', async () => {
-      const leaseMs = SHORT_MS * 4;
-      // A renewal that this process asks for too late shows nothing: then another claim is renewed.
-      for (let isTimely = false; !isTimely; ) {
+      // A renewal that this process asks for too late shows nothing: then a longer claim is renewed.
+      for (let isTimely = false, leaseMs = SHORT_MS * 4; !isTimely; leaseMs *= 2) {
         const key = newKey();
         let [asked, longestMs] = [performance.now(), 0];
         const inTurn = async <Answer>(call: () => Promise<Answer>): Promise<Answer> => {
@@ -117,7 +116,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
         let { held } = await inTurn(() => claimed(store, request({ key, leaseMs })));
         const answers: unknown[] = [];
         for (const nonce of [1, 2, 3]) {
-          await subject.pass(SHORT_MS * 2);
+          await subject.pass(leaseMs / 2);
           const answer = await inTurn(() => store.renew(held, nonce));
           answers.push(answer.kind === 'renewed' && answer.nonce === nonce);
           if (answer.kind === 'renewed') held = answer.held;
@@ -167,12 +166,16 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
     });
 
     test('an adopted claim does not run longer for it', async () => {
-      const asked = request({ leaseMs: SHORT_MS * 2 });
-      await claimed(store, asked);
-      await subject.pass(SHORT_MS);
-      await claimed(store, asked);
-      await subject.pass(SHORT_MS * 1.5);
-      assert.equal((await claimed(store, request({ key: asked.key }))).adopted, false);
+      // A claim that has lapsed before this process asks again is taken anew, which shows nothing: then a longer one is.
+      for (let halfMs = SHORT_MS; halfMs < LONG_MS / 2; halfMs *= 2) {
+        const asked = request({ leaseMs: halfMs * 2 });
+        await claimed(store, asked);
+        await subject.pass(halfMs);
+        if (!(await claimed(store, asked)).adopted) continue;
+        await subject.pass(halfMs * 1.5);
+        return assert.equal((await claimed(store, request({ key: asked.key }))).adopted, false);
+      }
+      assert.fail('no claim was adopted');
     });
 
     test('a renewal whose reply was lost is found by the next, which says whose time counts', async () => {

@@ -289,10 +289,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       const publisher = memoryPublisher();
       publisher.failOn(2, 'refused');
       const message = (n: number) => ({ topic: 'out', data: Buffer.from(`${n}`), attributes: {} });
-      const { deliver, runs } = working(async () => ack('handled', [message(1), message(2)]), {
-        publisher,
-        lease: '1s',
-      });
+      const { deliver, runs } = working(async () => ack('handled', [message(1), message(2)]), { publisher });
       assert.equal(said(await deliver(account)), 'OUTBOX_UNPUBLISHED');
       assert.equal(said(await deliver(account)), 'duplicate');
       const texts = publisher.published.map(({ data }) => Buffer.from(data).toString());
