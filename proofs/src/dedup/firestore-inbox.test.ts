@@ -118,12 +118,13 @@ async function bank(
     transaction.set(account, { balance: balance(await transaction.get(account)) + 10 });
     return options.handler === undefined ? ack() : options.handler(message, context);
   };
-  const clock = systemClock();
+  // Its timers may fire early by its own time, which the end of a lease allows for.
+  const clock = { ...time, monotonic: time.now };
   /** A call is waited for: on a busy machine an answer is late although the store is there. */
   const storeWith = (own: FirestoreInboxOptions = {}) =>
     firestoreInbox(firestore, { callTimeout: '60s', ...own });
   const deliverWith = (inboxStore: ReturnType<typeof storeWith>): ((id?: string) => Promise<Outcome>) => {
-    const handle = compose(inbox(inboxStore, options.inbox)(deposit), []);
+    const handle = compose(inbox(inboxStore, { clock, ...options.inbox })(deposit), []);
     return (id = 'm') => handle(aMessage(id), aContext(clock));
   };
   const store = storeWith(options.store);
@@ -215,7 +216,8 @@ test('a store that answers no commit leaves nothing, and the claim is free for t
 });
 
 test('B47: the heartbeat goes on beside the open transaction of a handler slower than its lease', async (t) => {
-  const commits = (): number => calls['commit'] ?? 0;
+  // Writes whose timers fire in one turn, as after a stall, are sent as batches.
+  const commits = (): number => (calls['commit'] ?? 0) + (calls['batchWrite'] ?? 0);
   const { deliver, read, calls, runs } = await bank(t, {
     inbox: { lease: '1s' },
     // Two claims, and four renewals, one in each third of a lease.

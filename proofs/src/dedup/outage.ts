@@ -56,7 +56,7 @@ export async function loadThroughOutage(
   const whileDown = { marked: 0, unmarked: 0 };
   const worked = new Set<string>();
   const acked = new Set<string>();
-  let [markedBefore, unansweredBefore, ackedUnworked, ackedWhileDown] = [0, 0, 0, 0];
+  let [markedBefore, unansweredBefore, ackedUnworked, ackedWhileDown, answeredWhileDown] = [0, 0, 0, 0, 0];
 
   const handler: Handler = async ({ id }, { possibleDuplicate = false }) => {
     if (state === 'down') whileDown[possibleDuplicate ? 'marked' : 'unmarked'] += 1;
@@ -85,7 +85,9 @@ export async function loadThroughOutage(
   const [deliverSoon, deliverOnce] = [through(counted), through(patient)];
   const deliverAll = async (id: string): Promise<void> => {
     for (let attempt = 0; attempt < TRIES; attempt += 1) {
+      const beganDown = state === 'down';
       const outcome = await deliverSoon(id);
+      if (beganDown) answeredWhileDown += 1;
       if (outcome.kind === 'ack') {
         if (!worked.has(id)) ackedUnworked += 1;
         if (state === 'down') ackedWhileDown += 1;
@@ -117,6 +119,8 @@ export async function loadThroughOutage(
     // The first ones may all be busy with the completion of what they had.
     const more = Array.from({ length: AT_ONCE }, work);
     await pause(DOWN_MS);
+    // A process that got no processor meanwhile has answered no delivery yet.
+    for (let turn = 0; turn < 2_000 && answeredWhileDown === 0; turn += 1) await pause(5);
     state = 'after';
     await bringUp();
     await Promise.all(more);

@@ -222,12 +222,15 @@ if (!hasRedisServer()) {
       }));
 
     test('B36: a claim whose reply did not come in time is entered again by its owner', () =>
-      withRedis(async ({ server, store, hasty }) => {
+      withRedis(async ({ server, redis, store, hasty }) => {
         const asked = request();
+        // A claim without a connection is not sent at all.
+        await redis.ping();
         const other = connect(server);
         try {
-          await other.client('PAUSE', 2_000, 'ALL');
+          await other.client('PAUSE', 300_000, 'WRITE');
           await assert.rejects(hasty.claim(asked), unavailable);
+          await other.client('UNPAUSE');
           assert.equal((await claimed(store, asked)).adopted, true);
         } finally {
           other.disconnect();

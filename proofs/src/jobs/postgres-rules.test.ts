@@ -20,6 +20,7 @@ import {
   type PostgresJobsOptions,
 } from '../../../shared/src/jobs/postgres.ts';
 import { TABLES_VERSION, tablesOf } from '../../../shared/src/jobs/postgres-tables.ts';
+import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { assertKeepsTrace } from './kept-trace.ts';
 import { poolOf } from './postgres-jobs.ts';
 
@@ -231,18 +232,18 @@ if (binaries === undefined) {
     test('T31: an exchange that gets no answer is abandoned, its connection destroyed, and what it claimed adopted', async () => {
       const proxy = await startHangingProxy(server.port);
       const through = poolOf({ ...server.config, port: proxy.port });
-      const store = open({ callTimeout: '300ms' }, through);
+      const clock = virtualClock();
+      const store = open({ callTimeout: '300ms', clock }, through);
       await claim(store, 'none');
       await enqueue(job('hung'));
       proxy.hang();
       const failure = { code: 'STORE_UNAVAILABLE', message: /no answer to an exchange within 300 ms/ };
-      await assert.rejects(
-        store.exchange('hung', 7, { renew: [], settle: [], claim: query('hung') }),
-        failure,
-      );
+      const hung = store.exchange('hung', 7, { renew: [], settle: [], claim: query('hung') });
+      while ((await open().look('hung')).running === 0);
+      await Promise.all([assert.rejects(hung, failure), clock.advance(300)]);
       assert.equal(through.totalCount, 0);
       assert.equal((await store.adopt('hung', 7)).length, 1);
-      await through.end();
+      await Promise.all([through.end(), clock.runToIdle()]);
       await proxy.close();
     });
 

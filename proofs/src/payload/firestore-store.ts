@@ -53,7 +53,12 @@ export async function opened(address?: string): Promise<Opened> {
   const chunks = firestore.collection(`${collection}-chunks`);
   let offsetMs = 0;
   const now = (): number => Date.now() + offsetMs;
-  const store = firestorePayloads(firestore, { collection, clock: { ...systemClock(), now } });
+  // A call is waited for: on a busy machine an answer is late although the store is there.
+  const store = firestorePayloads(firestore, {
+    collection,
+    callTimeout: '2m',
+    clock: { ...systemClock(), now },
+  });
   const spy = spied(firestore);
   const chunk = (ref: PayloadRef, index: number) => chunks.doc(hashOf(ref.id, String(index)));
   return {

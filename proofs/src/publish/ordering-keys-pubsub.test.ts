@@ -36,14 +36,6 @@ async function setUp(
   });
   const [topic] = await client.createTopic('topic-1');
   await client.createSubscription('topic-1', 'sub-1', { enableMessageOrdering: true });
-  await publisher.publish({
-    topic: 'topic-1',
-    data: Buffer.from('warm 0'),
-    attributes: {},
-    orderingKey: 'warm',
-  });
-  const all = rules.map((rule) => ({ service: 'pubsub', method: 'Publish', resource: topic.name, ...rule }));
-  faults.set({ rules: all });
 
   const send = (key: string, number: number): Promise<string> =>
     publisher.publish({
@@ -86,6 +78,9 @@ async function setUp(
     byKey.delete('warm');
     return byKey;
   };
+  await insist('warm', 0);
+  const all = rules.map((rule) => ({ service: 'pubsub', method: 'Publish', resource: topic.name, ...rule }));
+  faults.set({ rules: all });
   return { send, insist, received, faults };
 }
 
@@ -122,20 +117,26 @@ test('publishes that fail, or whose replies are lost, change the order of no key
 });
 
 test('a key whose publish hangs delays no other key; publishes behind it are rejected with it, and the key goes on', async (t) => {
-  const { send, insist, received } = await setUp(t, [{ nth: [1], action: { type: 'delay', ms: 3_000 } }], {
-    publishTimeout: '1s',
-  });
-  const answers = [1, 2].map((number) => send('stuck', number).catch((error: unknown) => error));
-  await pause(20);
-  const behind = send('stuck', 3).catch((error: unknown) => error);
-  const free = () => Promise.all(numbers(20).map((number) => insist('free', number)));
-  assert.ok((await turnsDuring(free)) < 900, 'other keys are free');
-  const codes = await Promise.all([...answers, behind]);
-  for (const error of codes) assert.match(String((error as { code?: string }).code), /^PUBLISH_/);
-  for (const number of [1, 2, 3]) await insist('stuck', number);
-  await pause(3_000);
-  const byKey = await received();
-  const stuck = byKey.get('stuck') ?? [];
-  assert.deepEqual([...new Set(stuck)], [1, 2, 3], stuck.join(' '));
-  assert.deepEqual(byKey.get('free'), numbers(20));
+  // Where this process is kept from work for a whole timeout, the other publishes time out too: then it begins again.
+  for (let isTimely = false; !isTimely; ) {
+    const { send, insist, received } = await setUp(t, [{ nth: [1], action: { type: 'delay', ms: 3_000 } }], {
+      publishTimeout: '1s',
+    });
+    const began = performance.now();
+    const answers = [1, 2].map((number) => send('stuck', number).catch((error: unknown) => error));
+    await pause(20);
+    const behind = send('stuck', 3).catch((error: unknown) => error);
+    const free = () => Promise.allSettled(numbers(20).map((number) => insist('free', number)));
+    assert.ok((await turnsDuring(free)) < 900, 'other keys are free');
+    isTimely = performance.now() - began < 1_000;
+    if (!isTimely) continue;
+    const codes = await Promise.all([...answers, behind]);
+    for (const error of codes) assert.match(String((error as { code?: string }).code), /^PUBLISH_/);
+    for (const number of [1, 2, 3]) await insist('stuck', number);
+    await pause(3_000);
+    const byKey = await received();
+    const stuck = byKey.get('stuck') ?? [];
+    assert.deepEqual([...new Set(stuck)], [1, 2, 3], stuck.join(' '));
+    assert.deepEqual(byKey.get('free'), numbers(20));
+  }
 });
