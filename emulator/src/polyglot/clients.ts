@@ -32,6 +32,7 @@ void test('Google’s Python clients', { timeout: LIMIT_MS }, async (t) => {
   if (!existsSync(installed)) {
     await run(t, 'python3', ['-m', 'venv', '--clear', venv]);
     await run(t, python, [
+      '-I',
       '-m',
       'pip',
       'install',

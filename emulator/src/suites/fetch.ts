@@ -68,7 +68,8 @@ function python(name: string, tests: string): Command {
   const program = join(CACHE, 'venv/bin/python');
   if (!existsSync(cwd)) {
     run(CACHE, 'python3', '-m', 'venv', 'venv');
-    run(CACHE, program, '-m', 'pip', 'install', '-r', requirements);
+    // Isolated: pip would leave out what it finds on the caller's PYTHONPATH, which the suites do not get.
+    run(CACHE, program, '-I', '-m', 'pip', 'install', '-r', requirements);
     run(CACHE, program, '-m', 'pip', 'download', '--no-deps', `--no-binary=${name}`, pinned);
     run(CACHE, 'tar', 'xf', `${cwd}.tar.gz`);
   }
