@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';
 import type pg from 'pg';
 import { Client } from 'pg';
+import { until } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { silent } from '../../../shared/src/log.ts';
 import { connectionsOf } from '../../../shared/src/postgres/connection.ts';
@@ -118,19 +119,19 @@ if (binaries === undefined) {
         heard.push(role);
         woken();
       }, end.signal);
-      const until = async (isSo: () => boolean): Promise<void> => {
+      const wokenUntil = async (isSo: () => boolean): Promise<void> => {
         while (!isSo()) await new Promise<void>((resolve) => (woken = resolve));
       };
       const made = (): number => heard.filter((role) => role === undefined).length;
-      await until(() => made() === 1);
+      await wokenUntil(() => made() === 1);
       await store.wake('a');
-      await until(() => heard.includes('a'));
+      await wokenUntil(() => heard.includes('a'));
       await pool.query(
         `select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'listener'`,
       );
-      await until(() => made() === 2);
+      await wokenUntil(() => made() === 2);
       await store.wake('b');
-      await until(() => heard.includes('b'));
+      await wokenUntil(() => heard.includes('b'));
       end.abort();
       await listening;
     });
@@ -239,7 +240,7 @@ if (binaries === undefined) {
       proxy.hang();
       const failure = { code: 'STORE_UNAVAILABLE', message: /no answer to an exchange within 300 ms/ };
       const hung = store.exchange('hung', 7, { renew: [], settle: [], claim: query('hung') });
-      while ((await open().look('hung')).running === 0);
+      await until(async () => (await open().look('hung')).running > 0, 'the claim has arrived');
       await Promise.all([assert.rejects(hung, failure), clock.advance(300)]);
       assert.equal(through.totalCount, 0);
       assert.equal((await store.adopt('hung', 7)).length, 1);

@@ -118,7 +118,8 @@ test('publishes that fail, or whose replies are lost, change the order of no key
 
 test('a key whose publish hangs delays no other key; publishes behind it are rejected with it, and the key goes on', async (t) => {
   // Where this process is kept from work for a whole timeout, the other publishes time out too: then it begins again.
-  for (let isTimely = false; !isTimely; ) {
+  for (let isTimely = false, left = 20; !isTimely; left -= 1) {
+    assert.ok(left > 0, 'other keys are free within the timeout in one of twenty tries');
     const { send, insist, received } = await setUp(t, [{ nth: [1], action: { type: 'delay', ms: 3_000 } }], {
       publishTimeout: '1s',
     });
