@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { cyclesOf } from './cycles.ts';
 import { measure } from './measure.ts';
+import { variablesOf } from './variables.ts';
 import { commentsOf, countWords } from './words.ts';
 
 test('cycles are found whole, each once, and a chain is none', () => {
@@ -49,4 +50,38 @@ test('words without an actor count in comments, whole and in either case, and no
     'const somebodyElse = 1;',
   ].join('\n');
   assert.deepEqual(countWords(commentsOf(text)), { whoever: 2, somebody: 1, nobody: 1 });
+});
+
+test('variables count where they outlast a turn: in closures, across waits, and in a type that is not read-only', () => {
+  const text = `
+type Key = {
+  workers: number;
+  readonly waiting: Map<number, string>;
+};
+type Fixed = Readonly<{
+  name: string;
+}>;
+export function counter(): Counter {
+  let [count, most] = [0, 0];
+  const seen = new Set<string>();
+  const step = 1;
+  return {
+    add() {
+      let inner = step;
+    },
+  };
+}
+async function drain(): Promise<void> {
+  let more = true;
+}
+function sum(all: number[]): Sum {
+  let total = 0;
+  return { total: all.map((one) => one + total) };
+}
+`;
+  assert.deepEqual(variablesOf(text), {
+    counter: ['count', 'most', 'seen'],
+    drain: ['more'],
+    Key: ['workers', 'waiting'],
+  });
 });

@@ -3,11 +3,11 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { ROOT } from '../earlier.ts';
 import { cyclesOf } from './cycles.ts';
+import { type Variables, variablesOf } from './variables.ts';
 import { countActorlessWords, type WordCounts } from './words.ts';
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const LIBRARY = 'shared/src';
 
 type Source = Readonly<{ path: string; text: string; imports: readonly string[] }>;
@@ -27,14 +27,14 @@ type Counted = Readonly<{
 const isSource = (file: string): boolean =>
   file.endsWith('.ts') && !/\.test\.ts$|contract\.ts$|(^|\/)testing\//.test(file);
 
-async function sourcesOf(folder: string): Promise<readonly Source[]> {
-  const files = (await readdir(join(ROOT, folder), { recursive: true })).filter(isSource).toSorted();
+async function sourcesOf(root: string, folder: string): Promise<readonly Source[]> {
+  const files = (await readdir(join(root, folder), { recursive: true })).filter(isSource).toSorted();
   return Promise.all(
     files.map(async (file) => {
       const path = join(folder, file);
-      const text = await readFile(join(ROOT, path), 'utf8');
+      const text = await readFile(join(root, path), 'utf8');
       const imports = [...text.matchAll(/(?:from|import\()\s*'(\.[^']+)'/g)].map(([, to = '']) =>
-        relative(ROOT, resolve(ROOT, dirname(path), to)),
+        relative(root, resolve(root, dirname(path), to)),
       );
       return { path, text, imports };
     }),
@@ -130,6 +130,8 @@ function cyclesIn(sources: readonly Source[]): Cycles {
 
 export type Measured = Readonly<{
   rows: readonly Counted[];
+  /** By source, of the folders that were asked for by name. */
+  variables: Readonly<Record<string, Variables>>;
   cycles: Cycles;
   /** Of the library's barrel, types included. */
   rootNames: number;
@@ -139,18 +141,23 @@ export type Measured = Readonly<{
 }>;
 
 /** `wanted`: folders from the root of the repository; none means every folder of the library. */
-export async function measure(wanted: readonly string[]): Promise<Measured> {
-  const library = await sourcesOf(LIBRARY);
+export async function measure(wanted: readonly string[], root = ROOT): Promise<Measured> {
+  const library = await sourcesOf(root, LIBRARY);
   const all = [...new Set(library.map(({ path }) => dirname(path)))];
   const folders = (wanted.length > 0 ? wanted : all).map((folder) => folder.replace(/\/$/, ''));
   const others = await Promise.all(
-    folders.filter((folder) => !`${folder}/`.startsWith(`${LIBRARY}/`)).map(sourcesOf),
+    folders
+      .filter((folder) => !`${folder}/`.startsWith(`${LIBRARY}/`))
+      .map((folder) => sourcesOf(root, folder)),
   );
+  const sources = [...library, ...others.flat()];
+  const named = wanted.length > 0 ? sources.filter(({ path }) => folders.includes(dirname(path))) : [];
   return {
-    rows: folders.map((folder) => counted(folder, [...library, ...others.flat()])),
+    rows: folders.map((folder) => counted(folder, sources)),
+    variables: Object.fromEntries(named.map(({ path, text }) => [path, variablesOf(text)])),
     cycles: cyclesIn(library),
     rootNames: namesOf(library, `${LIBRARY}/index.ts`),
     small: smallAndLone(library),
-    words: await countActorlessWords(ROOT),
+    words: await countActorlessWords(root),
   };
 }

@@ -28,7 +28,7 @@ const add = (left: WordCounts, right: WordCounts): WordCounts => ({
   nobody: left.nobody + right.nobody,
 });
 
-const isForeign = (name: string): boolean => ['node_modules', 'dist', '.git'].includes(name);
+const isForeign = (name: string): boolean => ['node_modules', 'dist', 'build', '.git'].includes(name);
 
 async function countIn(root: string, pattern: string, read: (text: string) => string): Promise<WordCounts> {
   let total = EMPTY;
