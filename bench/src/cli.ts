@@ -62,7 +62,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     hasSizes: true,
   },
   'hot-stream': {
-    what: 'one stream spread over many instances, against bare transactions on one document',
+    what: 'one stream spread over many instances, against bare transactions on one document and the earlier design',
     run: hotStream,
   },
   explore: { what: 'the test kit: 1,000 runs in memory, and 100 on the local stack', run: exploreBench },

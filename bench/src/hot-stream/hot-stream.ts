@@ -1,10 +1,15 @@
 /**
  * One hot stream on many instances, with 15 ms a call of the store. Every hold writes the stream's document, so the
- * yardstick is what one document takes: as many instances that do nothing but count it up in transactions.
+ * yardstick is what one document takes: as many instances that do nothing but count it up in transactions. Where
+ * the clone has its history, the library from before streams had workers runs each row too.
  */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { Firestore } from '@google-cloud/firestore';
+import { type Middleware, systemClock } from 'pubsub-guarantees';
 import { orderedDelivery } from 'pubsub-guarantees/order';
 import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
+import { BEFORE_WORKERS, libraryAt } from '../earlier.ts';
 import { total } from '../order-cost/billed.ts';
 import { type Counted, counted } from '../order-cost/counted.ts';
 import { all } from '../order-cost/streams.ts';
@@ -14,6 +19,7 @@ import { type Spread, spreadOver } from './instances.ts';
 const SPREADS: Readonly<Record<string, Spread>> = {
   '1 × 20': { instances: 1, outstanding: 20, messages: 1_000 },
   '4 × 20': { instances: 4, outstanding: 20, messages: 1_000 },
+  '4 × 20, shuffled over 50': { instances: 4, outstanding: 20, messages: 1_000, window: 50 },
   '10 × 8': { instances: 10, outstanding: 8, messages: 800 },
   '20 × 1': { instances: 20, outstanding: 1, messages: 300 },
   '20 × 1, 10 a second': { instances: 20, outstanding: 1, messages: 100, perSecond: 10 },
@@ -22,36 +28,59 @@ const SPREADS: Readonly<Record<string, Spread>> = {
 };
 const TRANSACTIONS = 200;
 
+type NewStage = (firestore: Firestore) => Middleware;
+
 export async function hotStream(print: (line: string) => void): Promise<object> {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
+  await using earlier = await libraryAt(BEFORE_WORKERS);
+  if (earlier === undefined) print(`skipped the rows "before": git does not find ${BEFORE_WORKERS}`);
+  const stages: Readonly<Record<string, NewStage>> = {
+    ...(earlier !== undefined && { before: await stageBefore(earlier.root) }),
+    now: (firestore) => orderedDelivery(firestoreStreams(firestore)).middleware,
+  };
   const servers = await startEmbedded({ storeDelayMs: 15 });
   try {
-    return await counted(servers.firestorePort, (server) => measure(server, print));
+    return await counted(servers.firestorePort, (server) => measure(server, stages, print));
   } finally {
     await servers.close();
   }
 }
 
-async function measure({ firestore, take }: Counted, print: (line: string) => void): Promise<object> {
-  const newStage = () => orderedDelivery(firestoreStreams(firestore)).middleware;
+async function stageBefore(root: string): Promise<NewStage> {
+  const source = (file: string) => import(pathToFileURL(join(root, 'shared/src/order', file)).href);
+  const [{ inOrder }, { firestoreOrder }] = await Promise.all([
+    source('in-order.ts'),
+    source('firestore.ts'),
+  ]);
+  return (firestore) => inOrder(firestoreOrder(firestore), { clock: systemClock() });
+}
+
+async function measure(
+  { firestore, take }: Counted,
+  stages: Readonly<Record<string, NewStage>>,
+  print: (line: string) => void,
+): Promise<object> {
   const row = (name: string, cells: readonly string[]): void =>
-    print(name.padEnd(24) + cells.map((cell) => cell.padStart(15)).join(''));
+    print(name.padEnd(34) + cells.map((cell) => cell.padStart(15)).join(''));
   row('instances × outstanding', ['messages/s', 'p99 ms', 'operations', 'transactions/s', 'ratio']);
   const figures: Record<string, object> = {};
-  for (const [name, spread] of Object.entries(SPREADS)) {
+  for (const [load, spread] of Object.entries(SPREADS)) {
     const bare = await transactionsPerSecond(firestore, spread.instances);
-    await take();
-    const { perSecond, p99Ms } = await spreadOver(newStage, spread);
-    const operations = total((await take()).operations) / spread.messages;
-    const ratio = perSecond / bare;
-    row(name, [
-      perSecond.toFixed(0),
-      p99Ms.toFixed(0),
-      operations.toFixed(2),
-      bare.toFixed(0),
-      ratio.toFixed(2),
-    ]);
-    figures[name] = { perSecond, p99Ms, operations, transactionsPerSecond: bare, ratio };
+    for (const [when, newStage] of Object.entries(stages)) {
+      await take();
+      const { perSecond, p99Ms } = await spreadOver(() => newStage(firestore), spread);
+      const operations = total((await take()).operations) / spread.messages;
+      const ratio = perSecond / bare;
+      const name = `${load}: ${when}`;
+      row(name, [
+        perSecond.toFixed(0),
+        p99Ms.toFixed(0),
+        operations.toFixed(2),
+        bare.toFixed(0),
+        ratio.toFixed(2),
+      ]);
+      figures[name] = { perSecond, p99Ms, operations, transactionsPerSecond: bare, ratio };
+    }
   }
   return figures;
 }

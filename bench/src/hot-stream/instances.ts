@@ -5,13 +5,15 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ack, compose, type Handler, type Middleware } from 'pubsub-guarantees';
-import { all, contextOf, messageOf } from '../order-cost/streams.ts';
+import { all, contextOf, messageOf, shuffled } from '../order-cost/streams.ts';
 
 export type Spread = Readonly<{
   instances: number;
   /** Deliveries in flight at each instance. */
   outstanding: number;
   messages: number;
+  /** How many places late a message may come; by default all come in turn. */
+  window?: number;
   /** Without it, the publisher sends the next message as soon as an instance can take it. */
   perSecond?: number;
 }>;
@@ -24,21 +26,21 @@ export type Figures = Readonly<{
 
 /** Rejects where the stage refuses a delivery, or runs a number twice, out of turn or not at all. */
 export async function spreadOver(newStage: () => Middleware, spread: Spread): Promise<Figures> {
-  const { instances, outstanding, messages, perSecond } = spread;
+  const { instances, outstanding, messages, window = 0, perSecond } = spread;
   const consumer = `bench-${randomUUID()}`;
-  const publishedAt: number[] = [];
+  const queue = shuffled(messages, window).entries();
+  const publishedAt = new Map<number, number>();
   const runs: { number: number; waitMs: number }[] = [];
   const record: Handler = async ({ attributes }) => {
     const number = Number(attributes['sequence']);
-    runs.push({ number, waitMs: performance.now() - (publishedAt[number - 1] ?? NaN) });
+    runs.push({ number, waitMs: performance.now() - (publishedAt.get(number) ?? NaN) });
     return ack();
   };
   const begun = performance.now();
   const deliver = async (handler: Handler): Promise<void> => {
-    while (publishedAt.length < messages) {
-      const at =
-        perSecond === undefined ? performance.now() : begun + (publishedAt.length * 1_000) / perSecond;
-      const number = publishedAt.push(at);
+    for (const [place, number] of queue) {
+      const at = perSecond === undefined ? performance.now() : begun + (place * 1_000) / perSecond;
+      publishedAt.set(number, at);
       const earlyMs = at - performance.now();
       if (earlyMs > 0) await sleep(earlyMs);
       const outcome = await handler(messageOf('hot', number), contextOf(consumer));
