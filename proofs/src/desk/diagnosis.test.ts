@@ -272,6 +272,19 @@ test('a republisher on Cloud Run must act as the account that its next task call
   );
 });
 
+test('a deleted account, which stays in a policy, neither calls nor publishes', async () => {
+  const deleted = 'deleted:serviceAccount:old@shop.iam.gserviceaccount.com?uid=1';
+  const { findings } = await diagnose(
+    deploymentAfter(({ grants }) =>
+      [grants.service, grants.source].map(({ members }) => members.push(deleted)),
+    ),
+  );
+  assert.deepEqual(
+    findings.filter(({ text }) => text.includes('old@')),
+    [],
+  );
+});
+
 test('a return subscription without a token fails', async () => {
   const bare = deploymentAfter((w) => Object.assign(w.returnPush, { oidcToken: undefined }));
   assert.equal(await statusOf('topic.return', bare), 'fail');

@@ -120,9 +120,12 @@ async function bindingsOf(cloud: Cloud, owner: string, resource = owner): Promis
 
 const ONE_DATABASE = /^resource\.name *== *"(projects\/[^/"]+\/databases\/[^/"]+)"$/;
 
+/** A deleted account stays in a policy for a time, and its grants allow nothing. */
 function holders(bindings: readonly Binding[], action: keyof typeof ROLES): readonly string[] {
   const roles = [...ROLES[action], 'editor', 'owner'].map((role) => `roles/${role}`);
-  return bindings.flatMap(({ role, members }) => (roles.includes(role) ? members : []));
+  return bindings
+    .flatMap(({ role, members }) => (roles.includes(role) ? members : []))
+    .filter((member) => !member.startsWith('deleted:'));
 }
 
 /** A resource is undefined where the function has none of that kind. */
