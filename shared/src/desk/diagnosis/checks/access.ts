@@ -159,6 +159,6 @@ async function* may(
       yield skipped(`${account} may ${what} under a condition, which the doctor does not evaluate.`);
     else if (isUnclear)
       yield warn(`${account} may ${what} only if a group or a custom role allows it.`, remedy);
-    else yield fail(`No role in the project lets ${account} ${what}.`, remedy);
+    else yield fail(`No role that the doctor knows lets ${account} ${what}.`, remedy);
   }
 }
