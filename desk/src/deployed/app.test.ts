@@ -183,6 +183,15 @@ test('the page of an incident needs an identity, and has the heading that others
   assert.match(await (await send(path, { headers: VALID })).text(), /<h2 id="rehearsing">/);
 });
 
+test('every page marks one entry of the navigation, and a form that answers a file says so', async () => {
+  const { send } = setUp();
+  const textOf = async (name: string) => (await send(pathOf(name), { headers: VALID })).text();
+  for (const { name } of ACTIONS) {
+    assert.equal((await textOf(name)).match(/aria-current="page"/g)?.length, 1, name);
+  }
+  assert.match(await textOf('dead-letters data'), />Download<\/button>/);
+});
+
 test('a person may make 30 changes a minute', async () => {
   const { change, time } = setUp();
   for (let count = 0; count < 30; count += 1) assert.equal(await change(), REACHED);

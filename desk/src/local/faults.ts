@@ -20,7 +20,7 @@ export function faultsPage({ faults }: DeskPorts, given?: string): readonly Html
     html`<section aria-labelledby="plan"><h2 id="plan">Plan</h2>
 <p>${hasRules ? '' : 'No faults are set. '}The first rule that fires decides about a call. What each can do is in <code>emulator/README.md</code>, under Faults.</p>
 <form method="post" action="/desk/faults" class="fields">
-<label class="wide">Plan, as JSON <textarea name="plan" rows="10" spellcheck="false">${given ?? JSON.stringify(hasRules ? plan : EXAMPLE, null, 2)}</textarea></label>
+<label class="wide">Plan, as JSON <textarea name="plan" rows="14" spellcheck="false">${given ?? JSON.stringify(hasRules ? plan : EXAMPLE, null, 2)}</textarea></label>
 <p class="submit"><button class="main">Set this plan</button></p>
 </form>
 ${hasRules ? html`<form method="post" action="/desk/faults/clear"><button>Set no faults</button></form>` : ''}</section>`,

@@ -13,7 +13,7 @@ export function streamsPage({ looks }: DeskPorts): Html {
     'streams',
     html`${table(
       'Streams',
-      ['Stream', 'Consumer', 'Done up to', 'Holds', 'State'],
+      ['Stream', 'Consumer', 'Done up to', 'Held numbers', 'State'],
       streams
         .slice(0, MOST)
         .map((stream) => [

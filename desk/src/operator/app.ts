@@ -129,16 +129,18 @@ const filterTags = (typed: Values): readonly Html[] =>
     .map(([name, value]) => html`<span class="tag">${labelOf(name)}: ${String(value)}</span> `);
 
 /** Every value is in a visible field, so that a link cannot slip one into a change. */
-function wholeForm(
-  { name, title, parameters, outcome, isDraft }: Action,
-  typed: Values,
-  reader: Reader,
-): Html | undefined {
+function wholeForm(action: Action, typed: Values, reader: Reader): Html | undefined {
+  const { name, parameters, outcome } = action;
   const ask = Object.keys(parameters).filter((field) => field !== 'pageToken');
   if (ask.length === 0 && outcome === undefined) return undefined;
   const input = Object.fromEntries(ask.map((field) => [field, typed[field]]));
-  const change = isDraft ? 'Make the dry run' : title;
-  return formOf({ action: name, input, text: outcome === undefined ? 'Show' : change }, ask, reader);
+  return formOf({ action: name, input, text: buttonOf(action) }, ask, reader);
+}
+
+function buttonOf(action: Action): string {
+  if (action.outcome !== undefined) return action.isDraft ? 'Make the dry run' : action.title;
+  // An entry of the navigation is a page, also where it can answer with a file.
+  return 'download' in action && !action.isInMenu ? 'Download' : 'Show';
 }
 
 const readerOf = ({ role }: Actor, { description }: Desk): Reader => ({
@@ -146,9 +148,15 @@ const readerOf = ({ role }: Actor, { description }: Desk): Reader => ({
   consumers: [...description.functions, ...description.orchestrators].map(({ consumer }) => consumer),
 });
 
+/** Where the navigation has no entry that begins with an action's first word. */
+const AREAS: Readonly<Record<string, string>> = { replay: 'plans', counters: 'outbox' };
+
 /** The entry of the navigation whose name begins with the same word. */
 function menuPathOf(action: Action): string {
-  const areaOf = ({ name }: Action) => name.split(' ')[0];
+  const areaOf = ({ name }: Action): string => {
+    const [word = ''] = name.split(' ');
+    return AREAS[word] ?? word;
+  };
   return pathOf((ACTIONS.find((one) => one.isInMenu && areaOf(one) === areaOf(action)) ?? action).name);
 }
 

@@ -21,9 +21,10 @@ export function chartHtml(
   const x = (atMs: number): number => Math.round(WIDTH * (1 - (toMs - atMs) / spanMs));
   const y = (value: number): number => Math.round(BOTTOM - ((BOTTOM - TOP) * value) / highest);
   const line = points.map(([atMs, value]) => `${x(atMs)} ${y(value)}`).join('L');
+  // The label stands on the side of its line that has more room.
   const limit =
     threshold !== undefined &&
-    html`<path class="threshold" d="M0 ${y(threshold)}H${WIDTH}"/><text x="${WIDTH * 0.65}" y="96" text-anchor="middle">threshold ${threshold}</text>`;
+    html`<path class="threshold" d="M0 ${y(threshold)}H${WIDTH}"/><text y="${y(threshold) + (y(threshold) < BOTTOM / 2 ? 14 : -5)}">threshold ${threshold}</text>`;
   return html`<figure>${caption}<svg viewBox="-2 0 304 100" aria-hidden="true">
 <path class="axis" d="M0 ${BOTTOM}H${WIDTH}"/>${limit}<path class="series" d="M${line}h0"/>
 <text y="96">${lengthOf(spanMs).split(' ', 2).join(' ')} ago</text><text x="${WIDTH}" y="96" text-anchor="end">now</text></svg></figure>`;

@@ -121,8 +121,8 @@ export function judgeThresholds(deployment: Deployment, described: DescribedFunc
         const value = summarise(points.map(([, each]) => each));
         const found = `${what} of the last hour is ${rounded(value)} ${unit}`;
         return value > limits[series]
-          ? { state: 'crossed', text: `${found}, above ${limits[series]}: ${meaning}.` }
-          : { state: 'within', text: `${found}; the threshold is ${limits[series]}.` };
+          ? { state: 'crossed', text: `${found}, above ${limits[series]} ${unit}: ${meaning}.` }
+          : { state: 'within', text: `${found}; the threshold is ${limits[series]} ${unit}.` };
       } catch (error) {
         return { state: 'unknown', text: `${what} is not known: ${textOf(error)}` };
       }
