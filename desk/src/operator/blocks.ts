@@ -44,15 +44,15 @@ function cellHtml(cell: Cell, reader: Reader): Html | string {
   if (cell instanceof Date) return timeHtml(cell.getTime());
   if (typeof cell !== 'object') return withIncidentLink(String(cell ?? ''));
   if ('isCommand' in cell) return html`<code class="command">${cell.text}</code>`;
-  const text =
-    'tone' in cell ? html`<strong class="${cell.tone}">${textHtml(cell.text)}</strong>` : textHtml(cell.text);
+  const words = 'action' in cell ? textHtml(cell.text) : withIncidentLink(cell.text);
+  const text = 'tone' in cell ? html`<strong class="${cell.tone}">${words}</strong>` : words;
   return 'action' in cell && reader.may(cell) ? html`<a href="${addressOf(cell)}">${text}</a>` : text;
 }
 
-/** A remedy ends with the path of its incident's page, which the desk serves. */
+/** A remedy names the path of its incident's page, which the desk serves. */
 function withIncidentLink(text: string): Html | string {
-  const [, before, path] = /^(.* )(docs\/incidents\/[a-z-]+\.md)\.$/.exec(text) ?? [];
-  return path === undefined ? textHtml(text) : html`${before}<a href="/desk/${path}">${path}</a>.`;
+  const [, before, path, after] = /^(.* )(docs\/incidents\/[a-z-]+\.md)(.*)$/.exec(text) ?? [];
+  return path === undefined ? textHtml(text) : html`${before}<a href="/desk/${path}">${path}</a>${after}`;
 }
 
 /** Only a long word may break anywhere, and a short key does not break at its hyphen. */

@@ -149,6 +149,14 @@ test('the overview says that App Engine is disabled, and links to the steps', as
   assert.equal((await fetch(`${control}/desk/docs/incidents/..%2Fdesk.md`)).status, 404);
 });
 
+test('the overview and the windows link to the steps for records that end too early', async () => {
+  const link = /\(see <a href="\/desk\/docs\/incidents\/short-records\.md">[^<]+<\/a>\)/;
+  await isToldAtOnce(link, () =>
+    pubsub.subscription('dedup-in-sub').setMetadata({ messageRetentionDuration: 31 * 86_400 }),
+  );
+  assert.match(await read('windows?live=true'), link);
+});
+
 test('the overview says once that all sweeps are paused, with the command for each', () =>
   isToldAtOnce(
     /The sweep is paused.*?<dd>delay, fifo, pipeline, saga<.*?(jobs resume [^;<]+[;<][^j]*){4}/,
