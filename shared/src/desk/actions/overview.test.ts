@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sleep } from '../../clock.ts';
 import { deskWorld, EDITOR } from '../../testing/desk-world.ts';
 import { notReadable } from '../core/deployment.ts';
 import { perform } from '../perform.ts';
@@ -23,4 +24,15 @@ test('the overview puts what needs an operator under a warning', async () => {
   assert.partialDeepStrictEqual(view, [
     { warning: 'Needs an operator', links: [{ text: 'Dead letters are open' }] },
   ]);
+});
+
+test('the overview waits only once for a store that does not answer', async () => {
+  const { desk, clock } = deskWorld();
+  const count = () => sleep(clock, 10_000).then(() => Promise.reject(new Error('no answer')));
+  const startMs = clock.now();
+  const { view } = await clock.until(
+    perform({ ...desk, records: { ...desk.records, count } }, EDITOR, 'overview', {}),
+  );
+  assert.match(JSON.stringify(view), /of all consumers: unknown/);
+  assert.equal(clock.now() - startMs, 10_000);
 });

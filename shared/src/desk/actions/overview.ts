@@ -34,17 +34,18 @@ export const overview = action({
   parameters: {},
   async run(given) {
     const desk = { ...given, cloud: askingOnce(given.cloud) };
-    const [{ at, findings }, rows, { stuck, unread }] = await Promise.all([
+    const [{ at, findings }, rows, { stuck, unread }, openDeadLetters] = await Promise.all([
       diagnose(desk),
       Promise.all(desk.description.functions.map((described) => figuresOf(desk, described))),
       stuckWork(desk),
+      // Also those of the republisher, and of a function that is no longer described.
+      countOpen(desk.records).catch((): Figure => 'unknown'),
     ]);
     return {
       at,
       passed: hasPassed({ at, findings }),
       skippedChecks: findings.filter(({ status }) => status === 'skipped').length,
-      // Also those of the republisher, and of a function that is no longer described.
-      openDeadLetters: await countOpen(desk.records).catch((): Figure => 'unknown'),
+      openDeadLetters,
       stuck,
       unread,
       problems: findings.filter(({ status }) => status === 'fail' || status === 'warn'),
