@@ -181,6 +181,7 @@ test('a function that is down has a backlog, and its wait crosses the threshold'
   await publish('dedup-in', {});
   await toolkit.clock.advance(6_000);
   await comesToShow('traffic?consumer=dedup', /longest wait.*above 5.*latest 1, highest 1 messages/s);
+  await comesToShow('overview', /longest wait[^<]*<a href="\/desk\/docs\/incidents\/backlog\.md"/);
 });
 
 /** A command without the start of a process, which costs more than the command does. */

@@ -43,6 +43,10 @@ export const lookup = action({
         ],
       }),
     ),
+    dedupId !== undefined && {
+      kind: 'text',
+      text: 'A dead letter that has a sequenceKey or a scheduleKey is listed under that key, not under its dedupId.',
+    },
     links(
       link('Look among the dead letters', 'dead-letters list', {
         key: sequenceKey ?? scheduleKey ?? dedupId,

@@ -75,7 +75,10 @@ export const overview = action({
     ),
     ...functions.flatMap(({ consumer, crossed }) =>
       crossed.map(
-        (text): Block => ({ kind: 'text', text: { tone: 'warning', text: `${consumer}: ${text}` } }),
+        (text): Block => ({
+          kind: 'text',
+          text: { tone: 'warning', text: `${consumer}: ${text} See docs/incidents/backlog.md.` },
+        }),
       ),
     ),
     unread.length > 0 && {
