@@ -5,6 +5,7 @@ import { silent } from '../../log.ts';
 import type { OutgoingMessage } from '../../message.ts';
 import { outbox } from '../../outbox/outbox.ts';
 import { relay } from '../../outbox/relay.ts';
+import type { Publisher } from '../../publish/publisher.ts';
 import { deskWorld, topicOf } from '../../testing/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 
@@ -120,4 +121,43 @@ test('a number that was skipped in the outbox can be filled in, and no other tha
   await run('streams repair', { keys: 'k' });
   assert.equal(progressOf(await fill(2)), '1 done');
   assert.equal(effects.join(''), '1x34');
+});
+
+/** Number 1 is lost, Pub/Sub refuses number 2 with `error`, and number 3 was taken without a row. */
+async function beforeUnsentRow(error: Error) {
+  const world = deskWorld();
+  const { clock, desk, outbox: store } = world;
+  for (const data of ['1', '2']) {
+    const message = { topic: topicOf('shop'), data: Buffer.from(data), attributes: {} };
+    await store.transact(async (transaction) =>
+      (await outbox(store).reserve(transaction, { sequenceKey: 'k' })).add(message),
+    );
+  }
+  const refusing = (publish: Publisher['publish']): Publisher => ({
+    publish: (message) => (String(message.data) === '2' ? Promise.reject(error) : publish(message)),
+  });
+  const losing = refusing(async () => 'lost');
+  const { repair } = relay(store, losing, { clock, log: silent });
+  await assert.rejects(clock.until(repair.republish('k', { from: 1, to: 2 })), { code: 'OUTBOX_PENDING' });
+  const { epoch } = (await store.streamOf('k'))!;
+  await world.publish('shop', '3', { sequenceKey: 'k', sequence: '3', sequenceEpoch: epoch });
+  await world.sweep();
+  const { publisher } = desk;
+  Object.assign(desk, { publisher: refusing(publisher.publish) });
+  return { ...world, mend: () => Object.assign(desk, { publisher }) };
+}
+
+test('a repair fails at a row that blocks the outbox, which no repeat would publish', async () => {
+  const { run, effects } = await beforeUnsentRow(new PermanentError('SCHEMA', 'refused'));
+  const { state, note, items } = await run('streams repair', { keys: 'k' });
+  assert.deepEqual([state, effects], ['stopped', ['1']], note);
+  assert.match(`${items[0]?.status} ${items[0]?.note}`, /^failed the outbox is blocked at number 2: SCHEMA/);
+});
+
+test('a repair waits for a row that the outbox tries again', async () => {
+  const { run, finish, mend, effects } = await beforeUnsentRow(new TransientError('PUBLISH_TIMEOUT', 'down'));
+  const { id, state, note } = await run('streams repair', { keys: 'k' });
+  assert.match(`${state} ${note}`, /^running it tries again after OUTBOX_PENDING/);
+  mend();
+  assert.deepEqual([progressOf(await finish(id)), effects.join('')], ['1 done', '123']);
 });

@@ -7,7 +7,7 @@
  */
 import { forEachAtMost } from '../../async/pool.ts';
 import { ATTRIBUTE } from '../../attributes.ts';
-import { refusedAs } from '../../errors.ts';
+import { codeOf, refusedAs } from '../../errors.ts';
 import type { Message } from '../../message.ts';
 import type { StreamDetails } from '../../order/admin.ts';
 import { relay } from '../../outbox/relay.ts';
@@ -212,11 +212,19 @@ const repair = kind({
     if (gap === undefined) return { status: 'sent', receipt: next };
     const { publisher, clock, log, storesOf } = run.desk;
     const { outbox, payloads } = storesOf(described);
-    const numbers = await relay(outbox, publisher, { clock, log, payloads }).repair.republish(item.id, gap);
-    const receipt = numbers.findLast((number, index) => number === next + index);
-    return receipt === undefined
-      ? failed(`the outbox did not publish number ${next}`)
-      : { status: 'sent', receipt };
+    try {
+      const numbers = await relay(outbox, publisher, { clock, log, payloads }).repair.republish(item.id, gap);
+      const receipt = numbers.findLast((number, index) => number === next + index);
+      return receipt === undefined
+        ? failed(`the outbox did not publish number ${next}`)
+        : { status: 'sent', receipt };
+    } catch (error) {
+      // The engine repeats after this error, but only an operator ends a block.
+      const ref = codeOf(error) === 'OUTBOX_PENDING' ? await outbox.streamOf(item.id) : undefined;
+      const blocked = ref && (await outbox.readStream(ref)).state?.blocked;
+      if (blocked === undefined) throw error;
+      return failed(`the outbox is blocked at number ${blocked.number}: ${blocked.code}: ${blocked.text}`);
+    }
   },
   async confirm(run, item, { receipt }: Readonly<{ receipt: number }>) {
     const stream = await open(run, item.id).inspect();
