@@ -8,7 +8,7 @@ import * as parameter from '../core/parameters.ts';
 import { changed, DONE, kind, type Outcome, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import type { Stored } from '../core/records.ts';
-import { DEDUP_CONFLICT_NOTE, forecast, whyInvalid } from './resend.ts';
+import { forecast, whyInvalid } from './resend.ts';
 import { link } from '../core/view.ts';
 import {
   applyEdit,
@@ -160,7 +160,7 @@ async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Messag
   const { sequence, sequenceKey, sequenceEpoch } = ATTRIBUTE;
   const attributes = without(message.attributes, [sequence, sequenceKey, sequenceEpoch]);
   const receiver = desk.description.functions.find((one) => one.consumer === consumer);
-  return (await forecast(desk, receiver, { ...message, attributes })).note === DEDUP_CONFLICT_NOTE;
+  return (await forecast(desk, receiver, { ...message, attributes })).class === 'dedup-conflict';
 }
 
 /** Copies of one message get the same name, so that the function still runs only one of them. */

@@ -40,7 +40,13 @@ const CASES: readonly (readonly [string, string, Fate, ...Publish[]])[] = [
   ['a number that is done', 'duplicate', 'nothing', ['dead', 'a', numbered(1)], ['shop', 'a', numbered(1)]],
   ['a number that is held', 'duplicate', 'nothing', ['dead', 'a', numbered(2)], ['shop', 'a', numbered(2)]],
   ['INVALID_ATTRIBUTE', 'invalid', 'dies', ['shop', 'a', { delay: 'soon' }]],
-  ['DEDUP_CONFLICT', 'fails-again', 'dies', ['shop', 'a', { dedupId: 'd' }], ['shop', 'b', { dedupId: 'd' }]],
+  [
+    'DEDUP_CONFLICT',
+    'dedup-conflict',
+    'dies',
+    ['shop', 'a', { dedupId: 'd' }],
+    ['shop', 'b', { dedupId: 'd' }],
+  ],
   ['SEQUENCE_TOO_FAR_AHEAD', 'fails-again', 'dies', ['shop', 'a', numbered(100_001)]],
   ['SEQUENCE_CONFLICT', 'late', 'dies', ['shop', 'a', numbered(1)], ['shop', 'b', numbered(1)]],
   ['a conflict with a held number', 'late', 'dies', ['shop', 'a', numbered(2)], ['shop', 'b', numbered(2)]],
@@ -274,4 +280,15 @@ test('new dedupIds go only to conflicts, and copies of one message get the same'
   assert.deepEqual(items.map((item) => item.class).toSorted(), ['edited', 'edited', 'edited', 'no-conflict']);
   await world.run('dead-letters relaunch', ALL);
   assert.deepEqual(world.effects.toSorted(), ['copy', 'done', 'other']);
+});
+
+test('an empty draft offers new dedupIds wherever a conflict stands among its items', async () => {
+  const world = deskWorld();
+  await world.publish('shop', 'first', { delay: 'soon' });
+  for (const data of ['a', 'b']) await world.publish('shop', data, { dedupId: 'd' });
+  const { nextSteps } = await world.ask('dead-letters relaunch', ALL);
+  assert.deepEqual(
+    nextSteps.map(({ text }) => text),
+    ['Give each a new dedupId', 'Edit them', 'Send them regardless'],
+  );
 });

@@ -13,7 +13,6 @@ import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, failed, kind } from '../plans/kind.ts';
 import {
-  DEDUP_CONFLICT_NOTE,
   FORECASTS,
   forecast,
   placeOf,
@@ -23,7 +22,7 @@ import {
   verdictOn,
   withFixedDelay,
 } from './resend.ts';
-import { link } from '../core/view.ts';
+import { link, type Values } from '../core/view.ts';
 import { changedSince, OF_DEAD_LETTERS, update } from './changes.ts';
 import { type DeadLetter, findDeadLetter, messageOf, readDeadLetter } from './dead-letter.ts';
 import { candidatesOf, LEFT_OUT, SELECTION, selectionOf } from './selection.ts';
@@ -44,6 +43,7 @@ export const CLASSES = {
   ...FORECASTS,
   'fails-again':
     'It would be a dead letter again. Edit it first, or use "force" if you have changed the function.',
+  'dedup-conflict': `${FORECASTS['dedup-conflict']} Edit it with "newDedupIds" first.`,
   invalid: 'It breaks the wire contract or a limit of Pub/Sub. Edit it first.',
   late: `${FORECASTS.late} "unordered" sends it without its number.`,
   'beyond-records': `${FORECASTS['beyond-records']} "force" sends it.`,
@@ -80,11 +80,10 @@ const BY_REASON: ReadonlyMap<string, 'damaged' | 'fails-again'> = new Map<
   ['TASK_TOO_LARGE', 'fails-again'],
 ]);
 
+const FORCED: readonly Judged['class'][] = ['fails-again', 'dedup-conflict', 'beyond-records', 'tied'];
+
 const isIncluded = ({ class: name }: Judged, { force }: Options): boolean =>
-  name === 'runs' ||
-  name === 'unordered' ||
-  name === 'unknown' ||
-  ((name === 'fails-again' || name === 'beyond-records' || name === 'tied') && force === true);
+  name === 'runs' || name === 'unordered' || name === 'unknown' || (FORCED.includes(name) && force === true);
 
 /** `receiver`: the described function that gets what is published to `topic`, if it is the dead letter's own. */
 function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Options) {
@@ -164,22 +163,18 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
   summary: 'Plans to give dead letters back to their function. The dry run says what each would do.',
   parameters: PARAMETERS,
   classes: CLASSES,
-  instead(input, classes, first) {
+  instead(input, classes) {
     const has = (...names: readonly Judged['class'][]): boolean =>
       names.some((name) => classes.includes(name));
     const again = (text: string, options: Options) =>
       link(text, 'dead-letters relaunch', { ...input, ...options });
-    const editing =
-      first.note === DEDUP_CONFLICT_NOTE
-        ? link('Give each a new dedupId', 'dead-letters edit', {
-            ...selectionOf(input),
-            set: [],
-            newDedupIds: true,
-          })
-        : link('Edit them', 'dead-letters edit', selectionOf(input));
+    const edit = (text: string, edits: Values = {}) =>
+      link(text, 'dead-letters edit', { ...selectionOf(input), ...edits });
     return [
-      has('invalid', 'fails-again') && editing,
-      has('fails-again', 'beyond-records') && again('Send them regardless', { force: true }),
+      has('dedup-conflict') && edit('Give each a new dedupId', { set: [], newDedupIds: true }),
+      has('invalid', 'fails-again') && edit('Edit them'),
+      has('dedup-conflict', 'fails-again', 'beyond-records') &&
+        again('Send them regardless', { force: true }),
       has('late') && again('Send them without their numbers', { unordered: true }),
       has('delayed-again') && again('Send them for their original time', { delay: 'original' }),
       classes.every((name) => name === 'duplicate' || name === 'replaced') &&

@@ -25,6 +25,7 @@ export const FORECASTS = {
   runs: 'The function has no record of it, and runs it.',
   duplicate: 'The function has it already, and would acknowledge it without a run.',
   'fails-again': 'It would become a dead letter.',
+  'dedup-conflict': 'Its dedupId is done with other data, so it would become a dead letter.',
   invalid: 'It breaks the wire contract or a limit of Pub/Sub.',
   late: 'Its stream has passed its number, or has another message there.',
   replaced: 'Its scheduleKey has a newer schedule or was cancelled since.',
@@ -33,8 +34,6 @@ export const FORECASTS = {
   unknown:
     'No store tells whether it has run. It counts as passed if it is no dead letter by the end of the wait.',
 } as const;
-
-export const DEDUP_CONFLICT_NOTE = 'its dedupId is done with other data: edit it with "newDedupIds"';
 
 type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string; mayHaveRun?: true }>;
 
@@ -231,7 +230,7 @@ async function inClaims(
       : environment['DEDUP_ON_CONFLICT'];
     if (onConflict === 'ack') return { class: 'duplicate' };
     if (onConflict === 'process') return { class: 'unknown' };
-    return { class: 'fails-again', note: DEDUP_CONFLICT_NOTE };
+    return { class: 'dedup-conflict' };
   }
   return { class: 'runs' };
 }
