@@ -42,17 +42,12 @@ const linkHtml = (link: Link): Html => html`<a href="${addressOf(link)}">${link.
 
 function cellHtml(cell: Cell, reader: Reader): Html | string {
   if (cell instanceof Date) return timeHtml(cell.getTime());
-  if (typeof cell !== 'object') return withIncidentLink(String(cell ?? ''));
+  if (typeof cell !== 'object') return textHtml(String(cell ?? ''));
   if ('isCommand' in cell) return html`<code class="command">${cell.text}</code>`;
-  const words = 'action' in cell ? textHtml(cell.text) : withIncidentLink(cell.text);
-  const text = 'tone' in cell ? html`<strong class="${cell.tone}">${words}</strong>` : words;
+  if ('isIncident' in cell) return html`<a href="/desk/${cell.text}">${cell.text}</a>`;
+  const text =
+    'tone' in cell ? html`<strong class="${cell.tone}">${textHtml(cell.text)}</strong>` : textHtml(cell.text);
   return 'action' in cell && reader.may(cell) ? html`<a href="${addressOf(cell)}">${text}</a>` : text;
-}
-
-/** A remedy names the path of its incident's page, which the desk serves. */
-function withIncidentLink(text: string): Html | string {
-  const [, before, path, after] = /^(.* )(docs\/incidents\/[a-z-]+\.md)(.*)$/.exec(text) ?? [];
-  return path === undefined ? textHtml(text) : html`${before}<a href="/desk/${path}">${path}</a>${after}`;
 }
 
 /** Only a long word may break anywhere, and a short key does not break at its hyphen. */

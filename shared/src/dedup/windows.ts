@@ -60,14 +60,43 @@ export type ConfigurationProblem = Readonly<{
   text: string;
 }>;
 
+/** What is compared. The desk looks values up by these names, so they are codes. */
+export type Quantity =
+  | 'record lifetime'
+  | 'lease'
+  | 'message retention'
+  | 'reach of a seek'
+  | 'latest copy'
+  | 'outage of the republisher'
+  | 'handler timeout'
+  | 'function timeout'
+  | 'least time for a handler'
+  | 'least time to wait and handle'
+  | 'ack deadline'
+  | 'delivery attempts'
+  | 'attempts during one claim'
+  | 'pauses of all attempts'
+  | 'a short outage'
+  | 'eviction policy'
+  | 'the safe policy'
+  | 'outbox retention'
+  | 'latest repair'
+  | 'gap timeout'
+  | 'two sweeps'
+  | 'wait for a lost task'
+  | 'dead-letter retention'
+  | 'longest retention'
+  | 'lateness of the queue'
+  | 'twice the p99 of a delivery';
+
 /** One side of a comparison: what it is, and its value with its unit. */
-type Side = readonly [name: string, value: string];
+type Side = readonly [name: Quantity, value: string];
 
 /** What must hold between two values. `text` says what follows where it does not. */
 export type Comparison = ConfigurationProblem &
   Readonly<{ left: Side; must: '≥' | '>' | '='; right: Side; holds: boolean }>;
 
-type Length = readonly [name: string, milliseconds: number];
+type Length = readonly [name: Quantity, milliseconds: number];
 
 export const compareLengths = (
   left: Length,

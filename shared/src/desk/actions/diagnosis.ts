@@ -109,7 +109,7 @@ const TONES = { fail: 'error', warn: 'warning', ok: 'good' } as const;
 
 /** A problem is a block of its own, because its sentences are too long for a row in a terminal. */
 export const problemBlocks = (findings: readonly Finding[]): View =>
-  findings.flatMap(({ status, check, text, consumers, remedy, next }): View => {
+  findings.flatMap(({ status, check, text, consumers, remedy, isCommand, incident, next }): View => {
     if (status !== 'fail' && status !== 'warn') return [];
     return [
       {
@@ -118,7 +118,8 @@ export const problemBlocks = (findings: readonly Finding[]): View =>
         facts: [
           ['Found', { tone: TONES[status], text }],
           ['Affects', consumers.join(', ')],
-          ['What to do', remedy?.startsWith('gcloud ') ? { text: remedy, isCommand: true } : remedy],
+          ['What to do', remedy && isCommand ? { text: remedy, isCommand } : remedy],
+          ['Steps', incident && { text: incident, isIncident: true }],
         ],
       },
       links(next),

@@ -15,8 +15,10 @@ export type Link = Call & Readonly<{ text: string }>;
 type Toned = Readonly<{ text: string; tone: 'good' | 'warning' | 'error' }>;
 /** A command for the operator to copy. */
 type Command = Readonly<{ text: string; isCommand: true }>;
+/** The path of a page in `docs/incidents`, which the desk serves. */
+type Incident = Readonly<{ text: string; isIncident: true }>;
 /** One value in a view. */
-export type Cell = string | number | Date | Link | Toned | (Link & Toned) | Command | undefined;
+export type Cell = string | number | Date | Link | Toned | (Link & Toned) | Command | Incident | undefined;
 
 /** Rows of a view. */
 export type Table = Readonly<{

@@ -7,6 +7,7 @@ import {
   type Comparison,
   compareLengths,
   compareWindows,
+  type Quantity,
   type SubscriptionWindows,
 } from '../../dedup/windows.ts';
 import { toMilliseconds } from '../../duration.ts';
@@ -159,7 +160,7 @@ function* ofLive(
 function originsOf(
   { environment, source, subscription: described }: DescribedFunction,
   live: Live,
-): Readonly<Record<string, string>> {
+): Readonly<Partial<Record<Quantity, string>>> {
   const variable = (name: string): string =>
     optional(environment, name) === undefined ? `default of ${name}` : name;
   const subscription = live.subscription ? `subscription ${idOf(source)}` : 'description';

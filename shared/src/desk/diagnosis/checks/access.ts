@@ -5,7 +5,17 @@
  */
 import type { Cloud } from '../../core/cloud.ts';
 import { idOf, notReadable } from '../../core/deployment.ts';
-import { type Checks, fail, type Judgement, locationOf, ok, skipped, undescribed, warn } from './check.ts';
+import {
+  type Checks,
+  command,
+  fail,
+  type Judgement,
+  locationOf,
+  ok,
+  skipped,
+  undescribed,
+  warn,
+} from './check.ts';
 import { wakeQueueOf } from './processes.ts';
 import { collectionsOf, databaseOf } from './stores.ts';
 
@@ -73,7 +83,9 @@ export const ACCESS: Checks = {
     if ((await cloud.read('service', service))?.invokerIamDisabled)
       return yield fail(
         `${idOf(service)} does not check its callers, so any of them can hand it a message.`,
-        `gcloud run services update ${idOf(service)} --region=${locationOf(service)} --invoker-iam-check`,
+        command(
+          `gcloud run services update ${idOf(service)} --region=${locationOf(service)} --invoker-iam-check`,
+        ),
       );
     // Owners and editors can do worse than call, and every project has some.
     const inherited = (await bindingsOf(cloud, `projects/${description.project}`)).filter(({ role }) =>

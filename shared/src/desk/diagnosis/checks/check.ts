@@ -8,6 +8,10 @@ export type Judgement = Readonly<{
   status: 'ok' | 'warn' | 'fail' | 'skipped';
   text: string;
   remedy?: string;
+  /** The remedy is a command to copy. */
+  isCommand?: true;
+  /** The path of the page that has the steps. */
+  incident?: string;
   /** The action of the desk with which the remedy goes on. */
   next?: Link;
 }>;
@@ -21,12 +25,20 @@ type Check = (described: DescribedFunction, deployment: Deployment) => AsyncIter
 /** By their IDs, which are stable. */
 export type Checks = Readonly<Record<string, Check>>;
 
+type Remedy = Pick<Judgement, 'remedy' | 'isCommand' | 'incident'>;
+
+export const command = (remedy: string): Remedy => ({ remedy, isCommand: true });
+export const withSteps = (remedy: string, incident: string): Remedy => ({ remedy, incident });
+
 export const ok = (text: string): Judgement => ({ status: 'ok', text });
-export const warn = (text: string, remedy: string): Judgement => ({ status: 'warn', text, remedy });
-export const fail = (text: string, remedy: string, next?: Link): Judgement => ({
+export const warn = (text: string, remedy: string | Remedy): Judgement => ({
+  ...fail(text, remedy),
+  status: 'warn',
+});
+export const fail = (text: string, remedy: string | Remedy, next?: Link): Judgement => ({
   status: 'fail',
   text,
-  remedy,
+  ...(typeof remedy === 'string' ? { remedy } : remedy),
   ...(next && { next }),
 });
 export const skipped = (text: string): Judgement => ({ status: 'skipped', text });

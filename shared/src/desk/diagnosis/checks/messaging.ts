@@ -3,7 +3,18 @@ import { toMilliseconds } from '../../../duration.ts';
 import type { Resources } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
 import { presentValue } from '../../core/traffic.ts';
-import { type Checks, DEPLOY_AGAIN, fail, type Judgement, ok, skipped, undescribed, warn } from './check.ts';
+import {
+  type Checks,
+  command,
+  DEPLOY_AGAIN,
+  fail,
+  type Judgement,
+  ok,
+  skipped,
+  undescribed,
+  warn,
+  withSteps,
+} from './check.ts';
 
 export const MESSAGING: Checks = {
   async *'subscription.exists'({ source, sourceTopic, deadLetterSubscription, deadLetterTopic }, { cloud }) {
@@ -14,7 +25,10 @@ export const MESSAGING: Checks = {
       if (name === undefined) continue;
       const found = await cloud.read('subscription', name);
       const it = `The subscription ${idOf(name)}`;
-      const remedy = 'Create it again under the same name: docs/incidents/subscription-recreated.md.';
+      const remedy = withSteps(
+        'Create it again under the same name.',
+        'docs/incidents/subscription-recreated.md',
+      );
       if (found === undefined)
         yield fail(`${it} does not exist: it misses what is published to ${idOf(topic)}.`, remedy);
       else if (found.detached === true || found.topic !== topic)
@@ -32,7 +46,7 @@ export const MESSAGING: Checks = {
         ? ok(`The subscription ${idOf(name)} never expires.`)
         : warn(
             `Pub/Sub deletes the subscription ${idOf(name)} when it has been idle.`,
-            `gcloud pubsub subscriptions update ${idOf(name)} --expiration-period=never`,
+            command(`gcloud pubsub subscriptions update ${idOf(name)} --expiration-period=never`),
           );
     }
   },

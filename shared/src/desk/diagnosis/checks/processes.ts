@@ -14,6 +14,7 @@ import { idOf } from '../../core/deployment.ts';
 import { presentValue } from '../../core/traffic.ts';
 import {
   type Checks,
+  command,
   DEPLOY_AGAIN,
   fail,
   type Judgement,
@@ -22,6 +23,7 @@ import {
   skipped,
   undescribed,
   warn,
+  withSteps,
 } from './check.ts';
 
 export const PROCESSES: Checks = {
@@ -61,7 +63,7 @@ export const PROCESSES: Checks = {
       else
         yield fail(
           `${it} is ${found.state?.toLowerCase()}: ${effect}.`,
-          `gcloud tasks queues resume ${idOf(name)} --location=${locationOf(name)}`,
+          command(`gcloud tasks queues resume ${idOf(name)} --location=${locationOf(name)}`),
         );
     }
   },
@@ -78,7 +80,9 @@ export const PROCESSES: Checks = {
         ? ok(`The queue ${idOf(name)} retries without a limit.`)
         : judge(
             `The queue ${idOf(name)} limits its retries: an outage of the republisher can lose messages.`,
-            `gcloud tasks queues update ${idOf(name)} --location=${locationOf(name)} --max-attempts=-1 --max-retry-duration=0s`,
+            command(
+              `gcloud tasks queues update ${idOf(name)} --location=${locationOf(name)} --max-attempts=-1 --max-retry-duration=0s`,
+            ),
           );
     }
   },
@@ -93,7 +97,7 @@ export const PROCESSES: Checks = {
       ? ok('The App Engine application is serving.')
       : fail(
           `The App Engine application ${found ? 'is disabled' : 'does not exist'}: delayed messages are not delivered.`,
-          'Enable it in the settings of App Engine: docs/incidents/app-engine-disabled.md.',
+          withSteps('Enable it in the settings of App Engine.', 'docs/incidents/app-engine-disabled.md'),
         );
     if (found?.servingStatus === 'SERVING' && (await cloud.read('application', service)) === undefined)
       yield fail(
@@ -157,18 +161,18 @@ export const PROCESSES: Checks = {
     }
     if (sweep.job === undefined) return yield skipped(`${it} names no job of Cloud Scheduler.`);
     const job = await cloud.read('job', sweep.job);
-    const command = (verb: string): string => `gcloud scheduler jobs ${verb} ${sweep.job}`;
+    const toJob = (verb: string) => command(`gcloud scheduler jobs ${verb} ${sweep.job}`);
     // Sweeps tend to fail together. A failure does not name its function, so that the doctor says it once for all.
     if (job === undefined) return yield fail(`The sweep does not exist: ${effect}.`, DEPLOY_AGAIN);
     const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
     if (state !== 'ENABLED')
       yield fail(
         `The sweep is ${state?.toLowerCase()}: ${effect}.`,
-        state === 'PAUSED' ? command('resume') : DEPLOY_AGAIN,
+        state === 'PAUSED' ? toJob('resume') : DEPLOY_AGAIN,
       );
     else if (lastAttemptTime === undefined) yield skipped(`${it} has not run yet.`);
     else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + LONGEST_SWEEP_MS) {
-      yield fail(`${it} has not run since ${lastAttemptTime}: ${effect}.`, command('run'));
+      yield fail(`${it} has not run since ${lastAttemptTime}: ${effect}.`, toJob('run'));
     } else if (code > 0) {
       yield fail(
         `The sweep failed at its last run, with code ${code}.`,

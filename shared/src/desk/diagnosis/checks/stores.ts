@@ -5,7 +5,7 @@ import type { ListedStream } from '../../../order/stream-store.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
-import { type Checks, fail, type Judgement, locationOf, ok, warn } from './check.ts';
+import { type Checks, fail, type Judgement, locationOf, ok, warn, withSteps } from './check.ts';
 
 /** By the suffix of a collection: the fields that are queried. A test holds the module `store-firestore` against it. */
 const INDEXED = {
@@ -119,7 +119,10 @@ export const STORES: Checks = {
     } else if (stray !== undefined) {
       yield warn(
         `${described.consumer} has streams of ${idOf(stray.ref.source) || 'another ORDER_SCOPE'}, which it no longer continues.`,
-        'See docs/incidents/subscription-recreated.md.',
+        withSteps(
+          'Find out whether its subscription or ORDER_SCOPE has changed.',
+          'docs/incidents/subscription-recreated.md',
+        ),
       );
     } else yield ok(`The sampled streams of ${described.consumer} are readable, and of its subscription.`);
   },
@@ -156,7 +159,7 @@ export const STORES: Checks = {
   async *'redis.flushed'(described, { storesOf, cloud, clock }) {
     if (described.claims?.store !== 'redis') return;
     const { markedAtMs } = await storesOf(described).redis();
-    const remedy = 'Do not seek or replay: docs/incidents/redis-flushed.md.';
+    const remedy = withSteps('Do not seek or replay.', 'docs/incidents/redis-flushed.md');
     const effect = 'copies of earlier messages run again';
     if (markedAtMs === undefined)
       return yield fail(`Redis was flushed, or no function has reached it yet: ${effect}.`, remedy);
@@ -203,14 +206,17 @@ async function judgeCounter(
   const { counters, streams } = storesOf(described);
   const { ref, state } = stream;
   const it = `The counter of ${ref.key}`;
-  const remedy = 'Stop its publishers: docs/incidents/firestore-restored.md.';
+  const remedy = withSteps('Stop its publishers.', 'docs/incidents/firestore-restored.md');
   const counter = await counters.read(ref.key);
   if (counter === undefined)
     return environment['ORDER_START'] === 'counter'
       ? fail(`${it} is gone: ${consumer} will refuse the numbers of a new one.`, remedy)
       : warn(
           `${consumer} has streams with an epoch whose counter is not in its database.`,
-          'Unless their publishers keep the counters elsewhere, stop them: docs/incidents/firestore-restored.md.',
+          withSteps(
+            'Unless their publishers keep the counters elsewhere, stop them.',
+            'docs/incidents/firestore-restored.md',
+          ),
         );
   if (state.epoch !== counter.epoch)
     return fail(`${it} was replaced: ${consumer} knows another epoch.`, remedy);
