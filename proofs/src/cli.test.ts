@@ -66,7 +66,7 @@ suite('the command on the local stack', () => {
     const store = firestoreStreams(firestore);
     const streams = orderedDelivery(store);
     const chain = compose(
-      async () => deadLetter(new PermanentError('BAD', 'never\u001b[2J')),
+      async () => deadLetter(new PermanentError('BAD\u009b', 'never\u001b[2J')),
       [streams.middleware],
     );
     const SOURCE = 'projects/demo-project/subscriptions/s';
@@ -84,12 +84,12 @@ suite('the command on the local stack', () => {
     const list = await run('streams', 'list', '--state', 'blocked');
     assert.match(
       list.out,
-      /^KEY .*\nk +projects\/demo-project\/subscriptions\/s +blocked +0 +3 +1 +poison 1: BAD since 2/,
+      /^KEY .*\nk +projects\/demo-project\/subscriptions\/s +blocked +0 +3 +1 +poison 1: BAD\\u009b since 2/,
       list.err,
     );
     const ref = { consumer: 'fifo', source: SOURCE, key: 'k' };
     const { lines } = await runStreams(streams, ref, { kind: 'inspect', key: 'k' });
-    assert.match(lines.join('\n'), /\nheld {10}3, the first is 1\npoison {8}1: BAD: never\\u001b\[2J \(/);
+    assert.match(lines.join('\n'), /\nheld {10}3, the first is 1\npoison {8}1: BAD.: never\\u001b\[2J \(/);
     assert.deepEqual(await run('streams', 'resume', 'k', ...of), {
       code: 0,
       out: 'resumed: the next sweep goes on with it\n',

@@ -7,13 +7,13 @@ import { type CommandLine, HELP, readCommandLine } from './cli/command-line.ts';
 import { isMongodb } from './cli/database-options.ts';
 import { runOutbox } from './cli/run-outbox.ts';
 import { runStreams } from './cli/run-streams.ts';
-import { CommandLineError, type Printed, shown } from './cli/usage.ts';
+import { CommandLineError, outputOf, type Printed, shown } from './cli/usage.ts';
 import { codeOf, textOf } from './errors.ts';
 
 async function run(line: CommandLine): Promise<void> {
-  const { object, lines, exitCode = 0 } = await answer(line);
-  console.log(line.json ? JSON.stringify(object) : lines.join('\n'));
-  process.exitCode = exitCode;
+  const printed = await answer(line);
+  console.log(outputOf(printed, line.json));
+  process.exitCode = printed.exitCode ?? 0;
 }
 
 /** The clients take most of a second to load, which a wrong command line need not wait for. */

@@ -7,6 +7,7 @@
  */
 import { identifierHash } from './hash.ts';
 import { callable, checkOptions, flag, isObject, text } from './options.ts';
+import { escapeControls } from './shown-value.ts';
 
 /** The structured part of a line. The library puts no payload and no secret there. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -62,7 +63,7 @@ export function jsonLog(write: (line: string) => void, options: JsonLogOptions =
               'logging.googleapis.com/trace_sampled': traceSampled,
             };
       try {
-        write(JSON.stringify({ severity, message, ...others, ...traced, ...constant }));
+        write(escapeControls(JSON.stringify({ severity, message, ...others, ...traced, ...constant })));
       } catch {
         // A closed pipe, or a value that is no JSON.
       }

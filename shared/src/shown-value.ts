@@ -17,6 +17,14 @@ export function shownValue(value: unknown): string {
   return typeof made === 'string' && made !== '' && made !== 'Object' ? `an object of ${made}` : 'an object';
 }
 
+/** Writes out what a terminal would act on, as JSON does. `JSON.stringify` itself leaves C1 controls and bidi overrides. */
+export const escapeControls = (text: string): string =>
+  text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (character) =>
+    character < ' '
+      ? JSON.stringify(character).slice(1, -1)
+      : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+
 /** Undefined where the value is nothing that has properties of its own. */
 export function propertyOf(value: unknown, name: string): unknown {
   const isHolder = (typeof value === 'object' && value !== null) || typeof value === 'function';

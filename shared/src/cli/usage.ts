@@ -1,6 +1,7 @@
 /**
  * What is wrong with a command line, and the pieces that its commands have in common. Pure.
  */
+import { escapeControls } from '../shown-value.ts';
 
 /** One line, and exit code 2. */
 export class CommandLineError extends Error {
@@ -35,12 +36,7 @@ export const noCommand = (area: string, name: string, accepted: string): Command
   new CommandLineError(`${area} ${JSON.stringify(name)} is no command; accepted: ${accepted}`);
 
 /** A key and an error's text may come from any publisher: what would move a terminal's cursor is escaped. */
-export const shown = (text: string): string =>
-  text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (character) =>
-    character < ' '
-      ? JSON.stringify(character).slice(1, -1)
-      : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+export const shown = escapeControls;
 
 /** Columns as wide as their widest cell. */
 export function columns(rows: readonly (readonly string[])[]): readonly string[] {
@@ -55,3 +51,7 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
 
 /** The object of `--json`, and the lines without it. `exitCode`: where what was found out is no good news (default 0). */
 export type Printed = Readonly<{ object: object; lines: readonly string[]; exitCode?: number }>;
+
+/** Escapes all of it, so that no command can forget a field. JSON keeps its value. */
+export const outputOf = ({ object, lines }: Printed, isJson: boolean): string =>
+  (isJson ? [JSON.stringify(object)] : lines).map(shown).join('\n');
