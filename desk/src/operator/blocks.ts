@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { Block, Cell, Link, Table } from 'pubsub-guarantees/desk';
 import { type Html, pathOf, table, timeHtml } from '../page.ts';
 import { chartHtml } from './chart.ts';
-import { addressOf, formOf, hiddenFields, type Reader } from './forms.ts';
+import { addressOf, fieldText, formOf, hiddenFields, type Reader } from './forms.ts';
 
 export function blockHtml(block: Block, reader: Reader): Html {
   switch (block.kind) {
@@ -64,7 +64,7 @@ function tableHtml({ title, columns, rows, empty, select }: Table, reader: Reade
   if (select === undefined || first === undefined || rows.length === 0)
     return table(title, columns, cells, empty);
   const boxed = select.values.map((value, row) => [
-    html`<input type="checkbox" name="${select.parameter}" value="${value}" aria-label="Select ${value}">`,
+    html`<input type="checkbox" name="${select.parameter}" value="${fieldText(value)}" aria-label="Select ${value}">`,
     ...(cells[row] ?? []),
   ]);
   // A GET: the next page is the action's form with the selection filled in.

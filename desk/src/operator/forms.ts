@@ -9,17 +9,36 @@ import {
   type Values,
 } from 'pubsub-guarantees/desk';
 import { type Html, pathOf } from '../page.ts';
+import { visible } from '../show.ts';
 
 /** What a page knows of the person who reads it. It offers only the calls that they may make. */
 export type Reader = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;
 
 export const actionOf = (name: string): Action | undefined => ACTIONS.find((one) => one.name === name);
 
+/**
+ * A form cannot carry a control character: a page writes it out, and a line break would make two keys of one. Such a value
+ * travels as a JSON string, and so does a value that looks like one of these.
+ */
+export const fieldText = (value: string): string => (needsQuotes(value) ? JSON.stringify(value) : value);
+
+const needsQuotes = (value: string): boolean =>
+  value.includes('\n') || visible(value) !== value || unquoted(value) !== value;
+
+function unquoted(text: string): string {
+  try {
+    const value: unknown = text.startsWith('"') && JSON.parse(text);
+    return typeof value === 'string' && needsQuotes(value) ? value : text;
+  } catch {
+    return text;
+  }
+}
+
 const pairsOf = (input: Values): [string, string][] =>
   Object.entries(input).flatMap(([name, value]) =>
     value === undefined || value === false
       ? []
-      : [value].flat().map((one): [string, string] => [name, String(one)]),
+      : [value].flat().map((one): [string, string] => [name, fieldText(String(one))]),
   );
 
 export function addressOf({ action, input }: Call): string {
@@ -74,9 +93,9 @@ export const inputOf = ({ parameters }: Action, typed: Values): Values =>
   Object.fromEntries(
     Object.entries(typed).map(([name, value]) => {
       const kind = parameters[name]?.kind;
-      if (typeof value !== 'string') return [name, value];
+      if (typeof value !== 'string') return [name, typeof value === 'object' ? value.map(unquoted) : value];
       const lines = value.split(/\r?\n/);
-      if (kind === 'list') return [name, lines.filter((line) => line !== '')];
-      return [name, kind === 'bytes' ? Buffer.from(lines.join('\n')).toString('base64') : value];
+      if (kind === 'list') return [name, lines.filter((line) => line !== '').map(unquoted)];
+      return [name, kind === 'bytes' ? Buffer.from(lines.join('\n')).toString('base64') : unquoted(value)];
     }),
   );

@@ -35,6 +35,7 @@ import {
   PLANTED,
   plant,
   type Planted,
+  withoutEntities,
 } from './hostile-text.ts';
 
 const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;
@@ -196,6 +197,17 @@ async function commandsOf(
   return outputs;
 }
 
+/** Follows the link of a stream's page, sends the form as it is filled in, and answers the IDs in the draft. */
+async function skippedFrom(page: string, control: string): Promise<readonly string[]> {
+  const partOf = (markup: string, part: RegExp): string => withoutEntities(part.exec(markup)![1]!);
+  const address = control + partOf(page, /href="(\/desk\/streams\/skip[^"]*)"/);
+  const keys = partOf(await (await fetch(address)).text(), /name="keys"[^>]*>([^<]*)/);
+  const body = new URLSearchParams({ keys, consumer: 'fifo' });
+  const { url } = await fetch(`${control}/desk/streams/skip`, { method: 'POST', body });
+  const draft = (await (await fetch(url.replace('/desk/', '/desk/api/v1/'))).json()) as Report;
+  return draft.items.map(({ id }) => id);
+}
+
 test('hostile text reaches pages, commands and the log, and is harmless there', async (t) => {
   const logged: string[] = [];
   const toolkit = await startToolkit({
@@ -232,6 +244,8 @@ test('hostile text reaches pages, commands and the log, and is harmless there', 
     ['as JSON', logged.join('\n')],
   ]);
   for (const [place, output] of logs) assertHarmlessInTerminal(output, `the log ${place}`);
+
+  assert.deepEqual(await skippedFrom(local.get('streams show')!, control), [hostile('sequenceKey')]);
 
   const count = (what: string, outputs: Outputs, withoutText: readonly string[]): void => {
     const places = [...outputs.keys()];
