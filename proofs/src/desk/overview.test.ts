@@ -150,7 +150,7 @@ test('the overview says that App Engine is disabled, and links to the steps', as
 });
 
 test('the overview and the windows link to the steps for records that end too early', async () => {
-  const link = /\(see <a href="\/desk\/docs\/incidents\/short-records\.md">[^<]+<\/a>\)/;
+  const link = /<a href="\/desk\/docs\/incidents\/short-records\.md">/;
   await isToldAtOnce(link, () =>
     pubsub.subscription('dedup-in-sub').setMetadata({ messageRetentionDuration: 31 * 86_400 }),
   );
@@ -181,7 +181,7 @@ test('a function that is down has a backlog, and its wait crosses the threshold'
   await publish('dedup-in', {});
   await toolkit.clock.advance(6_000);
   await comesToShow('traffic?consumer=dedup', /longest wait.*above 5.*latest 1, highest 1 messages/s);
-  await comesToShow('overview', /longest wait[^<]*<a href="\/desk\/docs\/incidents\/backlog\.md"/);
+  await comesToShow('overview', /longest wait.*<a href="\/desk\/docs\/incidents\/backlog\.md"/s);
 });
 
 /** A command without the start of a process, which costs more than the command does. */

@@ -98,9 +98,11 @@ const windowBlocks = ({ consumer: name, inequalities, unread }: Proof): View => 
     ]),
     empty: `Nothing is known of ${name} that could be compared.`,
   },
-  ...inequalities.map(
-    ({ code, text }): Block | false =>
+  ...inequalities.flatMap(
+    ({ code, text, incident }): View => [
       text !== undefined && { kind: 'text', text: { tone: 'error', text: `${code}: ${text}` } },
+      incident !== undefined && { kind: 'text', text: { text: incident, isIncident: true } },
+    ],
   ),
   ...unread.map((why): Block => ({ kind: 'text', text: `Not judged: ${why.text}` })),
 ];

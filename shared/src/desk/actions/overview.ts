@@ -73,13 +73,16 @@ export const overview = action({
       ]),
       ...stuck,
     ),
-    ...functions.flatMap(({ consumer, crossed }) =>
-      crossed.map(
-        (text): Block => ({
-          kind: 'text',
-          text: { tone: 'warning', text: `${consumer}: ${text} See docs/incidents/backlog.md.` },
-        }),
-      ),
+    ...functions.map(
+      ({ consumer, crossed }): Block | false =>
+        crossed.length > 0 && {
+          kind: 'facts',
+          title: `${consumer} does not keep up`,
+          facts: [
+            ['Found', { tone: 'warning', text: crossed.join(' ') }],
+            ['Steps', { text: 'docs/incidents/backlog.md', isIncident: true }],
+          ],
+        },
     ),
     unread.length > 0 && {
       kind: 'text',

@@ -27,11 +27,11 @@ export const CHECKS: Checks = {
   ...ACCESS,
   async *windows(described, deployment) {
     const { consumer, verdict, inequalities, unread } = await proveWindows(deployment, described, true);
-    for (const { code, text } of inequalities) {
+    for (const { code, text, incident } of inequalities) {
       if (text !== undefined)
         yield fail(
           `A window of ${consumer} does not fit (${code}).`,
-          text,
+          { remedy: text, ...(incident && { incident }) },
           link('Show its windows', 'windows', { consumer, live: true }),
         );
     }

@@ -24,8 +24,11 @@ type Value = Readonly<{ name: string; value: string; from: string }>;
 type Inequality = Pick<Comparison, 'code' | 'must' | 'holds'> &
   Readonly<{
     left: Value;
-    right: Value /** What follows and what to change, where it does not hold. */;
+    right: Value;
+    /** What follows and what to change, where it does not hold. */
     text?: string;
+    /** The path of the page that has the steps, where it does not hold. */
+    incident?: string;
   }>;
 
 export type Proof = Readonly<{
@@ -38,9 +41,11 @@ export type Proof = Readonly<{
 }>;
 
 /** The library's text names its option, which an operator could take for the retention of the subscription. */
-function withVariable({ code, left: [name], text }: Comparison): string {
-  const named = name === 'record lifetime' ? text.replaceAll(/\bretention\b/g, 'DEDUP_RETENTION') : text;
-  return code === 'RETENTION_TOO_SHORT' ? `${named} (see docs/incidents/short-records.md)` : named;
+function remedyOf({ code, left: [name], text }: Comparison): Pick<Inequality, 'text' | 'incident'> {
+  return {
+    text: name === 'record lifetime' ? text.replaceAll(/\bretention\b/g, 'DEDUP_RETENTION') : text,
+    ...(code === 'RETENTION_TOO_SHORT' && { incident: 'docs/incidents/short-records.md' }),
+  };
 }
 
 type Live = Partial<Awaited<ReturnType<typeof readLive>>>;
@@ -86,7 +91,7 @@ export async function proveWindows(
     ...rest,
     left: valueOf(left),
     right: valueOf(right),
-    ...(!rest.holds && { text: withVariable({ ...rest, left, right, text }) }),
+    ...(!rest.holds && remedyOf({ ...rest, left, right, text })),
   }));
   const { unread = [] } = live;
   if (inequalities.length === 0 && !isLive)
