@@ -50,6 +50,14 @@ const onceHeard = (lines: readonly string[]): Clock => clockOf(() => (lines.leng
 const listen = (port: number): string =>
   `(await import('node:net')).createServer().listen(${port}, '127.0.0.1');`;
 
+test('limits the young generation of a program, which V8 would size by the memory of the machine', async (t) => {
+  const source = (port: number): string => `console.log(process.execArgv.join(' ')); ${listen(port)}`;
+  const { started, lines } = await program(t, source, { silenceMs: 60_000, totalMs: 600_000 });
+  await started.start();
+  await until(() => lines.length > 0, 'the program has written its flags');
+  assert.match(lines.join('\n'), /--max-semi-space-size=16\b/);
+});
+
 test('waits for a program as long as it goes on loading, however long that takes', async (t) => {
   const modules = 24;
   let loaded = 0;

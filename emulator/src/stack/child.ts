@@ -43,6 +43,11 @@ export type Child = Readonly<{
 export const PROGRAM_PRELOAD = fileURLToPath(
   new URL(`./child-preload${extname(fileURLToPath(import.meta.url))}`, import.meta.url),
 );
+/**
+ * V8 sizes the young generation by the machine's memory. On a laptop it would grow far beyond that of a deployed
+ * instance, and each collection of it would hold the deliveries up for some 20 ms where 16 MB take 5.
+ */
+const FLAGS = ['--conditions=source', '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
 const LIMITS: Required<ChildOptions>['limits'] = { silenceMs: 60_000, totalMs: 600_000 };
 const CLOCK: Required<ChildOptions>['clock'] = { now: () => performance.now(), pause: (ms) => wait(ms) };
 const LOOK_EVERY_MS = 25;
@@ -76,7 +81,7 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
     const inherited = INHERITED.flatMap((key) =>
       process.env[key] === undefined ? [] : [[key, process.env[key]]],
     );
-    const started = spawn(process.execPath, ['--conditions=source', '--import', PROGRAM_PRELOAD, ...args], {
+    const started = spawn(process.execPath, [...FLAGS, ...args], {
       env: { ...Object.fromEntries(inherited), ...env },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       // A Ctrl-C is for the stack, which ends its programs itself: they would be gone before it knew why.
