@@ -3,14 +3,17 @@
  * Three kinds of period take turns: live messages alone, beside the replay, and beside as many further messages that are
  * simply published. The last shows what the function's own work on those messages costs on this machine.
  *
- * The function `dead-letters` drives the plan in a process of its own, as in a deployment. `--size` is the share of
- * the default rate.
+ * The servers, the function, the function `dead-letters` that drives the plan, and the clients that take the time have
+ * a process each. Unlike in a deployment they share the machine's cores, so the benchmark also says how busy these were.
+ * `--size` is the share of the default rate.
  */
+import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { type Rig, startFunction, startRig } from './rig.ts';
 
-const ROUNDS = 4;
+/** Slow deliveries come in bunches, so a p95 needs many periods. */
+const ROUNDS = 8;
 const PERIOD_MS = 4_000;
 /** No divisor of a second, so that live messages meet every phase of a plan's round. */
 const LIVE_EVERY_MS = 23;
@@ -18,21 +21,45 @@ const DEFAULT_RATE = 20;
 /** Those that are done also warm the processes up. */
 const DONE = 500;
 /** Outlasts all rounds, and what each resume does before its round begins. */
-const REPLAY_SECONDS = 38;
+const REPLAY_SECONDS = 60;
+const ROWS = [
+  ['busy cores', 'cores'],
+  ['live median, ms', 'median'],
+  ['live p95, ms', 'p95'],
+] as const;
 
 async function delaysOf({ publish, effects }: Rig, name: string, everyMs: number): Promise<number[]> {
   const sent: number[] = [];
+  const published: Promise<unknown>[] = [];
   for (const end = performance.now() + PERIOD_MS; performance.now() < end; ) {
     const at = performance.now();
     sent.push(at);
-    await Promise.all([publish('dedup-in', `${name} ${at}`), sleep(everyMs)]);
+    // A publisher that waited for the answer would send fewer messages just when they are slow.
+    published.push(publish('dedup-in', `${name} ${at}`));
+    await sleep(everyMs);
   }
+  await Promise.all(published);
   await until(() => sent.every((at) => effects.has(`${name} ${at}`)), `the ${name} messages have arrived`);
   return sent.map((at) => (effects.get(`${name} ${at}`)?.[0] ?? NaN) - at);
 }
 
-const p95 = (all: readonly number[]): number =>
-  all.toSorted((one, other) => one - other)[Math.floor(all.length * 0.95)] ?? NaN;
+/** `cores`: how many were busy on average, with whatever else the machine did. */
+type Period = Readonly<{ delays: readonly number[]; cores: number }>;
+
+const busyMs = (): number => cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
+
+async function livePeriod(rig: Rig): Promise<Period> {
+  const [busyBefore, began] = [busyMs(), performance.now()];
+  const delays = await delaysOf(rig, 'live', LIVE_EVERY_MS);
+  return { delays, cores: (busyMs() - busyBefore) / (performance.now() - began) };
+}
+
+function summaryOf(periods: readonly Period[]) {
+  const sorted = periods.flatMap(({ delays }) => delays).toSorted((one, other) => one - other);
+  const at = (share: number): number => sorted[Math.floor(sorted.length * share)] ?? NaN;
+  const cores = periods.reduce((sum, period) => sum + period.cores, 0) / periods.length;
+  return { median: at(0.5), p95: at(0.95), cores };
+}
 
 /** Answers an hour in which the function has done some messages and missed the others. */
 async function missMessages({ publish, pubsub, effects, toolkit }: Rig, missed: number) {
@@ -62,7 +89,7 @@ export async function deskReplay(print: (line: string) => void, size: number): P
   const driver = await startFunction(port);
   const sweep = () => fetch(`http://127.0.0.1:${port}/sweep`, { method: 'POST' });
   const replayed = (): number => [...effects.keys()].filter((data) => data.startsWith('missed')).length;
-  const live = () => delaysOf(rig, 'live', LIVE_EVERY_MS);
+  const live = () => livePeriod(rig);
   try {
     const { id, counts } = await ask('replay', {
       consumer: 'dedup',
@@ -73,29 +100,34 @@ export async function deskReplay(print: (line: string) => void, size: number): P
     let driving = sweep();
     // A period that warms the driver up.
     await live();
-    const delays = { alone: [] as number[], replay: [] as number[], published: [] as number[] };
+    const periods = { alone: [] as Period[], replay: [] as Period[], published: [] as Period[] };
     for (let round = 1; round <= ROUNDS; round += 1) {
       const before = replayed();
-      delays.replay.push(...(await live()));
+      periods.replay.push(await live());
       print(`round ${round}: ${replayed() - before} replayed in ${PERIOD_MS / 1_000} s`);
       await ask('plans pause', { id });
       await driving;
-      delays.alone.push(...(await live()));
+      periods.alone.push(await live());
       const [beside] = await Promise.all([live(), delaysOf(rig, 'further', 1_000 / rate)]);
-      delays.published.push(...beside);
+      periods.published.push(beside);
       await ask('plans resume', { id });
       driving = sweep();
     }
     await driving;
-    const [aloneMs, replayMs, publishedMs] = [p95(delays.alone), p95(delays.replay), p95(delays.published)];
-    const against = (ms: number): string => `${ms.toFixed(1)} ms (${(ms / aloneMs).toFixed(2)})`;
+    const alone = summaryOf(periods.alone);
+    const replay = summaryOf(periods.replay);
+    const published = summaryOf(periods.published);
     print(
       `dry run: ${counts.pending} of ${DONE + missed} would run; ${replayed()} ran; ${rig.repeats()} effects twice`,
     );
-    print(
-      `live p95: ${aloneMs.toFixed(1)} ms alone, ${against(replayMs)} beside the replay, ${against(publishedMs)} beside as many publishes`,
-    );
-    const figures = { aloneMs, replayMs, publishedMs, ratio: replayMs / aloneMs };
+    for (const [what, figure] of ROWS) {
+      const against = (beside: typeof alone): string =>
+        `${beside[figure].toFixed(2)} (${(beside[figure] / alone[figure]).toFixed(2)})`;
+      print(
+        `${what}: ${alone[figure].toFixed(2)} alone, ${against(replay)} beside the replay, ${against(published)} beside as many publishes`,
+      );
+    }
+    const figures = { alone, replay, published, ratio: replay.p95 / alone.p95 };
     return { rate, planned: counts.pending, replayed: replayed(), repeats: rig.repeats(), ...figures };
   } finally {
     driver.kill('SIGKILL');

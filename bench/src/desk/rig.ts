@@ -1,10 +1,11 @@
 /** A toolkit that stores its dead letters, with a desk and clients of the benchmark's own. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, fork, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { PubSub } from '@google-cloud/pubsub';
 import { parseDescription, perform } from 'pubsub-guarantees/desk';
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
-import { PROGRAM_PRELOAD, startToolkit, until } from 'pubsub-guarantees-emulator';
+import { PROGRAM_PRELOAD, type Toolkit, until } from 'pubsub-guarantees-emulator';
 
 export type Rig = Awaited<ReturnType<typeof startRig>>;
 export type PlanReport = Readonly<{
@@ -15,9 +16,28 @@ export type PlanReport = Readonly<{
 
 const ACTOR = { name: 'benchmark', how: 'script', role: 'operator' } as const;
 
+/** As the stack's own command starts it, and as it starts its programs. */
+const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
+
+/** Otherwise the servers would share an event loop and a heap with the clients that time them. */
+async function forkToolkit(): Promise<Pick<Toolkit, 'addresses' | 'close'>> {
+  const child = fork(new URL('./serve.ts', import.meta.url), { execArgv: FLAGS });
+  const ended = once(child, 'exit');
+  const [addresses] = (await Promise.race([
+    once(child, 'message'),
+    ended.then(() => Promise.reject(new Error('the toolkit did not start'))),
+  ])) as [Toolkit['addresses']];
+  return {
+    addresses,
+    async close() {
+      if (child.connected) child.disconnect();
+      await ended;
+    },
+  };
+}
+
 export async function startRig() {
-  // Only `dedup` gets messages.
-  const toolkit = await startToolkit({ keepDeadLetters: true, swept: [] });
+  const toolkit = await forkToolkit();
   const { control, project, ...addresses } = toolkit.addresses;
   const described = await (await fetch(`${control}/guarantees.json`)).text();
   Object.assign(process.env, {
@@ -59,13 +79,9 @@ export async function startFunction(port: number): Promise<ChildProcess> {
   );
   const source = fileURLToPath(new URL('../../../functions', import.meta.url));
   const flags = ['--target=dead-letters', `--source=${source}`, `--port=${port}`];
-  const child = spawn(
-    process.execPath,
-    ['--conditions=source', `--import=${PROGRAM_PRELOAD}`, framework, ...flags],
-    {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    },
-  );
+  const child = spawn(process.execPath, [...FLAGS, `--import=${PROGRAM_PRELOAD}`, framework, ...flags], {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+  });
   await until(
     () => fetch(`http://127.0.0.1:${port}`).then(Boolean, () => false),
     () => 'the function listens',
