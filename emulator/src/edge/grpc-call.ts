@@ -31,18 +31,29 @@ export function caller(target: number | string, definition: ServiceDefinition, l
   };
   return {
     async call(method, request) {
-      const asked = [...codecOf(method), request, metadataOf(), { deadline: Date.now() + limitMs }] as const;
-      if (definition[method]?.responseStream) return await client.makeServerStreamRequest(...asked).toArray();
-      return await new Promise((resolve, reject) => {
-        client.makeUnaryRequest(...asked, (error, reply) =>
-          error === null ? resolve(reply) : reject(error),
+      const [path, encode, decode] = codecOf(method);
+      const options = { deadline: Date.now() + limitMs };
+      const asked = [path, asIs, asIs, encode(request), metadataOf(), options] as const;
+      if (definition[method]?.responseStream) {
+        return await client
+          .makeServerStreamRequest(...asked)
+          .map((bytes: Buffer): unknown => decode(bytes))
+          .toArray();
+      }
+      const reply = await new Promise<Buffer>((resolve, reject) => {
+        client.makeUnaryRequest(...asked, (error, bytes) =>
+          bytes === undefined ? reject(error) : resolve(bytes),
         );
       });
+      return decode(reply);
     },
     stream: (method, headers) => client.makeBidiStreamRequest(...codecOf(method), metadataOf(headers)),
     close: () => client.close(),
   };
 }
+
+/** V8 keeps an ended call until its next full collection, so the call gets bytes, not the objects of a message. */
+const asIs = (bytes: Buffer): Buffer => bytes;
 
 /** As Google's server clients name themselves to an emulator; Google's Firestore emulator lists nothing for others. */
 const metadataOf = (headers = {}): Metadata =>

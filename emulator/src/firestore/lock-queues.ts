@@ -23,7 +23,7 @@ type Queue = Readonly<{ all: Request[]; changes: Request[] }>;
 
 export function documentQueues(): DocumentQueues {
   const holders = new Map<string, Set<Owner>>();
-  const queues = new Map<string, Queue>();
+  let queues = new Map<string, Queue>();
   let shares = 0;
 
   const leave = (request: Request, document: string): void => {
@@ -48,6 +48,8 @@ export function documentQueues(): DocumentQueues {
       for (const document of current) if (!wanted.has(document)) leave(request, document);
       for (const document of wanted) if (!current.has(document)) join(request, document);
       request.documents = documents;
+      // V8 links each table that a Map has outgrown to the next, so an old Map keeps every request until a full collection.
+      if (queues.size === 0) queues = new Map();
     },
     block(request) {
       const waitsForIt = reachersOf(request.owner);
