@@ -10,6 +10,7 @@ import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { writeMicros } from '../saved-json.ts';
 import type { Doc } from './doc.ts';
+import { pathOf } from './names.ts';
 import { toWireDocument } from './requests.ts';
 
 const CREATED = 'google.cloud.firestore.document.v1.created';
@@ -26,7 +27,7 @@ export type SentEvent = Readonly<{ headers: Readonly<Record<string, string>>; bo
 
 export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string): SentEvent {
   const [, project = '', , database = ''] = doc.name.full.split('/');
-  const document = doc.name.segments.join('/');
+  const document = pathOf(doc.name);
   const attributes = {
     specversion: '1.0',
     id,

@@ -6,7 +6,7 @@ import { type LargeMap, largeMap } from '../large-map.ts';
 import type { Change, Doc } from './doc.ts';
 import { compareEntries, entriesIn, type Order } from './entries.ts';
 import { type Index, type Indexes, indexes } from './indexes.ts';
-import type { DocumentName } from './names.ts';
+import { collectionIdOf, type DocumentName } from './names.ts';
 import { type Taken, versions } from './versions.ts';
 
 export type View = Readonly<{
@@ -45,7 +45,7 @@ type Group = { readonly members: Set<Collection>; readonly indexes: Indexes; siz
 
 /** What stands for all collections of an ID in place of a collection's path, which never begins with a slash. */
 export const groupPath = (collectionId: string): string => `/${collectionId}`;
-const groupPathOf = ({ segments }: DocumentName): string => groupPath(segments.at(-2) ?? '');
+const groupPathOf = (name: DocumentName): string => groupPath(collectionIdOf(name));
 
 /** Smaller collections are scanned. */
 const MIN_INDEXED = 200;

@@ -3,7 +3,7 @@
  */
 import { type Doc, fieldOf } from './doc.ts';
 import { type FieldPath, isName } from './field-path.ts';
-import { comparePaths, compareValues } from './order.ts';
+import { compareNames, compareValues } from './order.ts';
 import type { Value } from './values.ts';
 
 /** `byElement`: an index begins with the elements of an array, not with the array as a whole. */
@@ -44,7 +44,7 @@ export function compareEntries(a: Entry, b: Entry, orders: readonly Order[]): nu
     const x = a.keys[i];
     const y = b.keys[i];
     if (x === undefined || y === undefined) {
-      return comparePaths(a.doc.name.segments, b.doc.name.segments) * sign;
+      return compareNames(a.doc.name, b.doc.name) * sign;
     }
     const order = compareValues(x, y);
     if (order !== 0) return order * sign;

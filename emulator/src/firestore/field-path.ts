@@ -83,7 +83,7 @@ export function projectFields(fields: Fields, mask: readonly FieldPath[]): Field
 }
 
 function withField(fields: Fields, name: string, value: Value | undefined): Fields {
-  const copy = Object.assign(Object.create(null), fields) as Record<string, Value>;
+  const copy: Record<string, Value> = Object.assign(fieldsOf([]), fields);
   if (value === undefined) delete copy[name];
   else copy[name] = value;
   return copy;

@@ -5,7 +5,7 @@ import { cpuMillisecondsDuring } from '../spent.ts';
 import type { Change, Doc } from './doc.ts';
 import { documents } from './documents.ts';
 import { type History, history } from './history.ts';
-import { parseDocument } from './names.ts';
+import { parseDocument, pathOf } from './names.ts';
 import { arrayOf, fieldsOf, type Value } from './values.ts';
 
 const DATABASE = 'projects/p/databases/d';
@@ -39,7 +39,7 @@ function store(past: History) {
       const docs = [...view.collections()].flatMap((path) => [...view.collection(path)]);
       const shown = docs.map(({ name, fields }) => {
         const { v } = fields;
-        return `${name.segments.join('/')} ${v?.valueType === 'integerValue' ? v.integerValue : '?'}`;
+        return `${pathOf(name)} ${v?.valueType === 'integerValue' ? v.integerValue : '?'}`;
       });
       return shown.sort().join(', ');
     },

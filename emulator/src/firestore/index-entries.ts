@@ -6,7 +6,7 @@
  */
 import { type FieldPath, getField, parseFieldPath } from './field-path.ts';
 import type { Index, IndexDefinitions, QueryScope } from './index-definitions.ts';
-import type { DocumentName } from './names.ts';
+import { collectionIdOf, type DocumentName, pathOf } from './names.ts';
 import { compareValues } from './order.ts';
 import { nameSize, valueSize } from './size.ts';
 import { type Fields, type Value, vectorOf } from './values.ts';
@@ -32,7 +32,7 @@ const MAX_UTF8_BYTES = 3;
 const SCOPES: readonly QueryScope[] = ['COLLECTION', 'COLLECTION_GROUP'];
 
 export const hasComposites = (definitions: IndexDefinitions, name: DocumentName): boolean =>
-  SCOPES.some((scope) => definitions.composites(groupOf(name), scope).length > 0);
+  SCOPES.some((scope) => definitions.composites(collectionIdOf(name), scope).length > 0);
 
 /** At least as much as `indexUsage` gives, from the number of the fields and elements alone. */
 export function indexUsageAtMost(
@@ -43,10 +43,10 @@ export function indexUsageAtMost(
 ): IndexUsage {
   const value = Math.min(MAX_INDEXED_BYTES, documentBytes);
   const { count, longestPath, longestArray } = nodesOf(fields, 0);
-  const indexes = SCOPES.flatMap((scope) => definitions.composites(groupOf(name), scope));
+  const indexes = SCOPES.flatMap((scope) => definitions.composites(collectionIdOf(name), scope));
   const values = indexes.reduce((most, index) => Math.max(most, index.fields.length), 1);
   const entries = count + indexes.length * Math.max(1, longestArray);
-  const bytes = 2 * nameSize(name.segments) + 48 + longestPath + values * value;
+  const bytes = 2 * nameSize(pathOf(name)) + 48 + longestPath + values * value;
   return { count: entries, bytes: entries * bytes, largest: { bytes, fields: [] } };
 }
 
@@ -57,10 +57,11 @@ export function indexUsage(
   fields: Fields,
   elementsOf: (values: readonly Value[]) => readonly Value[],
 ): IndexUsage {
-  const group = groupOf(name);
-  const own = nameSize(name.segments);
+  const group = collectionIdOf(name);
+  const own = nameSize(pathOf(name));
   // A document of a root collection has no parent.
-  const both = own + (name.segments.length > 2 ? nameSize(name.segments.slice(0, -2)) : 0);
+  const parentEnd = name.collection.lastIndexOf('/');
+  const both = own + (parentEnd === -1 ? 0 : nameSize(name.collection.slice(0, parentEnd)));
   let count = 0;
   let bytes = 0;
   let largest: IndexUsage['largest'] = { bytes: 0, fields: [] };
@@ -118,7 +119,6 @@ export function distinctElements(values: readonly Value[]): readonly Value[] {
   });
 }
 
-const groupOf = (name: DocumentName): string => name.segments.at(-2) ?? '';
 const indexedSize = (value: Value): number => Math.min(MAX_INDEXED_BYTES, valueSize(value, ''));
 
 /** A vector is one value. */

@@ -11,7 +11,7 @@ import {
   indexUsage,
   indexUsageAtMost,
 } from './index-entries.ts';
-import type { DocumentName } from './names.ts';
+import { type DocumentName, pathOf } from './names.ts';
 import type { Fields } from './values.ts';
 
 /** Throws INVALID_ARGUMENT for a document that may not be written. */
@@ -46,7 +46,7 @@ export function indexEntryCheck(definitions: IndexDefinitions): IndexEntryCheck 
     // To find the equal ones among many elements takes long, and few documents need it.
     if (isWithin(indexUsage(definitions, name, fields, (elements) => elements))) return;
     const usage = indexUsage(definitions, name, fields, distinctElements);
-    if (!isWithin(usage)) throw refusal(usage, `/${name.segments.join('/')}`);
+    if (!isWithin(usage)) throw refusal(usage, `/${pathOf(name)}`);
   };
 }
 

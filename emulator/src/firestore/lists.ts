@@ -136,11 +136,8 @@ function readWithMissing(request: ListDocumentsRequest, { size, after }: PageAsk
     range: rangeOf(everything),
     look(view) {
       const rows = rowsBelow(view, scope.parent, collectionId, root);
-      const segments = (name: string): readonly string[] => name.slice(root.length).split('/');
-      const sorted = [...rows.values()].sort((a, b) => comparePaths(segments(a.name), segments(b.name)));
-      const rest = sorted.filter(
-        ({ name }) => typeof after !== 'string' || comparePaths(segments(name), segments(after)) > 0,
-      );
+      const sorted = [...rows.values()].sort((a, b) => comparePaths(a.name, b.name));
+      const rest = sorted.filter(({ name }) => typeof after !== 'string' || comparePaths(name, after) > 0);
       const page = rest.slice(0, size);
       return {
         documents: page.map(({ name }) => name),

@@ -5,6 +5,7 @@
 import { firstOf } from '../first-of.ts';
 import type { Database } from './database.ts';
 import type { Doc } from './doc.ts';
+import { idOf } from './names.ts';
 import type { Fields, Value } from './values.ts';
 
 export type CollectionLook = Readonly<{
@@ -44,15 +45,11 @@ export function firestoreLook(databases: ReadonlyMap<string, Database>): Firesto
       return firstOf(
         after === '' ? docs : behind(docs, after),
         limit,
-        (one, other) => idOf(one) < idOf(other),
+        (one, other) => idOf(one.name) < idOf(other.name),
       ).map(lookOf);
     },
     document(database, path, id) {
-      const name = {
-        full: `${database}/documents/${path}/${id}`,
-        segments: [...path.split('/'), id],
-        collection: path,
-      };
+      const name = { full: `${database}/documents/${path}/${id}`, collection: path };
       const doc = databases.get(database)?.committed.get(name);
       return doc && lookOf(doc);
     },
@@ -60,17 +57,15 @@ export function firestoreLook(databases: ReadonlyMap<string, Database>): Firesto
 }
 
 const lookOf = (doc: Doc): DocumentLook => ({
-  id: idOf(doc),
+  id: idOf(doc.name),
   fields: plainFields(doc.fields),
   createdMs: doc.createTime / 1_000,
   updatedMs: doc.updateTime / 1_000,
 });
 
 function* behind(docs: Iterable<Doc>, after: string): Iterable<Doc> {
-  for (const doc of docs) if (idOf(doc) > after) yield doc;
+  for (const doc of docs) if (idOf(doc.name) > after) yield doc;
 }
-
-const idOf = ({ name }: Doc): string => name.segments.at(-1) ?? '';
 
 const plainFields = (fields: Fields): Readonly<Record<string, unknown>> =>
   Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, plain(value)]));

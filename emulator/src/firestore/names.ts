@@ -4,11 +4,10 @@
  */
 import { invalidArgument } from '../edge/status.ts';
 
+/** Every stored document has one, so it keeps no parts that are cheap to cut out again. */
 export type DocumentName = Readonly<{
   /** The full resource name: what everything is keyed by. */
   full: string;
-  /** Collection and document IDs in turn, below `/documents`. */
-  segments: readonly string[];
   /** The collection's path below `/documents`, for example `rooms/r1/messages`. */
   collection: string;
 }>;
@@ -49,8 +48,15 @@ export function parseDocument(full: string, database: string): DocumentName {
   if (segments.length === 0 || segments.length % 2 !== 0) {
     throw invalidArgument(`"${full}" is not a document: want an even number of segments after /documents/`);
   }
-  return { full, segments, collection: segments.slice(0, -1).join('/') };
+  return { full, collection: segments.slice(0, -1).join('/') };
 }
+
+const lastSegment = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
+
+export const idOf = ({ full }: DocumentName): string => lastSegment(full);
+export const collectionIdOf = ({ collection }: DocumentName): string => lastSegment(collection);
+/** Below `/documents`, for example `rooms/r1/messages/m1`. */
+export const pathOf = (name: DocumentName): string => `${name.collection}/${idOf(name)}`;
 
 /** The parent of collections: the root (no segments) or a document. */
 export function parseParent(full: string, database: string): readonly string[] {

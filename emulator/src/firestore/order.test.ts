@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { formatFieldPath, getField, parseFieldPath, projectFields, setField } from './field-path.ts';
-import { compareStrings, compareValues } from './order.ts';
+import { comparePaths, compareStrings, compareValues } from './order.ts';
 import { arrayOf, fieldsOf, NULL, type Value } from './values.ts';
 
 const integer = (n: bigint | number | string): Value => ({
@@ -58,9 +58,32 @@ describe('the order of values', () => {
       }),
     );
   });
+
+  test('compares paths segment by segment, with numeric IDs first', () => {
+    const ids = ['__id-2__', '__id9__', '__id10__', '-', '__id', 'a', 'a-', 'a0', '\uffee', '🐘'];
+    const ranks = fc.array(fc.nat(ids.length - 1), { minLength: 1, maxLength: 3 });
+    const pathOf = (of: readonly number[]): string => of.map((rank) => ids[rank]).join('/');
+    fc.assert(
+      fc.property(ranks, ranks, ranks, (shared, a, b) => {
+        const expected = Buffer.compare(Buffer.from(a), Buffer.from(b));
+        assert.equal(Math.sign(comparePaths(pathOf(a), pathOf(b))), expected);
+        assert.equal(Math.sign(comparePaths(pathOf([...shared, ...a]), pathOf([...shared, ...b]))), expected);
+      }),
+      { numRuns: 1_000 },
+    );
+  });
 });
 
 describe('a field path', () => {
+  test('takes the names of what objects inherit as any other', () => {
+    for (const name of ['__proto__', 'constructor']) {
+      const other = setField(fieldsOf([]), ['n'], NULL);
+      assert.equal(getField(other, [name]), undefined);
+      const copied = setField(setField(other, [name], text('x')), ['n'], undefined);
+      assert.deepEqual(Object.entries(copied), [[name, text('x')]]);
+    }
+  });
+
   const segment = fc.string({
     unit: fc.constantFrom('a', 'B', '0', '_', '.', '`', '\\', 'é'),
     minLength: 1,

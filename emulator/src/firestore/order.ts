@@ -3,7 +3,7 @@
  * integers and doubles mixed and compared exactly), timestamps, strings (by UTF-8), bytes, references, geo points,
  * arrays, vectors, maps (https://firebase.google.com/docs/firestore/manage-data/data-types).
  */
-import { numericId } from './names.ts';
+import { type DocumentName, idOf, numericId } from './names.ts';
 import type { WireTimestamp } from './time.ts';
 import { type Fields, type GeoPoint, type Value, vectorOf } from './values.ts';
 
@@ -21,6 +21,7 @@ const RANK: Readonly<Record<Value['valueType'], number>> = {
   mapValue: 10,
 };
 const VECTOR_RANK = 9;
+const SLASH = 0x2f;
 
 /** Values of different ranks never compare in a range filter. */
 export function rankOf(value: Value): number {
@@ -52,7 +53,7 @@ export function compareValues(a: Value, b: Value): number {
       return b.valueType === a.valueType ? Buffer.compare(a.bytesValue, b.bytesValue) : 0;
     case 'referenceValue':
       if (b.valueType !== a.valueType) return 0;
-      return comparePaths(a.referenceValue.split('/'), b.referenceValue.split('/'));
+      return comparePaths(a.referenceValue, b.referenceValue);
     case 'geoPointValue':
       return b.valueType === a.valueType ? compareGeoPoints(a.geoPointValue, b.geoPointValue) : 0;
     case 'arrayValue':
@@ -78,14 +79,19 @@ export function compareStrings(a: string, b: string): number {
   return a.length - b.length;
 }
 
+/** Of two documents of one database. */
+export const compareNames = (a: DocumentName, b: DocumentName): number =>
+  a.collection === b.collection ? compareIds(idOf(a), idOf(b)) : comparePaths(a.full, b.full);
+
 /** Segment by segment; numeric IDs (`__id7__`) come first, by number. */
-export function comparePaths(a: readonly string[], b: readonly string[]): number {
+export function comparePaths(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) {
-    const order = compareIds(a[i] ?? '', b[i] ?? '');
-    if (order !== 0) return order;
+  /** Of the first segment that may differ. */
+  let start = 0;
+  for (let i = 0; i < length && a.charCodeAt(i) === b.charCodeAt(i); i++) {
+    if (a.charCodeAt(i) === SLASH) start = i + 1;
   }
-  return a.length - b.length;
+  return compareIds(segmentAt(a, start), segmentAt(b, start)) || a.length - b.length;
 }
 
 /** The number in a numeric value: a bigint where a double could not hold it exactly. */
@@ -101,6 +107,11 @@ export function compareNumbers(a: number | bigint, b: number | bigint): number {
   if (aNaN || bNaN) return Number(bNaN) - Number(aNaN);
   // A bigint and a number compare exactly in JavaScript.
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+function segmentAt(path: string, start: number): string {
+  const end = path.indexOf('/', start);
+  return path.slice(start, end === -1 ? path.length : end);
 }
 
 function compareIds(a: string, b: string): number {

@@ -3,7 +3,7 @@
  * (https://firebase.google.com/docs/firestore/storage-size). A larger one is INVALID_ARGUMENT.
  */
 import { invalidArgument } from '../edge/status.ts';
-import type { DocumentName } from './names.ts';
+import { type DocumentName, pathOf } from './names.ts';
 import { type Fields, type Value, vectorOf } from './values.ts';
 
 const MAX_DOCUMENT_BYTES = 1_048_576;
@@ -11,12 +11,11 @@ const MAX_DOCUMENT_BYTES = 1_048_576;
 const MAX_VALUE_BYTES = 1_048_487;
 
 const stringSize = (text: string): number => Buffer.byteLength(text) + 1;
-/** Of the name of a document by its segments. */
-export const nameSize = (segments: readonly string[]): number =>
-  segments.reduce((sum, segment) => sum + stringSize(segment), 16);
+/** Of the name of a document by its path. Each ID counts one byte more than it has: its slash, or the path's end. */
+export const nameSize = (path: string): number => stringSize(path) + 16;
 
 export const documentSize = (name: DocumentName, fields: Fields): number =>
-  nameSize(name.segments) + fieldsSize(fields) + 32;
+  nameSize(pathOf(name)) + fieldsSize(fields) + 32;
 
 /** Throws INVALID_ARGUMENT for a document, or a value in it, that is too large. Gives its size in bytes. */
 export function checkDocumentSize(name: DocumentName, fields: Fields): number {
@@ -52,7 +51,7 @@ export function valueSize(value: Value, where: string): number {
     case 'bytesValue':
       return limited(value.bytesValue.length, 0, where);
     case 'referenceValue':
-      return nameSize(value.referenceValue.split('/').slice(5));
+      return nameSize(value.referenceValue.split('/').slice(5).join('/'));
     case 'arrayValue':
       return value.arrayValue.values.reduce((sum, element) => sum + valueSize(element, where), 0);
     case 'mapValue': {

@@ -13,7 +13,7 @@ import { type Database, database } from './database.ts';
 import type { DatabaseOptions } from './database-options.ts';
 import type { Change, Doc } from './doc.ts';
 import { type FieldPath, getField, parseFieldPath } from './field-path.ts';
-import { checkCollectionId } from './names.ts';
+import { checkCollectionId, collectionIdOf } from './names.ts';
 import { toWire } from './time.ts';
 
 export type TtlPolicy = Readonly<{ collectionGroup: string; field: string }>;
@@ -139,7 +139,7 @@ export function expiringDatabase(
 const EXPECTED: ReadonlySet<number> = new Set([status.FAILED_PRECONDITION, status.NOT_FOUND, status.ABORTED]);
 
 function expiryOf(doc: Doc, policies: Policies): number | undefined {
-  const field = policies.get(doc.name.segments.at(-2) ?? '');
+  const field = policies.get(collectionIdOf(doc.name));
   const value = field && getField(doc.fields, field);
   if (value?.valueType !== 'timestampValue') return undefined;
   return Number(value.timestampValue.seconds) * 1_000 + value.timestampValue.nanos / 1_000_000;

@@ -43,7 +43,8 @@ export const arrayOf = (values: readonly Value[]): ArrayOf => ({
 
 /** Fields without a prototype: a field may be called `constructor`. */
 export function fieldsOf(entries: Iterable<readonly [string, Value]>): Fields {
-  const fields = Object.create(null) as Record<string, Value>;
+  // V8 would give each `Object.create(null)` a hash table of its own, of three times the size.
+  const fields = Object.setPrototypeOf({}, null) as Record<string, Value>;
   for (const [name, value] of entries) fields[name] = value;
   return fields;
 }
@@ -95,11 +96,14 @@ export function checkValue(wire: WireValue, where: string, depth = 0): Value {
       );
     case 'mapValue':
       return checkMap(wire.mapValue.fields, where, depth);
+    // The commonest are copied: what the decoder makes has room for two more properties.
+    case 'integerValue':
+      return { valueType: 'integerValue', integerValue: wire.integerValue };
+    case 'stringValue':
+      return { valueType: 'stringValue', stringValue: wire.stringValue };
     case 'nullValue':
     case 'booleanValue':
-    case 'integerValue':
     case 'doubleValue':
-    case 'stringValue':
     case 'bytesValue':
       return wire;
   }
