@@ -6,8 +6,8 @@
 import { isObject } from './edge/proto-json.ts';
 import type { Steps } from './steps.ts';
 
-/** Of text, what one piece gathers: some milliseconds of work. */
-const PIECE = 256 * 1024;
+/** Of text, what one piece gathers: a millisecond of work, and many times that while V8 marks a large heap. */
+const PIECE = 32 * 1024;
 /** A piece also ends after so many tokens, which may be empty. */
 const TOKENS = 2_000;
 /** Values up to this many bytes go to JSON.parse as a whole. */
