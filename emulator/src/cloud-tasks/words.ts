@@ -93,7 +93,8 @@ export const tooFarAhead = (dueMs: number): StatusError =>
     `The Task.scheduleTime, ${pacificTime(dueMs)}, is too far in the future. Schedule time must be no more than 720h in the future.`,
   );
 
-const PACIFIC = new Intl.DateTimeFormat('en-US', {
+/** Not the format itself, which would bring 6 MB of locale data into every process at its start. */
+const PACIFIC: Intl.DateTimeFormatOptions = {
   timeZone: 'America/Los_Angeles',
   hourCycle: 'h23',
   year: 'numeric',
@@ -103,10 +104,11 @@ const PACIFIC = new Intl.DateTimeFormat('en-US', {
   minute: '2-digit',
   second: '2-digit',
   timeZoneName: 'longOffset',
-});
+};
 
 function pacificTime(timeMs: number): string {
-  const parts = new Map(PACIFIC.formatToParts(timeMs).map(({ type, value }) => [type, value]));
+  const format = new Intl.DateTimeFormat('en-US', PACIFIC);
+  const parts = new Map(format.formatToParts(timeMs).map(({ type, value }) => [type, value]));
   const part = (type: Intl.DateTimeFormatPartTypes): string => parts.get(type) ?? '';
   const date = `${part('year').padStart(4, '0')}-${part('month')}-${part('day')}`;
   const offset = part('timeZoneName').replace('GMT', '');
