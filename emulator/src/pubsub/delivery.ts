@@ -121,8 +121,10 @@ export function createDelivery(
   };
   const lease = (entry: Entry, consumer: Consumer): Lease => {
     const deadline = alarm(() => patience.due(made));
+    const { since, givenIn } = patience.given();
     const made: Lease = {
-      ...patience.given(),
+      since,
+      givenIn,
       ackId: nextAckId(),
       entry,
       consumer,
