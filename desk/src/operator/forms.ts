@@ -18,12 +18,12 @@ export const actionOf = (name: string): Action | undefined => ACTIONS.find((one)
 
 /**
  * A form cannot carry a control character: a page writes it out, and a line break would make two keys of one. Such a value
- * travels as a JSON string, and so does a value that looks like one of these.
+ * travels as a JSON string, and so does a value that begins with a quote.
  */
 export const fieldText = (value: string): string => (needsQuotes(value) ? JSON.stringify(value) : value);
 
 const needsQuotes = (value: string): boolean =>
-  value.includes('\n') || visible(value) !== value || unquoted(value) !== value;
+  value.includes('\n') || visible(value) !== value || value.startsWith('"');
 
 function unquoted(text: string): string {
   try {
