@@ -1,11 +1,11 @@
 /** A toolkit that stores its dead letters, with a desk and clients of the benchmark's own. */
-import { type ChildProcess, fork, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { PubSub } from '@google-cloud/pubsub';
 import { parseDescription, perform } from 'pubsub-guarantees/desk';
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
 import { PROGRAM_PRELOAD, type Toolkit, until } from 'pubsub-guarantees-emulator';
+import { beside, FLAGS } from '../later/beside.ts';
 
 export type Rig = Awaited<ReturnType<typeof startRig>>;
 export type PlanReport = Readonly<{
@@ -16,28 +16,10 @@ export type PlanReport = Readonly<{
 
 const ACTOR = { name: 'benchmark', how: 'script', role: 'operator' } as const;
 
-/** As the stack's own command starts it, and as it starts its programs. */
-const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
-
-/** Otherwise the servers would share an event loop and a heap with the clients that time them. */
-async function forkToolkit(): Promise<Pick<Toolkit, 'addresses' | 'close'>> {
-  const child = fork(new URL('./serve.ts', import.meta.url), { execArgv: FLAGS });
-  const ended = once(child, 'exit');
-  const [addresses] = (await Promise.race([
-    once(child, 'message'),
-    ended.then(() => Promise.reject(new Error('the toolkit did not start'))),
-  ])) as [Toolkit['addresses']];
-  return {
-    addresses,
-    async close() {
-      if (child.connected) child.disconnect();
-      await ended;
-    },
-  };
-}
-
 export async function startRig() {
-  const toolkit = await forkToolkit();
+  // In this process the servers would share an event loop and a heap with the clients that time them.
+  const { ready, close } = await beside<Toolkit['addresses']>(new URL('./serve.ts', import.meta.url));
+  const toolkit = { addresses: ready, close };
   const { control, project, ...addresses } = toolkit.addresses;
   const described = await (await fetch(`${control}/guarantees.json`)).text();
   Object.assign(process.env, {

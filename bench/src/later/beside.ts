@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 export type Beside<Ready> = Readonly<{ ready: Ready; close(): Promise<void> }>;
 
 /** As the stack's own command starts it. */
-const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
+export const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
 
 export async function beside<Ready>(
   file: string | URL,
