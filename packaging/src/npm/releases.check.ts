@@ -1,0 +1,82 @@
+/**
+ * Programs written against a release keep working. `proofs/releases/RELEASE/programs` holds the examples of each
+ * release with their tests, unchanged. They are type-checked and run against the library's tarball.
+ *
+ * Run with `npm run test:releases`, which builds the packages first.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { after, suite, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { packTarballs } from './pack.ts';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const RELEASES = join(ROOT, 'proofs/releases');
+const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
+
+const run = promisify(execFile);
+
+// The project is inside the repository, so that Google's clients and the local stack resolve without an install.
+mkdirSync(join(ROOT, 'build'), { recursive: true });
+const project = mkdtempSync(join(ROOT, 'build/releases-'));
+after(() => rmSync(project, { recursive: true, force: true }));
+await installLibrary();
+
+async function installLibrary(): Promise<void> {
+  const tarballs = await packTarballs(ROOT, join(project, 'tarballs'));
+  const library = tarballs.find(({ manifest }) => manifest.name === 'pubsub-guarantees')!;
+  const installed = join(project, 'node_modules/pubsub-guarantees');
+  mkdirSync(installed, { recursive: true });
+  await run('tar', ['-xzf', library.path, '-C', installed, '--strip-components=1']);
+  writeFileSync(join(project, 'package.json'), JSON.stringify({ type: 'module' }));
+}
+
+/** Resolves with the standard output. If Node exits with an error, the assertion shows all of its output. */
+async function runNode(cwd: string, args: readonly string[]): Promise<string> {
+  // With NODE_TEST_CONTEXT, a nested test runner skips its files and exits with 0.
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, METADATA_SERVER_DETECTION: 'none' };
+  try {
+    return (await run(process.execPath, args, { cwd, env })).stdout;
+  } catch (error) {
+    const { stdout, stderr } = error as Readonly<{ stdout: string; stderr: string }>;
+    return assert.fail(`${stdout}${stderr}`);
+  }
+}
+
+for (const release of readdirSync(RELEASES).filter((name) => /^[0-9a-f]+$/.test(name))) {
+  const folder = join(project, release);
+  cpSync(join(RELEASES, release, 'programs'), folder, { recursive: true });
+
+  suite(`programs written for ${release}`, { concurrency: 3 }, () => {
+    test('the examples and the README subscriber type-check', async () => {
+      const [, subscriber] = /```ts\n(.*?)```/s.exec(readFileSync(join(folder, 'README.md'), 'utf8'))!;
+      writeFileSync(join(folder, 'subscriber.ts'), subscriber!);
+      const compilerOptions = { noEmit: true, composite: false, declaration: false, customConditions: [] };
+      const config = { extends: join(ROOT, 'tsconfig.base.json'), compilerOptions };
+      writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
+      const checked = await runNode(folder, [TSC, '--listFiles']);
+      assert.ok(checked.includes(join(project, 'node_modules/pubsub-guarantees/dist')), 'uses the tarball');
+    });
+
+    for (const file of globSync('**/*.test.ts', { cwd: folder })) {
+      test(file, async (t) => {
+        const report = await runNode(folder, ['--conditions=source', '--test', '--test-reporter=tap', file]);
+        const skipped = [...report.matchAll(/# SKIP (.*)/g)].map(([, reason]) => reason);
+        if (skipped.length > 0) t.skip(skipped.join('; '));
+        else assert.match(report, /^# pass [1-9]/m);
+      });
+    }
+  });
+}

@@ -1,0 +1,17 @@
+import type { Firestore } from '@google-cloud/firestore';
+import { outgoing, type Publisher } from 'pubsub-guarantees';
+import { outbox, relay } from 'pubsub-guarantees/outbox';
+import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
+
+/** Each publishing service calls this once. The services share nothing but the Firestore database. */
+export function customerEvents(firestore: Firestore, publisher: Publisher) {
+  const store = firestoreOutbox(firestore);
+  const box = outbox(store, { relay: relay(store, publisher) });
+  return async (customer: string, eventId: string, text: string): Promise<void> => {
+    const added = await firestore.runTransaction(async (transaction) => {
+      const slot = await box.reserve(transaction, { id: eventId, sequenceKey: customer });
+      return slot.add(outgoing('fifo-in', { data: text }));
+    });
+    await added.afterCommit();
+  };
+}
