@@ -1,0 +1,2 @@
+/** `pubsub-guarantees/dedup/redis`: the current API and its deprecated aliases. */
+export * from '../dedup/redis.ts';

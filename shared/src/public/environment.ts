@@ -1,0 +1,2 @@
+/** `pubsub-guarantees/environment`: the current API and its deprecated aliases. */
+export * from '../environment.ts';

@@ -1,0 +1,2 @@
+/** `pubsub-guarantees`: the current API and its deprecated aliases. */
+export * from '../index.ts';

@@ -1,0 +1,2 @@
+/** `pubsub-guarantees/outbox/firestore`: the current API and its deprecated aliases. */
+export * from '../outbox/firestore.ts';

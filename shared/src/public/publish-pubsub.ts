@@ -1,0 +1,2 @@
+/** `pubsub-guarantees/publish/pubsub`: the current API and its deprecated aliases. */
+export * from '../publish/pubsub.ts';

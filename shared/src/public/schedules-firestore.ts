@@ -1,0 +1,2 @@
+/** `pubsub-guarantees/schedules/firestore`: the current API and its deprecated aliases. */
+export * from '../schedules/firestore.ts';
