@@ -246,7 +246,7 @@ test('a wake-up that names no stream is refused with a reason, and not for ever'
   assert.deepEqual([idle.status, idle.answer['kind']], [200, 'left']);
   const refused: [string, number, RegExp][] = [
     ['', 400, /the body is no wake-up; accepted: /],
-    ['{"v":1,"consumer":"fifo","key":"known"}', 400, /the body is no wake-up; accepted: /],
+    ['{"v":3,"consumer":"fifo","key":"known"}', 400, /the body is no wake-up; accepted: /],
     ['x'.repeat(20_000), 400, /at most 16384 bytes/],
     [known('known', 'another'), 400, /the wake-up is for "another"; accepted: fifo/],
     [known('unknown'), 404, /no message of sequenceKey #[0-9a-f]{12} has come to fifo/],

@@ -111,9 +111,22 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(first.held), 'stolen');
       }));
 
-    test('what version 1 wrote is unrecognised, a claim and a completed record, and stays as it is', () =>
+    test('a completed record is a duplicate with the prefix of either release', () =>
       withStore(async (redis, store) => {
-        for (const value of ['1cX 17 A 7', '1dX 17 A a 7']) {
+        for (const prefix of ['1d', '2d']) {
+          const asked = request({ fingerprint: 'A' });
+          await redis.set(recordKey(PREFIX, asked.key), `${prefix}X 17 A a 7`, 'PX', 60_000);
+          assert.deepEqual(await store.claim(asked), {
+            kind: 'duplicate',
+            fingerprint: 'A',
+            messageId: 'a 7',
+          });
+        }
+      }));
+
+    test('a record with a prefix that no release writes is unrecognised and is not changed', () =>
+      withStore(async (redis, store) => {
+        for (const value of ['1cX 17 A 7', '3dX 17 A a 7']) {
           const asked = hashed();
           await redis.set(recordKey(PREFIX, asked.key), value, 'PX', LINGER_MS + 60_000);
           assert.equal((await store.claim(asked)).kind, 'unrecognised');

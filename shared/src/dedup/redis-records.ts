@@ -5,8 +5,7 @@
  * - a completed record, packed: a byte for the form of the message ID (1: a decimal number of up to 19 digits, in 9
  *   bytes; 2: a UUID, in 16; 3: text), the last 16 bits of the token, the first 72 bits of the fingerprint, the ID;
  * - a completed record whose fingerprint is no hash: `2d`, owner, token, fingerprint and message ID, with spaces between.
- *
- * What begins with `1` was written by a version before the first release: it is unrecognised, and stays as it is.
+ *   The first release wrote the same record with the prefix `1d`, which is read too.
  *
  * Of the token there is enough to know one's own record when a completion comes twice: another's passes for it once in
  * 65,536 times, and then a warning about a stolen claim is missing. Of the fingerprint there is enough to tell data
@@ -91,7 +90,7 @@ local function read(key)
     return 'packed', value
   end
   local fingerprint, id
-  owner, token, fingerprint, id = string.match(value, '^2d(%S+) (%d+) (%S+) (.*)$')
+  owner, token, fingerprint, id = string.match(value, '^[12]d(%S+) (%d+) (%S+) (.*)$')
   if owner then return 'd', owner, fingerprint, id end
   return 'unrecognised', 'a value in another form'
 end

@@ -76,10 +76,15 @@ test('a body that is no wake-up is refused for good', () => {
     '[]',
     'null',
     '{"v":3,"consumer":"c","source":"s","key":"k"}',
-    '{"v":1,"consumer":"c","key":"k"}',
+    '{"v":1,"consumer":"c"}',
     '{"v":2,"consumer":"c","key":"k"}',
     '{"v":2,"consumer":"c","source":"s","key":""}',
   ]) {
     assert.throws(() => readWake(Buffer.from(body)), { code: 'UNREADABLE_WAKE' }, body);
   }
+});
+
+test('a version 1 wake-up is read with an empty source', () => {
+  const body = Buffer.from('{"v":1,"consumer":"c","key":"k"}');
+  assert.deepEqual(readWake(body), { consumer: 'c', source: '', key: 'k' });
 });

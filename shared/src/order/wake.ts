@@ -185,8 +185,11 @@ export function readWake(body: Uint8Array): WakeCall {
     throw unreadable();
   }
   if (typeof parsed !== 'object' || parsed === null) throw unreadable();
-  const { v, consumer, source, key } = parsed as Readonly<Record<string, unknown>>;
-  if (v !== VERSION || typeof consumer !== 'string' || typeof source !== 'string') throw unreadable();
+  const { v, consumer, source: storedSource, key } = parsed as Readonly<Record<string, unknown>>;
+  if (v !== 1 && v !== VERSION) throw unreadable();
+  // Version 1 has no source: its streams span all subscriptions of their consumer.
+  const source = v === 1 ? '' : storedSource;
+  if (typeof consumer !== 'string' || typeof source !== 'string') throw unreadable();
   if (typeof key !== 'string' || key === '') throw unreadable();
   return { consumer, source, key };
 }

@@ -179,3 +179,40 @@ test('B20: names of messages that follow each other have spread beginnings', () 
   const beginnings = Array.from({ length: 64 }, (_, n) => taskFor({ ...delayed, key: String(n) }).name[0]);
   assert.ok(new Set(beginnings).size > 20);
 });
+
+function headerText(body: Buffer): string {
+  return body.toString('utf8', 5, 5 + body.readUInt32BE(1));
+}
+
+test('a header with `instantMs` is read, and its next hop is written with `dueTimeMs`', () => {
+  const current = encodeDelayed(delayed);
+  // Both names have nine characters, so the header keeps its length.
+  const old = Buffer.from(current.toString('latin1').replace('"dueTimeMs"', '"instantMs"'), 'latin1');
+  assert.match(headerText(old), /"instantMs":1900000000123/);
+  assert.deepEqual(decodeDelayed(old), delayed);
+  assert.deepEqual(encodeDelayed(decodeDelayed(old)), current);
+});
+
+test('the header holds only the known fields, in the order of the first task or of a later hop', () => {
+  const first = {
+    key: 'k',
+    topic: 't',
+    dueTimeMs: 2,
+    attempt: 0,
+    hop: 0,
+    scheduleTimeMs: 1,
+    entry: { id: 'e', generation: 'g', extra: 1 },
+    message: delayed.message,
+    payload: { id: 'i', bytes: 7, digest: 'd', extra: 1 },
+    extra: 1,
+  };
+  const references = '"entry":{"id":"e","generation":"g"},"payload":{"id":"i","bytes":7,"digest":"d"}';
+  assert.equal(
+    headerText(encodeDelayed(first)),
+    `{"key":"k","topic":"t","dueTimeMs":2,"attempt":0,"hop":0,"scheduleTimeMs":1,${references}}`,
+  );
+  assert.equal(
+    headerText(encodeDelayed(decodeDelayed(encodeDelayed(first)))),
+    `{"key":"k","topic":"t","dueTimeMs":2,"scheduleTimeMs":1,"attempt":0,"hop":0,${references}}`,
+  );
+});

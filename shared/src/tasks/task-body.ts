@@ -74,9 +74,8 @@ export const deliveryOf = ({ key, topic, attempt, entry }: Delayed): string =>
   hashOf('delivery', key, topic, String(attempt), entry?.generation ?? '');
 
 export function encodeDelayed(delayed: Delayed): Buffer {
-  const { message, ...header } = delayed;
-  const { entry, payload } = header;
-  const json = Buffer.from(JSON.stringify(header), 'utf8');
+  const { message, entry, payload } = delayed;
+  const json = Buffer.from(encodeHeader(delayed), 'utf8');
   const prefix = Buffer.alloc(PREFIX_BYTES);
   prefix.writeUInt8(entry === undefined && payload === undefined ? INLINE : VERSION, 0);
   prefix.writeUInt32BE(json.length, 1);
@@ -103,13 +102,37 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
   return {
     key: text(header, 'key'),
     topic: text(header, 'topic'),
-    dueTimeMs: whole(header, 'dueTimeMs'),
+    // The first release stored the due time as `instantMs`, and a task cannot be rewritten in its queue.
+    dueTimeMs: whole(header, 'instantMs' in header && !('dueTimeMs' in header) ? 'instantMs' : 'dueTimeMs'),
     scheduleTimeMs: whole(header, 'scheduleTimeMs'),
     attempt: whole(header, 'attempt'),
     hop: whole(header, 'hop'),
     ...(version === VERSION && { ...entryIn(header), ...payloadIn(header) }),
     message: checkMessage(decodeMessage(buffer.subarray(end))),
   };
+}
+
+/**
+ * Each stored name is spelled out here, so renaming a property of `Delayed` cannot change the format. Fields are written
+ * in the order of the caller's properties, which differs between a first task and a later hop.
+ */
+function encodeHeader(delayed: Delayed): string {
+  const { entry, payload } = delayed;
+  const stored: Readonly<Record<keyof Delayed, object>> = {
+    key: { key: delayed.key },
+    topic: { topic: delayed.topic },
+    dueTimeMs: { dueTimeMs: delayed.dueTimeMs },
+    scheduleTimeMs: { scheduleTimeMs: delayed.scheduleTimeMs },
+    attempt: { attempt: delayed.attempt },
+    hop: { hop: delayed.hop },
+    entry: { entry: entry && { id: entry.id, generation: entry.generation } },
+    payload: { payload: payload && { id: payload.id, bytes: payload.bytes, digest: payload.digest } },
+    // The message follows the header.
+    message: {},
+  };
+  const header = {};
+  for (const property of Object.keys(delayed)) Object.assign(header, stored[property as keyof Delayed]);
+  return JSON.stringify(header);
 }
 
 function envelopeOf(message: Message): Message {
