@@ -20,7 +20,7 @@ import {
   republisherService,
   required,
   topic,
-} from 'pubsub-guarantees/environment';
+} from 'pubsub-guarantees/internal/environment';
 import type { Callers } from './auth.ts';
 
 export type Config = Readonly<{

@@ -2,7 +2,7 @@
  * The republisher as a process. It ends 0 on SIGTERM or SIGINT once what was in flight is answered, and 1 when it
  * cannot start (one line on standard error says why) or cannot stop in time. A task that is cut off is sent again.
  */
-import { ConfigError, jsonLog, systemClock } from 'pubsub-guarantees';
+import { ConfigError, jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { readConfig } from './config.ts';
 import { start } from './start.ts';
 

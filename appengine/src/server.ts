@@ -6,7 +6,7 @@
  * answer is cut off is sent again by its queue.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Log } from 'pubsub-guarantees';
+import type { Log } from 'pubsub-guarantees/internal';
 import type { republish } from 'pubsub-guarantees/delay';
 import type { BytesInFlight } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';

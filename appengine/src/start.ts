@@ -4,7 +4,7 @@
  * what is left then, and closes the clients made here.
  */
 import type { Firestore } from '@google-cloud/firestore';
-import type { Clock, Log } from 'pubsub-guarantees';
+import type { Clock, Log } from 'pubsub-guarantees/internal';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import { republish } from 'pubsub-guarantees/delay';
 import { lazyPayloads } from 'pubsub-guarantees/payload';
@@ -13,7 +13,7 @@ import { bytesInFlight, payloadsThatFit } from 'pubsub-guarantees/receive';
 import { lazyLedger } from 'pubsub-guarantees/schedules';
 import { severalQueues } from 'pubsub-guarantees/tasks';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
-import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/publish/pubsub';
+import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { authentication } from './auth.ts';
 import type { Config } from './config.ts';
 import { googleKeys, type KeyReader } from './google-keys.ts';
@@ -58,7 +58,7 @@ export async function start(
         log,
         // As the functions name them. Nothing is loaded or read before a task asks for it.
         ledger: lazyLedger(async () => {
-          const { firestoreLedger } = await import('pubsub-guarantees/schedules/firestore');
+          const { firestoreLedger } = await import('pubsub-guarantees/internal/schedules/firestore');
           return firestoreLedger(await firestore.client(), {
             collection: `${collectionPrefix}-schedules`,
             clock,
@@ -66,7 +66,7 @@ export async function start(
         }),
         payloads: payloadsThatFit(
           lazyPayloads(async () => {
-            const { firestorePayloads } = await import('pubsub-guarantees/payload/firestore');
+            const { firestorePayloads } = await import('pubsub-guarantees/internal/payload/firestore');
             return firestorePayloads(await firestore.client(), {
               collection: `${collectionPrefix}-payload`,
               clock,

@@ -1,6 +1,6 @@
 /** What every function answers alike: a body within the limits on memory, a sweep, and a request while it stops. */
 import type { IncomingMessage } from 'node:http';
-import type { Log } from 'pubsub-guarantees';
+import type { Log } from 'pubsub-guarantees/internal';
 import type { BytesInFlight, HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { bodyOf, MAX_BODY_BYTES } from './requests.ts';
 import type { Stopping } from './stopping.ts';

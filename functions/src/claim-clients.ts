@@ -1,8 +1,8 @@
 /** The store of `once` with its client: Firestore's, which the function shares, or one of its own for Redis or Postgres. */
 import type { Firestore } from '@google-cloud/firestore';
-import type { Log } from 'pubsub-guarantees';
+import type { Log } from 'pubsub-guarantees/internal';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
-import { redisNames } from 'pubsub-guarantees/environment';
+import { redisNames } from 'pubsub-guarantees/internal/environment';
 import type { Config, DedupConfig } from './config.ts';
 import { claimCall } from './limits.ts';
 
@@ -19,7 +19,7 @@ export async function claimStore(
     return { claims: claimsInPostgres(dedup.postgres, claimCall(dedup.lease), log) };
   }
   if (dedup.redisUrl === undefined) {
-    const { firestoreClaims } = await import('pubsub-guarantees/dedup/firestore');
+    const { firestoreClaims } = await import('pubsub-guarantees/internal/dedup/firestore');
     return {
       claims: firestoreClaims(await firestore(), {
         collection: `${config.firestore.collectionPrefix}-claims`,
@@ -29,7 +29,7 @@ export async function claimStore(
   }
   const [{ Redis }, { evictionPolicy, redisClaims, redisTls }] = await Promise.all([
     import('ioredis'),
-    import('pubsub-guarantees/dedup/redis'),
+    import('pubsub-guarantees/internal/dedup/redis'),
   ]);
   const redis = new Redis(dedup.redisUrl, {
     enableOfflineQueue: false,

@@ -4,13 +4,13 @@
  * that has one.
  */
 import type { Firestore } from '@google-cloud/firestore';
-import type { Clock, Log, Publisher } from 'pubsub-guarantees';
+import type { Clock, Log, Publisher } from 'pubsub-guarantees/internal';
 import type { ClaimStore, SubscriptionWindows } from 'pubsub-guarantees/dedup';
 import type { CounterStart, StreamAdmin, StreamStore, WakeTasks } from 'pubsub-guarantees/order';
 import { lazyPayloads, type PayloadStore } from 'pubsub-guarantees/payload';
 import { lazyLedger, type Ledger } from 'pubsub-guarantees/schedules';
 import type { TaskQueue } from 'pubsub-guarantees/tasks';
-import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/publish/pubsub';
+import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { claimStore } from './claim-clients.ts';
 import type { Config } from './config.ts';
 import { orderCall, orderTransaction } from './limits.ts';
@@ -75,7 +75,7 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
         ? lazyPayloads(() => payloadStore(config, firestore, clock))
         : undefined,
     subscriptionWindows: async (subscription) => {
-      const { subscriptionWindows } = await import('pubsub-guarantees/receive/pubsub');
+      const { subscriptionWindows } = await import('pubsub-guarantees/internal/receive/pubsub');
       return subscriptionWindows(pubsub, subscription);
     },
     evictionPolicy: once?.evictionPolicy ?? Promise.resolve(undefined),
@@ -126,7 +126,7 @@ async function streamStore(
   firestore: LazyFirestore,
   clock: Clock,
 ): Promise<StreamStore & StreamAdmin> {
-  const { firestoreStreams } = await import('pubsub-guarantees/order/firestore');
+  const { firestoreStreams } = await import('pubsub-guarantees/internal/order/firestore');
   return firestoreStreams(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-order`,
     callTimeout: orderCall(config.order.lease),
@@ -136,7 +136,7 @@ async function streamStore(
 }
 
 async function scheduleLedger(config: Config, firestore: LazyFirestore, clock: Clock): Promise<Ledger> {
-  const { firestoreLedger } = await import('pubsub-guarantees/schedules/firestore');
+  const { firestoreLedger } = await import('pubsub-guarantees/internal/schedules/firestore');
   return firestoreLedger(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-schedules`,
     clock,
@@ -144,7 +144,7 @@ async function scheduleLedger(config: Config, firestore: LazyFirestore, clock: C
 }
 
 async function payloadStore(config: Config, firestore: LazyFirestore, clock: Clock): Promise<PayloadStore> {
-  const { firestorePayloads } = await import('pubsub-guarantees/payload/firestore');
+  const { firestorePayloads } = await import('pubsub-guarantees/internal/payload/firestore');
   return firestorePayloads(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-payload`,
     clock,

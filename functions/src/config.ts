@@ -2,7 +2,7 @@
  * The environment of a function, read once and validated before it serves anything. An error names the variable,
  * its value and what is accepted; the process does not start with a guess.
  */
-import type { Duration } from 'pubsub-guarantees';
+import type { Duration } from 'pubsub-guarantees/internal';
 import {
   bad,
   badSecret,
@@ -19,7 +19,7 @@ import {
   project as projectOf,
   required,
   topic,
-} from 'pubsub-guarantees/environment';
+} from 'pubsub-guarantees/internal/environment';
 import { type DelayConfig, delayConfig } from './delay-config.ts';
 import { checkLimits } from './limits.ts';
 import { type OrderConfig, orderConfig } from './order-config.ts';

@@ -3,10 +3,10 @@
  * dead-letter topic and stores what comes; `POST /sweep` drives the plans. No other function loads this file.
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
-import { jsonLog, systemClock } from 'pubsub-guarantees';
+import { jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees/desk';
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
-import { type Environment, maxBytesInFlight, required } from 'pubsub-guarantees/environment';
+import { type Environment, maxBytesInFlight, required } from 'pubsub-guarantees/internal/environment';
 import { bytesInFlight, httpEndpoint, type HttpResponse } from 'pubsub-guarantees/receive';
 import { answerBody, answerSweep, type Instance, STOPPING } from './answers.ts';
 import { listenerFor } from './requests.ts';

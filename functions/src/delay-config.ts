@@ -12,7 +12,7 @@ import {
   republisherService,
   required,
   topic,
-} from 'pubsub-guarantees/environment';
+} from 'pubsub-guarantees/internal/environment';
 
 export type DelayConfig = Readonly<{
   /** `projects/…/locations/…/queues/…`; a task's name picks one of them. */

@@ -9,7 +9,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { parseArgs } from 'node:util';
-import { ConfigError } from 'pubsub-guarantees';
+import { ConfigError } from 'pubsub-guarantees/internal';
 import { serve } from './serve.ts';
 import { type Stopping, stopOnSignal } from './stopping.ts';
 

@@ -4,8 +4,8 @@
  *
  * What a subscription or a platform is set to is not known at the start: `windows.ts` looks at that later.
  */
-import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees';
-import { bad } from 'pubsub-guarantees/environment';
+import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees/internal';
+import { bad } from 'pubsub-guarantees/internal/environment';
 import type { Config } from './config.ts';
 
 /** What `dedup` keeps of a delivery for the handler: it begins nothing with less left (`minimumHandlerTime`). */

@@ -1,7 +1,7 @@
 /** What functions-framework loads: a process serves the one function that its target names. */
 import { parseArgs } from 'node:util';
 import { http } from '@google-cloud/functions-framework';
-import { ConfigError, jsonLog } from 'pubsub-guarantees';
+import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
 import { takeRequests } from './requests.ts';
 import { serve } from './serve.ts';
 import { stopOnSignal } from './stopping.ts';

@@ -2,8 +2,8 @@
  * The part of the environment that in-order delivery needs: how long a process may have a stream, and what becomes of
  * messages that fail for good and of numbers that do not come.
  */
-import type { Duration } from 'pubsub-guarantees';
-import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/environment';
+import type { Duration } from 'pubsub-guarantees/internal';
+import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/internal/environment';
 
 export type OrderConfig = Readonly<{
   /** How long one process may have a stream without progress; above the time that one forward takes. */

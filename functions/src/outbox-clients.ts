@@ -3,7 +3,7 @@
  * them are under the function's own prefix, in its own database, as the library's publishers have them by default.
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
-import type { Clock, Log, Publisher, SweepContext } from 'pubsub-guarantees';
+import type { Clock, Log, Publisher, SweepContext } from 'pubsub-guarantees/internal';
 import type { CounterStart } from 'pubsub-guarantees/order';
 import {
   type DocumentEvent,
@@ -32,7 +32,7 @@ export async function counterStart(
   firestore: Firestore,
   clock: Clock,
 ): Promise<CounterStart> {
-  const { firestoreCounterStart } = await import('pubsub-guarantees/order/firestore');
+  const { firestoreCounterStart } = await import('pubsub-guarantees/internal/order/firestore');
   const { counters: collection, scope } = countersOf(config);
   return firestoreCounterStart(firestore, { collection, ...scope, clock });
 }
@@ -43,7 +43,7 @@ export async function outboxStore(
   firestore: Firestore,
   clock: Clock,
 ): Promise<OutboxStore<Transaction>> {
-  const { firestoreOutbox } = await import('pubsub-guarantees/outbox/firestore');
+  const { firestoreOutbox } = await import('pubsub-guarantees/internal/outbox/firestore');
   const { collectionPrefix: prefix } = config.firestore;
   const { counters, scope } = countersOf(config);
   return firestoreOutbox(firestore, {
@@ -66,7 +66,7 @@ export async function outboxPorts(
 ): Promise<OutboxPorts> {
   const [store, { firestorePayloads }] = await Promise.all([
     outboxStore(config, firestore, clock),
-    import('pubsub-guarantees/payload/firestore'),
+    import('pubsub-guarantees/internal/payload/firestore'),
   ]);
   const { collectionPrefix: prefix } = config.firestore;
   const payloads = firestorePayloads(firestore, { collection: `${prefix}-payload`, clock });

@@ -2,8 +2,8 @@
  * The part of the environment that is about what publishers keep in Firestore: their outbox and their counters, in the
  * database and under the prefix of the function's own collections.
  */
-import type { Duration } from 'pubsub-guarantees';
-import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/environment';
+import type { Duration } from 'pubsub-guarantees/internal';
+import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/internal/environment';
 
 export type OutboxConfig = Readonly<{
   /** Whether the sweep publishes what the outbox and the inbox left behind, and gaps are repaired from the outbox. */

@@ -6,7 +6,7 @@
  * event that can never be used is answered 400 all the same: it means that the trigger is set up wrongly, which the
  * sweep would hide. Nothing depends on an answer: the sweep publishes what no event has led to.
  */
-import { type Log, PermanentError } from 'pubsub-guarantees';
+import { type Log, PermanentError } from 'pubsub-guarantees/internal';
 import type { DocumentEvent, Tailed } from 'pubsub-guarantees/outbox';
 import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 

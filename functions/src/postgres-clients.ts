@@ -5,7 +5,7 @@
 import { GoogleAuth } from 'google-auth-library';
 import { Pool } from 'pg';
 import { parseIntoClientConfig } from 'pg-connection-string';
-import { type Duration, type Log, toMilliseconds } from 'pubsub-guarantees';
+import { type Duration, type Log, toMilliseconds } from 'pubsub-guarantees/internal';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { postgresClaims } from 'pubsub-guarantees/dedup/postgres';
 import type { PostgresConfig } from './postgres-config.ts';

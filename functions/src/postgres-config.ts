@@ -1,5 +1,12 @@
 /** The variables of claims in Postgres, for `DEDUP_STORE=postgres`. */
-import { bad, badSecret, choice, type Environment, optional, required } from 'pubsub-guarantees/environment';
+import {
+  bad,
+  badSecret,
+  choice,
+  type Environment,
+  optional,
+  required,
+} from 'pubsub-guarantees/internal/environment';
 
 export type PostgresConfig = Readonly<{
   /** May hold a password: never shown. */

@@ -11,7 +11,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Log } from 'pubsub-guarantees';
+import type { Log } from 'pubsub-guarantees/internal';
 import type { HttpResponse } from 'pubsub-guarantees/receive';
 
 /** Above a push of 10 MB in base64, and what Cloud Run takes (https://cloud.google.com/run/quotas#request_limits). */

@@ -5,9 +5,9 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Firestore, Transaction } from '@google-cloud/firestore';
-import { type Clock, ConfigError } from 'pubsub-guarantees';
+import { type Clock, ConfigError } from 'pubsub-guarantees/internal';
 import type { InboxStore } from 'pubsub-guarantees/dedup';
-import { bad } from 'pubsub-guarantees/environment';
+import { bad } from 'pubsub-guarantees/internal/environment';
 import type { SagaDefinition, SagaStore } from 'pubsub-guarantees/sagas';
 import type { Config } from './config.ts';
 import { claimCall } from './limits.ts';
@@ -30,7 +30,7 @@ export async function sagaPorts(
   const definitions = await definitionsIn(module);
   const [{ firestoreSagas }, { firestoreInbox }, client] = await Promise.all([
     import('pubsub-guarantees/sagas/firestore'),
-    import('pubsub-guarantees/dedup/firestore'),
+    import('pubsub-guarantees/internal/dedup/firestore'),
     firestore(),
   ]);
   const { collectionPrefix: prefix } = config.firestore;

@@ -2,7 +2,14 @@
  * The part of the environment that is about sagas: which topic the orchestrator has, and which file has the definitions.
  * Only the function `saga` reads it.
  */
-import { bad, choice, type Environment, optional, required, topic } from 'pubsub-guarantees/environment';
+import {
+  bad,
+  choice,
+  type Environment,
+  optional,
+  required,
+  topic,
+} from 'pubsub-guarantees/internal/environment';
 
 export type SagaConfig = Readonly<{
   /** `projects/…/topics/…`: where starts, replies and the orchestrator's own timers come to. */

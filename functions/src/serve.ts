@@ -6,7 +6,7 @@
  * no crash: stopping.ts.
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
-import { type Clock, jsonLog, type Log, systemClock } from 'pubsub-guarantees';
+import { type Clock, jsonLog, type Log, systemClock } from 'pubsub-guarantees/internal';
 import { untilStopped } from 'pubsub-guarantees/publish';
 import { bytesInFlight, httpEndpoint, type HttpResponse, payloadsThatFit } from 'pubsub-guarantees/receive';
 import type { StreamWake, WakeStream } from 'pubsub-guarantees/order';

@@ -16,7 +16,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { inspect } from 'node:util';
-import type { Handler, Log } from 'pubsub-guarantees';
+import type { Handler, Log } from 'pubsub-guarantees/internal';
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Long enough for a publish, which is what a delivery takes longest for. */

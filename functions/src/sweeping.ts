@@ -9,7 +9,7 @@ import {
   type Sweep,
   type SweepContext,
   toMilliseconds,
-} from 'pubsub-guarantees';
+} from 'pubsub-guarantees/internal';
 import type { Config } from './config.ts';
 
 export type Sweeps = Readonly<

@@ -2,10 +2,10 @@
  * The clients of Cloud Tasks that a function needs. Its client does not know an emulator variable, so the address comes
  * from the configuration.
  */
-import type { Clock, Log } from 'pubsub-guarantees';
+import type { Clock, Log } from 'pubsub-guarantees/internal';
 import type { WakeTasks } from 'pubsub-guarantees/order';
 import { severalQueues, type TaskQueue } from 'pubsub-guarantees/tasks';
-import type { Emulators } from 'pubsub-guarantees/environment';
+import type { Emulators } from 'pubsub-guarantees/internal/environment';
 import type { Config } from './config.ts';
 import type { DelayConfig } from './delay-config.ts';
 import type { WakeConfig } from './wake-config.ts';

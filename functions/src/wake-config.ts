@@ -10,7 +10,7 @@ import {
   optional,
   required,
   taskQueue,
-} from 'pubsub-guarantees/environment';
+} from 'pubsub-guarantees/internal/environment';
 
 export type WakeConfig = Readonly<{
   /** `projects/…/locations/…/queues/…`: with a limit of attempts, unlike the queue of delayed messages. */

@@ -5,7 +5,7 @@
  * The queue calls again after any answer but success. So a wake-up that can never succeed, or has failed a few times, is
  * answered with 200 and the error, whatever limit the queue has: nothing is lost by it, the sweep finds what is due.
  */
-import { identifierHash, type Log, PermanentError } from 'pubsub-guarantees';
+import { identifierHash, type Log, PermanentError } from 'pubsub-guarantees/internal';
 import { readWake, type WakeStream, type Woken } from 'pubsub-guarantees/order';
 import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';

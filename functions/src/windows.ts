@@ -6,9 +6,9 @@
  * nothing that it does not need runs beside it. Between deliveries a platform may give no CPU time, so that a question
  * stays without an answer: later deliveries ask again, a few times. Only `CHECK_WINDOWS=enforce` makes the start wait.
  */
-import type { Middleware } from 'pubsub-guarantees';
+import type { Middleware } from 'pubsub-guarantees/internal';
 import { checkWindows, type SubscriptionWindows, type Windows } from 'pubsub-guarantees/dedup';
-import { bad } from 'pubsub-guarantees/environment';
+import { bad } from 'pubsub-guarantees/internal/environment';
 import type { Ports } from './clients.ts';
 import type { Config } from './config.ts';
 

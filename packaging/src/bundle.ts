@@ -68,7 +68,7 @@ function leavingOut(root: string, without: readonly LeftOut[]): Plugin {
       for (const { file, option } of without) {
         const path = `${root}/${file}`;
         const text = `this package was made without it; accepted: one of npm run package -- ${option}`;
-        const contents = `import { ConfigError } from 'pubsub-guarantees';
+        const contents = `import { ConfigError } from 'pubsub-guarantees/internal';
 throw new ConfigError('CLIENT_MISSING', ${JSON.stringify(text)});`;
         esbuild.onLoad({ filter: /./ }, (asked) =>
           asked.path === path ? { contents, loader: 'js', resolveDir: dirname(path) } : undefined,

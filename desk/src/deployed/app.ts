@@ -6,7 +6,7 @@ import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { HTTPException } from 'hono/http-exception';
 import type { JWTVerifyGetKey } from 'jose';
-import type { Clock } from 'pubsub-guarantees';
+import type { Clock } from 'pubsub-guarantees/internal';
 import type { Actor, Desk } from 'pubsub-guarantees/desk';
 import { operatorApp } from '../operator/app.ts';
 import { site } from '../site.ts';

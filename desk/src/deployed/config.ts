@@ -1,6 +1,6 @@
 /** The environment of a deployed desk, read once. No setting turns the check of identities off. */
 import { type Description, parseDescription, type Role, ROLES } from 'pubsub-guarantees/desk';
-import { bad, choice, type Environment, optional, required } from 'pubsub-guarantees/environment';
+import { bad, choice, type Environment, optional, required } from 'pubsub-guarantees/internal/environment';
 
 export type Config = Readonly<{
   description: Description;

@@ -3,7 +3,7 @@
  * what is in flight first. It ends 1, with one line on standard error, where its environment is not accepted.
  */
 import { serve } from '@hono/node-server';
-import { ConfigError, jsonLog } from 'pubsub-guarantees';
+import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
 import { readConfig } from './config.ts';
 import { iapKeys } from './identity.ts';

@@ -3,7 +3,7 @@
  * deployed desk does, and loads them when the first request needs them.
  */
 import type { Hono } from 'hono';
-import { jsonLog, systemClock } from 'pubsub-guarantees';
+import { jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { type Desk, keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees/desk';
 import { httpEndpoint } from 'pubsub-guarantees/receive';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';

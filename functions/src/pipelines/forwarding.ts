@@ -1,5 +1,10 @@
 /** The forward to the target topic, and what is around it in every function but `saga`. */
-import { guarded, type GuardedHandler, type GuardedOptions, type Middleware } from 'pubsub-guarantees';
+import {
+  guarded,
+  type GuardedHandler,
+  type GuardedOptions,
+  type Middleware,
+} from 'pubsub-guarantees/internal';
 import { checkAttributes, type AppliedOption } from 'pubsub-guarantees/attributes';
 import { forward } from 'pubsub-guarantees/publish';
 import type { Ports } from '../clients.ts';

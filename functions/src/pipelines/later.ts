@@ -1,5 +1,5 @@
 /** The stages that create tasks, of `delay`, `pipeline` and `saga`, with the sweeps that they need. */
-import type { Middleware } from 'pubsub-guarantees';
+import type { Middleware } from 'pubsub-guarantees/internal';
 import { delay, retryLater } from 'pubsub-guarantees/delay';
 import { sweepSchedules } from 'pubsub-guarantees/schedules';
 import type { Ports } from '../clients.ts';

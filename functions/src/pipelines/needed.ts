@@ -1,5 +1,5 @@
 /** A port or setting that the configuration of the function makes sure of; without it the function does not start. */
-import { ConfigError } from 'pubsub-guarantees';
+import { ConfigError } from 'pubsub-guarantees/internal';
 
 /** Throws ConfigError where it is undefined. */
 export function needed<Value>(value: Value | undefined, what: string): Value {

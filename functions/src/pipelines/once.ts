@@ -1,5 +1,5 @@
 /** The stage that de-duplicates: of `dedup`, and the innermost one of `pipeline`. */
-import type { Middleware } from 'pubsub-guarantees';
+import type { Middleware } from 'pubsub-guarantees/internal';
 import { dedup } from 'pubsub-guarantees/dedup';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';

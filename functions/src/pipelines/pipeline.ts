@@ -1,5 +1,5 @@
 /** What a function is, once it is put together. */
-import type { Handler } from 'pubsub-guarantees';
+import type { Handler } from 'pubsub-guarantees/internal';
 import type { StreamWake } from 'pubsub-guarantees/order';
 import type { Sweeps } from '../sweeping.ts';
 

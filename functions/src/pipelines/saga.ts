@@ -1,5 +1,5 @@
 /** `saga`: the orchestrator behind an inbox, instead of a forward. */
-import { compose } from 'pubsub-guarantees';
+import { compose } from 'pubsub-guarantees/internal';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { orchestrator, sweepSagas } from 'pubsub-guarantees/sagas';
