@@ -1,19 +1,26 @@
 /**
  * The command `pubsub-guarantees`: operator commands for streams, for sagas, for jobs, for claims in Postgres, for
- * the outbox, and for erasing. Errors
+ * the outbox, for erasing, and for upgrading stored data. Errors
  * are one line on standard error.
  */
 import { type CommandLine, HELP, readCommandLine } from './cli/command-line.ts';
 import { isMongodb } from './cli/database-options.ts';
 import { runOutbox } from './cli/run-outbox.ts';
 import { runStreams } from './cli/run-streams.ts';
+import { readUpgradeLine, UPGRADE_HELP } from './cli/upgrade-command.ts';
 import { CommandLineError, outputOf, type Printed, shown } from './cli/usage.ts';
 import { codeOf, textOf } from './errors.ts';
 
-async function run(line: CommandLine): Promise<void> {
-  const printed = await answer(line);
-  console.log(outputOf(printed, line.json));
+function print(printed: Printed, isJson: boolean): void {
+  console.log(outputOf(printed, isJson));
   process.exitCode = printed.exitCode ?? 0;
+}
+
+async function upgradeCommand(args: readonly string[]): Promise<void> {
+  const line = readUpgradeLine(args, process.env);
+  if (line === 'help') return console.log(UPGRADE_HELP);
+  const { runUpgrade } = await import('./cli/firestore-upgrade.ts');
+  print(await runUpgrade(line), line.json);
 }
 
 /** The clients take most of a second to load, which a wrong command line need not wait for. */
@@ -79,10 +86,12 @@ try {
     const exitCode = await deskCommand(args.slice(1), process.env);
     // A pipe may not have taken all of the output yet.
     process.stdout.write('', () => process.exit(exitCode));
+  } else if (args[0] === 'upgrade') {
+    await upgradeCommand(args.slice(1));
   } else {
     const line = readCommandLine(args, process.env);
     if (line === 'help') console.log(HELP);
-    else await run(line);
+    else print(await answer(line), line.json);
   }
 } catch (error) {
   const text = shown(textOf(error).split('\n')[0] ?? '');

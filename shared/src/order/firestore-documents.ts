@@ -17,6 +17,8 @@ import type { PayloadRef } from '../payload/payload-store.ts';
 import { STREAM_FORMAT, type StreamPatch, type StreamState } from './stream-state.ts';
 import type { HeldMessage, ListedStream, StreamRef } from './stream-store.ts';
 
+type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
+
 /**
  * `shard` precedes `readyAt` and `waitingSince`, which are indexed: see `firestore-lists.ts`.
  */
@@ -70,7 +72,7 @@ export function newStreamFields(
  * Throws TransientError `UNREADABLE_STATE`: the messages wait until a reader knows the format, or the document is
  * corrected.
  */
-export function streamState(snapshot: DocumentSnapshot): StreamState {
+export function streamState(snapshot: StoredDocument): StreamState {
   const data = checked(snapshot, STREAM_FIELDS);
   const leasedAt = data.leasedAt instanceof Timestamp ? micros(data.leasedAt) : undefined;
   return {
@@ -115,7 +117,7 @@ export const heldFields = (held: HeldMessage): DocumentData => ({
 });
 
 /** Throws as `streamState` does. */
-export function heldMessage(snapshot: DocumentSnapshot): HeldMessage {
+export function heldMessage(snapshot: StoredDocument): HeldMessage {
   const data = checked(snapshot, HELD_FIELDS);
   return {
     number: data.number as number,
@@ -186,7 +188,7 @@ const split = (text: string): readonly string[] => (text === '' ? [] : text.spli
 type Check = (value: unknown) => boolean;
 type Fields = Readonly<Record<string, Check>>;
 
-function checked(snapshot: DocumentSnapshot, fields: Fields): DocumentData {
+function checked(snapshot: StoredDocument, fields: Fields): DocumentData {
   const data = snapshot.data() ?? {};
   if (data.v !== STREAM_FORMAT) {
     const found = JSON.stringify(data.v);
@@ -197,7 +199,7 @@ function checked(snapshot: DocumentSnapshot, fields: Fields): DocumentData {
   throw unreadable(snapshot, `its field ${wrong} has no value of its kind`);
 }
 
-const unreadable = (snapshot: DocumentSnapshot, text: string): TransientError =>
+const unreadable = (snapshot: StoredDocument, text: string): TransientError =>
   new TransientError('UNREADABLE_STATE', `document ${snapshot.ref.path} cannot be used: ${text}`);
 
 /** The first field that is not what it must be. */

@@ -18,6 +18,9 @@ import {
   type Version,
 } from './entry.ts';
 import { sortKeys } from './sort-keys.ts';
+import { describeVersion } from '../unmigrated.ts';
+
+type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 
 /** Format of the documents. Those of 1 are in one range of `sweep` for all shards, where no sweep looks. */
 const VERSION = 2;
@@ -62,7 +65,7 @@ export function fieldsOf(id: string, entry: Entry, times: LedgerTimes, shards: n
 }
 
 /** Throws TransientError `UNREADABLE_ENTRY`: what is not exactly ours is neither fired nor overwritten. */
-export function entryOf(snapshot: DocumentSnapshot): Entry | undefined {
+export function entryOf(snapshot: StoredDocument): Entry | undefined {
   const data = snapshot.data();
   if (data === undefined) return undefined;
   const wrong = wrongField(data);
@@ -91,7 +94,7 @@ export function entryOf(snapshot: DocumentSnapshot): Entry | undefined {
 export const millisOf = (time: Timestamp): number => time.toMillis();
 
 function wrongField(data: DocumentData): string | undefined {
-  if (data['v'] !== VERSION) return `format version ${String(data['v'])}; accepted: ${VERSION}`;
+  if (data['v'] !== VERSION) return describeVersion(data['v'], VERSION);
   const isPending = ['unscheduled', 'scheduled', 'firing'].includes(data['state']);
   const checks: Readonly<Record<string, boolean>> = {
     consumer: typeof data['consumer'] === 'string',
@@ -134,7 +137,7 @@ function isVersion(value: unknown): value is Version {
   return Number.isFinite(atMs) && typeof id === 'string';
 }
 
-function delayedOf(snapshot: DocumentSnapshot, bytes: Uint8Array) {
+function delayedOf(snapshot: StoredDocument, bytes: Uint8Array) {
   try {
     return decodeDelayed(bytes);
   } catch (error) {
@@ -142,5 +145,5 @@ function delayedOf(snapshot: DocumentSnapshot, bytes: Uint8Array) {
   }
 }
 
-const unreadable = (snapshot: DocumentSnapshot, text: string): TransientError =>
+const unreadable = (snapshot: StoredDocument, text: string): TransientError =>
   new TransientError('UNREADABLE_ENTRY', `document ${snapshot.ref.path} cannot be used: ${text}`);

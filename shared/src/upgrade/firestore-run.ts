@@ -1,0 +1,144 @@
+/**
+ * What all upgrade steps share: paged reads, writes that a dry run skips, and per-document problem handling.
+ *
+ * Every conversion ends in one atomic commit that requires the old document to be unchanged since it was read. The
+ * documents themselves are the only record of progress, so a run can be killed at any point and repeated.
+ */
+import {
+  type CollectionReference,
+  type DocumentData,
+  FieldPath,
+  type Firestore,
+  type Query,
+  type QueryDocumentSnapshot,
+  type WriteBatch,
+} from '@google-cloud/firestore';
+import { forEachAtMost } from '../async/pool.ts';
+import { textOf } from '../errors.ts';
+import { boundedCalls } from '../firestore/calls.ts';
+import { sameFirestore } from '../firestore/copy.ts';
+import { isWriteRefused } from '../firestore/errors.ts';
+import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';
+
+/** A document can be 1 MiB, so the page size bounds memory. */
+const PAGE_SIZE = 100;
+export const CONCURRENCY = 16;
+/** https://grpc.io/docs/guides/status-codes/ */
+const INVALID_ARGUMENT = 3;
+
+export type Outcome = 'upgraded' | 'current';
+
+export type Run = Readonly<{
+  firestore: Firestore;
+  report: UpgradeReport;
+  /** Runs one read with a timeout. */
+  read<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
+  /** Yields the query's documents in ID order and keeps one page in memory. */
+  scan(query: Query, pageSize?: number): AsyncIterable<QueryDocumentSnapshot>;
+  /** Commits the writes atomically, unless this is a dry run. Throws UpgradeProblem if Firestore rejects them. */
+  commit(write: (batch: WriteBatch) => unknown): Promise<void>;
+  /** Counts `size` documents under the outcome of `work`. Records an UpgradeProblem and rethrows other errors. */
+  attempt(kind: Kind, path: string, work: () => Promise<Outcome>, size?: number): Promise<void>;
+}>;
+
+export function startRun(firestore: Firestore, report: UpgradeReport, onProgress: (kind: Kind) => void): Run {
+  const calls = boundedCalls({ callTimeout: '60s' });
+  return {
+    firestore: sameFirestore(firestore),
+    report,
+    read: (name, work) => calls.call(name, work),
+
+    async *scan(query, pageSize = PAGE_SIZE) {
+      const first = query.orderBy(FieldPath.documentId()).limit(pageSize);
+      for (let next: Query | undefined = first; next !== undefined; ) {
+        const page: Query = next;
+        const { docs } = await calls.call('read of a page', () => page.get());
+        const last = docs[pageSize - 1];
+        next = last && first.startAfter(last.id);
+        yield* docs;
+      }
+    },
+
+    async commit(write) {
+      const batch = firestore.batch();
+      write(batch);
+      if (report.dryRun) return;
+      try {
+        await calls.call('commit of an upgrade', () => batch.commit());
+      } catch (error) {
+        throw writeProblem(error) ?? error;
+      }
+    },
+
+    async attempt(kind, path, work, size = 1) {
+      try {
+        const outcome = await work();
+        report.counts[kind][outcome] += size;
+      } catch (error) {
+        if (!(error instanceof UpgradeProblem)) throw error;
+        report.counts[kind].failed += size;
+        addProblem(report, { path: error.path ?? path, code: error.code, message: error.message });
+      }
+      onProgress(kind);
+    },
+  };
+}
+
+function writeProblem(error: unknown): UpgradeProblem | undefined {
+  if (isWriteRefused(error)) {
+    return new UpgradeProblem(
+      'DOCUMENT_CHANGED',
+      'Another process changed this document or its target during the upgrade. Stop every function, publisher and relay, then run the command again.',
+    );
+  }
+  const cause = error instanceof Error ? error.cause : undefined;
+  if (!(cause instanceof Error && 'code' in cause && cause.code === INVALID_ARGUMENT)) return undefined;
+  return unreadable(`Firestore rejected the converted document: ${cause.message}`);
+}
+
+const unreadable = (reason: string, path?: string): UpgradeProblem =>
+  new UpgradeProblem('UNREADABLE_DOCUMENT', `Correct or delete this document. Cause: ${reason}`, path);
+
+/** Runs a pure conversion of a document in one of the old `versions`. Any failure becomes an UpgradeProblem. */
+export function convert<Result>(
+  document: QueryDocumentSnapshot,
+  versions: readonly number[],
+  conversion: (data: DocumentData) => Result,
+): Result {
+  try {
+    const data = document.data();
+    if (!versions.includes(data['v'])) {
+      throw new Error(
+        `its format version is ${JSON.stringify(data['v'])}; expected ${versions.join(' or ')}`,
+      );
+    }
+    return conversion(data);
+  } catch (error) {
+    throw unreadable(textOf(error), document.ref.path);
+  }
+}
+
+/** Upgrades a collection whose documents keep their paths. `update` returns the fields to set or delete. */
+export function upgradeInPlace(
+  run: Run,
+  step: Readonly<{
+    kind: Kind;
+    collection: CollectionReference;
+    oldVersions: readonly number[];
+    skip?: string;
+    update(data: DocumentData, document: QueryDocumentSnapshot): DocumentData;
+  }>,
+): Promise<void> {
+  return forEachAtMost(CONCURRENCY, run.scan(step.collection), async (document) => {
+    if (document.id === step.skip) return;
+    await run.attempt(step.kind, document.ref.path, async () => {
+      const version: unknown = document.get('v');
+      if (typeof version === 'number' && version > Math.max(...step.oldVersions)) return 'current';
+      const fields = convert(document, step.oldVersions, (data) => step.update(data, document));
+      await run.commit((batch) =>
+        batch.update(document.ref, fields, { lastUpdateTime: document.updateTime }),
+      );
+      return 'upgraded';
+    });
+  });
+}

@@ -1,0 +1,31 @@
+/** Upgrades schedule entries from format 1, in place. */
+import { FieldValue } from '@google-cloud/firestore';
+import { entryOf, fieldsOf } from '../schedules/firestore-entries.ts';
+import { LEDGER_TIMES } from '../schedules/ledger.ts';
+import { dueText } from '../shards.ts';
+import { type Run, upgradeInPlace } from './firestore-run.ts';
+
+/** `<consumer hash>/<milliseconds>/<ID>` */
+const OLD_SWEEP = /^[^/]+\/(\d{16})\//;
+
+export const upgradeSchedules = (run: Run, collection: string, shards: number): Promise<void> =>
+  upgradeInPlace(run, {
+    kind: 'schedules',
+    collection: run.firestore.collection(collection),
+    oldVersions: [1],
+    update(old, { id, ref }) {
+      const renamed = { ...old, v: 2, dueAt: old['instantAt'], inFlight: old['underWay'], tried: null };
+      const entry = entryOf({ ref, data: () => renamed });
+      if (entry === undefined) throw new Error('it has no fields');
+      const sweepMs = OLD_SWEEP.exec(String(old['sweep']))?.[1];
+      return {
+        ...fieldsOf(id, entry, LEDGER_TIMES, shards),
+        // The stored times reflect the writer's `lostAfter` and `retention`, which the upgrade does not know.
+        ...(sweepMs !== undefined && { sweep: dueText(id, entry.ref.consumer, Number(sweepMs), shards) }),
+        ...(old['expiresAt'] !== undefined && { expiresAt: old['expiresAt'] }),
+        instantAt: FieldValue.delete(),
+        underWay: FieldValue.delete(),
+        byInstant: FieldValue.delete(),
+      };
+    },
+  });
