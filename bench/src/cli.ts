@@ -28,6 +28,7 @@ import { serversAtScale } from './servers-at-scale/servers-at-scale.ts';
 import { sideBySide } from './side-by-side/side-by-side.ts';
 import { soak } from './soak/soak.ts';
 import { underLoad } from './under-load/under-load.ts';
+import { upgradeBench } from './upgrade/upgrade.ts';
 
 type Benchmark = Readonly<{
   what: string;
@@ -137,6 +138,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'under-load': {
     what: 'pipeline for five minutes at the rate of fifo, beside ten busy loops',
     run: underLoad,
+  },
+  upgrade: {
+    what: 'time and peak memory of the upgrade command for 5,000 and for 50,000 old documents',
+    run: upgradeBench,
+    hasSizes: true,
   },
   soak: { what: 'resident memory after 20,000 and after 200,000 messages', run: soak },
 };
