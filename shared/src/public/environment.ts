@@ -1,2 +1,3 @@
 /** `pubsub-guarantees/environment`: the current API and its deprecated aliases. */
 export * from '../environment.ts';
+export { hostAndPort } from '../legacy/environment.ts';

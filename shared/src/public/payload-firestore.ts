@@ -1,2 +1,3 @@
 /** `pubsub-guarantees/payload/firestore`: the current API and its deprecated aliases. */
 export * from '../payload/firestore.ts';
+export { firestorePayloads } from '../legacy/firestore-payload.ts';

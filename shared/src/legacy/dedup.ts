@@ -1,0 +1,50 @@
+/** Deprecated root exports for deduplication and the inbox. */
+import { dedup as currentDedup } from '../dedup/dedup.ts';
+import * as memory from '../dedup/inbox-memory.ts';
+import type { InboxHandler } from '../dedup/inbox-run.ts';
+import type { InboxStore } from '../dedup/inbox-store.ts';
+import * as current from '../dedup/inbox.ts';
+import type { ClaimStore } from '../dedup/claim-store.ts';
+import type * as settings from '../dedup/settings.ts';
+import * as windows from '../dedup/windows.ts';
+import type { Handler, Middleware } from '../handler.ts';
+import { renameOptions, withRenamedOptions } from './rename.ts';
+
+type NewOwner = Readonly<{ newOwner?: () => string }>;
+
+/** @deprecated Import it from `pubsub-guarantees/dedup`, where `newOwner` is `newId`. */
+export type DedupOptions = settings.DedupOptions & NewOwner;
+
+/** @deprecated Import it from `pubsub-guarantees/dedup`. */
+export const dedup: (store: ClaimStore, options?: DedupOptions) => Middleware = withRenamedOptions(
+  currentDedup,
+  1,
+  { newOwner: 'newId' },
+);
+
+/** @deprecated Import it from `pubsub-guarantees/dedup`, where `newOwner` is `newId`. */
+export type InboxOptions = current.InboxOptions & NewOwner;
+
+/** @deprecated Import it from `pubsub-guarantees/dedup`. */
+export function inbox<Tx>(
+  store: InboxStore<Tx>,
+  options?: InboxOptions,
+): (handler: InboxHandler<Tx>) => Handler {
+  return current.inbox(store, renameOptions(options, { newOwner: 'newId' }));
+}
+
+/** @deprecated Import it from `pubsub-guarantees/testing`, where `transactionMs` is `attemptTimeout`. */
+export function memoryInbox(
+  options: memory.MemoryInboxOptions & Readonly<{ transactionMs?: number }> = {},
+): memory.MemoryInbox {
+  if (options?.transactionMs === undefined) return memory.memoryInbox(options);
+  const { transactionMs, ...rest } = options;
+  return memory.memoryInbox({ attemptTimeout: `${transactionMs}ms`, ...rest });
+}
+
+/** @deprecated Import it from `pubsub-guarantees/dedup`, where `door` is `deliveryType`. */
+export type Windows = windows.Windows & Readonly<{ door?: 'push' | 'pull' }>;
+
+/** @deprecated Import it from `pubsub-guarantees/dedup`. */
+export const checkWindows: (settings: Windows) => ReturnType<typeof windows.checkWindows> =
+  withRenamedOptions(windows.checkWindows, 0, { door: 'deliveryType' });

@@ -1,0 +1,33 @@
+/** Deprecated root exports for receiving messages. */
+import type { Duration } from '../duration.ts';
+import type { Handler } from '../handler.ts';
+import type { Message } from '../message.ts';
+import { isObject } from '../options.ts';
+import type { Outcome } from '../outcome.ts';
+import type { Publisher } from '../publish/publisher.ts';
+import * as current from '../receive/deliver.ts';
+import { type HttpEndpointOptions, httpEndpoint } from '../receive/http-endpoint.ts';
+import { renameOptions, withRenamedOptions } from './rename.ts';
+
+const NAMES = { timeout: 'handlerTimeout' };
+
+/** @deprecated Import it from `pubsub-guarantees/receive`, where `timeout` is `handlerTimeout`. */
+export type DeliverOptions = Omit<current.DeliverOptions, 'handlerTimeout'> & Readonly<{ timeout: Duration }>;
+
+/** @deprecated Import it from `pubsub-guarantees/receive`. */
+export const deliver: (handler: Handler, message: Message, options: DeliverOptions) => Promise<Outcome> =
+  withRenamedOptions(current.deliver, 2, NAMES);
+
+/** @deprecated Use `HttpEndpointOptions` from `pubsub-guarantees/receive`. */
+export type HttpDoorOptions = Pick<HttpEndpointOptions, 'consumer' | 'source' | 'clock' | 'log'> &
+  Readonly<{ timeout: Duration; deadLetters?: Readonly<{ publisher: Publisher; topic: string }> }>;
+
+/** @deprecated Use `httpEndpoint` from `pubsub-guarantees/receive`. */
+export function httpDoor(handler: Handler, options: HttpDoorOptions): ReturnType<typeof httpEndpoint> {
+  isObject('options', options);
+  const { deadLetters, ...rest } = options;
+  return httpEndpoint(handler, {
+    ...renameOptions<HttpEndpointOptions>(rest, NAMES),
+    ...(deadLetters && { publisher: deadLetters.publisher, deadLetterTopic: deadLetters.topic }),
+  });
+}

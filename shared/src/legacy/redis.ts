@@ -1,0 +1,41 @@
+/** Deprecated options and arguments of `pubsub-guarantees/dedup/redis`. */
+import type { Cluster, Redis } from 'ioredis';
+import type { Clock } from '../clock.ts';
+import type { ClaimStore } from '../dedup/claim-store.ts';
+import * as current from '../dedup/redis.ts';
+import type { Duration } from '../duration.ts';
+import { propertyOf } from '../shown-value.ts';
+import { withRenamedOptions } from './rename.ts';
+
+export type RedisClaimsOptions = current.RedisClaimsOptions &
+  Readonly<{
+    /** @deprecated Use `callTimeout`. */
+    timeout?: Duration;
+  }>;
+
+export const redisClaims: typeof current.redisClaims &
+  ((redis: Redis | Cluster, options?: RedisClaimsOptions) => ClaimStore) = withRenamedOptions(
+  current.redisClaims,
+  1,
+  { timeout: 'callTimeout' },
+);
+
+/** Passing a bare clock is deprecated: pass `{ clock }`. */
+type EvictionCheck = (
+  redis: Redis,
+  options?: current.RedisLookOptions | Clock,
+) => Promise<string | undefined>;
+
+const isClock = (value: unknown): value is Clock => typeof propertyOf(value, 'monotonic') === 'function';
+
+const acceptClock =
+  (check: typeof current.evictionPolicy): EvictionCheck =>
+  (redis, options) =>
+    check(redis, isClock(options) ? { clock: options } : options);
+
+export const evictionPolicy: typeof current.evictionPolicy & EvictionCheck = acceptClock(
+  current.evictionPolicy,
+);
+export const evictionWarning: typeof current.evictionWarning & EvictionCheck = acceptClock(
+  current.evictionWarning,
+);
