@@ -20,7 +20,8 @@ export const CONFIG_CODES = {
   SLOT_USED: 'a slot of a transaction was used twice, or was reserved again',
   SOURCE_UNKNOWN: 'a delivery does not say its subscription, and no source is configured',
   STORE_DENIED: 'Postgres does not let the account do what it asks for',
-  STORE_NOT_MIGRATED: 'the tables in Postgres are not those of this version',
+  STORE_NOT_MIGRATED:
+    'the store needs a migration: `migrate` for Postgres and MongoDB, `upgrade` for Firestore',
   SUBSCRIPTION_IN_USE: 'the subscription object has a listener already',
   TRANSACTION_HELD: 'Postgres: a handler would end the transaction that is the library’s',
 } as const;

@@ -76,8 +76,8 @@ test('the benchmark runs on a small scale, and a message in turn is counted as t
     };
     const found = await costsAt('test', server.port, sizes, judged, (line) => lines.push(line));
     assert.partialDeepStrictEqual(found, {
-      // 20 messages: the stream is read once.
-      'in turn': { operations: 2.05, reads: 0.05, writes: 2, deletes: 0, deliveries: 1 },
+      // 20 messages: the stream is read once, and the new consumer is checked once for unmigrated streams.
+      'in turn': { operations: 2.1, reads: 0.1, writes: 2, deletes: 0, deliveries: 1 },
     });
     assert.equal(judged.missed()[0], 'test: in turn');
     assert.equal(lines.filter((line) => /^(met|MISSED) /.test(line)).length, 5, lines.join('\n'));

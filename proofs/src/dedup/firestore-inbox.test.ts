@@ -157,7 +157,10 @@ test('cost with messages: one commit more, which removes them; a duplicate also 
   assert.equal(said(await deliver()), 'handled');
   assert.deepEqual([calls, publisher.published.length], [{ batchGetDocuments: 1, commit: 3 }, 2]);
   assert.equal(said(await deliver()), 'duplicate');
-  assert.deepEqual(calls, { batchGetDocuments: 2, commit: 4, runQuery: 1 });
+  // Only the first duplicate of a process also checks for unmigrated rows.
+  assert.deepEqual(calls, { batchGetDocuments: 2, commit: 4, runQuery: 2 });
+  assert.equal(said(await deliver()), 'duplicate');
+  assert.deepEqual(calls, { batchGetDocuments: 3, commit: 5, runQuery: 3 });
 });
 
 test('the look for messages that are left asks for the state and the lease of a row, and not for its message', async (t) => {
@@ -168,7 +171,8 @@ test('the look for messages that are left asks for the state and the lease of a 
   assert.equal(said(await deliver()), 'OUTBOX_UNPUBLISHED');
   const asked = watchSelected(firestore);
   await deliver();
-  const [first, ...rest] = asked();
+  const [unmigrated, first, ...rest] = asked();
+  assert.deepEqual(unmigrated, ['key', 'v']);
   assert.deepEqual(first, ['leaseMs', 'leasedAt', 'nextTryAt', 'owner', 'state']);
   for (const fields of rest) assert.deepEqual(fields, first);
 });

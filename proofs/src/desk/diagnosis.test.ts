@@ -8,6 +8,7 @@ import { readTraffic } from '../../../shared/src/desk/core/traffic.ts';
 import { proveWindows } from '../../../shared/src/desk/diagnosis/windows.ts';
 import { storeUnavailable } from '../../../shared/src/errors.ts';
 import { deskWorld } from '../../../shared/src/testing/desk-world.ts';
+import { notMigrated, withMigrationCheck } from '../../../shared/src/unmigrated.ts';
 import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
 import { type Change, deploymentAfter, NOW } from './google-answers.ts';
 
@@ -67,6 +68,11 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['firestore.indexes', /^fail .*readyAt/, without('readyAt')],
   ['firestore.indexes', /^warn .*every field/, without('schedules/fields/*')],
   ['firestore.ttl', /^warn .*schedules/, without('schedules/fields/expiresAt')],
+  [
+    'firestore.upgraded',
+    /^fail .*guarantees upgrade/,
+    (w) => (w.unmigrated = async () => notMigrated('rows')),
+  ],
   ['streams.readable', /^fail .*format/, (w) => (w.stream = { ref: w.ref, error: new Error('format 4') })],
   ['streams.readable', /^warn .*orders-sub-old/, (w) => (w.ref.source += '-old')],
   ['streams.counters', /^fail .*hands out 7 next/, (w) => (w.counter.next = 7)],
@@ -161,7 +167,7 @@ test('without any permission each check that reads something is skipped', async 
       claim: denied,
       redis: denied,
       counters: { read: denied },
-      ledger: { read: denied },
+      ledger: withMigrationCheck(denied, { read: denied }),
       streams: { read: denied, held: denied, list: denied },
     }),
   });

@@ -12,6 +12,7 @@ import { googleCloud } from '../../../shared/src/desk/diagnosis/rest-cloud.ts';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import type { ListedStream } from '../../../shared/src/order/stream-store.ts';
+import { type MigrationCheck, withMigrationCheck } from '../../../shared/src/unmigrated.ts';
 import type { Exchange } from './discovery.ts';
 
 export const NOW = Date.parse('2030-01-31T08:00:00Z');
@@ -142,6 +143,7 @@ export function healthyWorld() {
     held: [] as number[],
     counter: { next: 8, epoch: 'e' },
     claim: (async () => undefined) as ReadStores['claim'],
+    unmigrated: (async () => undefined) as MigrationCheck,
     redis: {
       info: { used_memory: '10', maxmemory: '100', maxmemory_policy: 'noeviction', connected_slaves: '1' },
       markedAtMs: Date.parse('2030-01-01T00:02:00Z') as number | undefined,
@@ -259,7 +261,7 @@ export function deploymentAfter(
       claim: world.claim,
       redis: async () => world.redis,
       counters: { read: async () => world.counter },
-      ledger: { read: unasked },
+      ledger: withMigrationCheck(world.unmigrated, { read: unasked }),
       streams: {
         read: unasked,
         held: async (_, from) =>

@@ -187,7 +187,8 @@ for (const [name, open] of servers) {
         reserveLoose: '1 reads, 1 writes',
         flushLoose: '1 reads, 1 writes',
         // The bound, a read for each shard, and the count of what is blocked.
-        firstPass: '19 reads, 1 writes',
+        // Includes the three queries for unmigrated data, which later passes do not repeat.
+        firstPass: '22 reads, 1 writes',
         idlePass: '18 reads, 0 writes',
       });
     });

@@ -21,7 +21,9 @@ import { boundedCalls, type CallOptions, CALL_SHAPE } from '../firestore/calls.t
 import { isRefused } from '../firestore/errors.ts';
 import { checkOptions, text, whole } from '../options.ts';
 import { sameFirestore } from '../firestore/copy.ts';
+import { oldStreams } from '../firestore/unmigrated.ts';
 import { hashOf } from '../hash.ts';
+import { withMigrationCheck } from '../unmigrated.ts';
 import { counterDocuments, counterOf, type FirestoreCountersOptions } from '../sequence/firestore.ts';
 import {
   heldFields,
@@ -112,10 +114,17 @@ export function firestoreStreams(
   // The server's clock minus this process's, from the latest list: it says until when streams are due.
   let skewMs = 0;
 
-  return {
+  const old = oldStreams(client.collection(collection), calls);
+  /** A stream without a document starts at its first number, which is wrong if it only awaits its migration. */
+  const toStream = async (ref: StreamRef, snapshot: DocumentSnapshot): Promise<StreamDocument> => {
+    if (!snapshot.exists) await old.assertNew(ref.consumer, ref.key);
+    return streamDocument(snapshot);
+  };
+
+  return withMigrationCheck<StreamStore & StreamAdmin>(old.check, {
     maxHeldBytes: MAX_HELD_BYTES,
 
-    read: (ref) => calls.call('read of a stream', async () => streamDocument(await documentOf(ref).get())),
+    read: (ref) => calls.call('read of a stream', async () => toStream(ref, await documentOf(ref).get())),
 
     held: (ref, from, limit) =>
       calls.call('read of held messages', async () =>
@@ -153,7 +162,7 @@ export function firestoreStreams(
                 async read() {
                   const snapshot = await transaction.get(documentOf(ref));
                   exists = snapshot.exists;
-                  return streamDocument(snapshot);
+                  return toStream(ref, snapshot);
                 },
                 held: async (from, limit) =>
                   (await transaction.get(heldFrom(ref, from, limit))).docs.map(heldMessage),
@@ -198,7 +207,7 @@ export function firestoreStreams(
       calls.call('count of held messages', async () => {
         return (await heldOf(documentOf(ref)).count().get()).data().count;
       }),
-  };
+  });
 }
 
 /**

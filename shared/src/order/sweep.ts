@@ -12,6 +12,7 @@ import { codeOf, textOf } from '../errors.ts';
 import type { Handler } from '../handler.ts';
 import type { Sweep } from '../sweep.ts';
 import { ATTR, gauge, isMeasured } from '../telemetry/instruments.ts';
+import { logUnmigrated } from '../unmigrated.ts';
 import { closeGap, closesGaps } from './gaps.ts';
 import { sweepContext } from '../options.ts';
 import type { StreamPolicy } from './options.ts';
@@ -105,6 +106,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
     total.isWhole = !isOver();
     if ((await inTime(clock, leftMs(), context.signal, closing)) !== true) total.isWhole = false;
     await reportWaiting(policy, context);
+    await logUnmigrated(policy.store, context.log, context.consumer);
     return { ...total };
   };
 }

@@ -18,6 +18,7 @@ import type { LookedRow, PendingRow, StreamRow, StreamState, StreamWrite } from 
 import type { Place, Row, StreamRef } from './rows.ts';
 import { timestampAt, toVersion } from '../firestore/timestamps.ts';
 import { shardOf } from '../shards.ts';
+import { describeVersion } from '../unmigrated.ts';
 
 /**
  * Formats of the documents. Rows of 1 and 2 had one range of `pendingAt` for all of them and short names of topics: they
@@ -115,7 +116,7 @@ export const sentFields = (nowMs: number, retentionMs: number): DocumentData => 
 
 export function rowOfFields(id: string, data: DocumentData): Row {
   const { v, state, topic, message, group } = data;
-  if (v !== ROW_VERSION) throw unreadable(id, `format version ${String(v)}; accepted: ${ROW_VERSION}`);
+  if (v !== ROW_VERSION) throw unreadable(id, describeVersion(v, ROW_VERSION));
   const isWhole = typeof topic === 'string' && isFullTopicName(topic) && message instanceof Uint8Array;
   const isKnown = state === 'pending' || state === 'sent' || state === 'failed';
   const isGroup = group === undefined || (typeof group === 'string' && id.startsWith(`${group}.`));
@@ -193,7 +194,7 @@ export function pendingRowOf(document: QueryDocumentSnapshot, shard: number): Pe
     const place = isStream ? undefined : placeOfFields(id, data);
     // One with a place is judged in its stream, which waits at it.
     if (place !== undefined) return { ...base, place };
-    if (v !== ROW_VERSION) throw unreadable(id, `format version ${String(v)}; accepted: ${ROW_VERSION}`);
+    if (v !== ROW_VERSION) throw unreadable(id, describeVersion(v, ROW_VERSION));
     return { ...base, ...(isStream && { stream: { key, epoch } }) };
   } catch (error) {
     if (!(error instanceof TransientError)) throw error;
@@ -240,7 +241,7 @@ export function watchFields(ref: StreamRef, { parkedMs = 0, nextTryMs, blocked }
 
 export function streamStateOf(id: string, data: DocumentData): StreamState {
   const { v, sent, attempts, blocked, parkedAt } = data;
-  if (v !== STREAM_VERSION) throw unreadable(id, `format version ${String(v)}; accepted: ${STREAM_VERSION}`);
+  if (v !== STREAM_VERSION) throw unreadable(id, describeVersion(v, STREAM_VERSION));
   const isWhole = Number.isSafeInteger(sent) && Number.isSafeInteger(attempts);
   if (!isWhole || blocked === undefined) throw unreadable(id, 'it is no stream');
   const { owner, untilMs } = leaseOf(data);

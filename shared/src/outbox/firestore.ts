@@ -20,6 +20,8 @@ import { boundedCalls, type CallOptions } from '../firestore/calls.ts';
 import { counterDocuments, counterOf } from '../sequence/firestore.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { projectOf } from '../firestore/project.ts';
+import { oldOutbox } from '../firestore/unmigrated.ts';
+import { withMigrationCheck } from '../unmigrated.ts';
 import { firestoreRelay } from './firestore-relay.ts';
 import { newRowFields, rowOfFields } from './firestore-rows.ts';
 import type { OutboxStore } from './outbox-store.ts';
@@ -94,14 +96,18 @@ export function firestoreOutbox(
     ...(scope !== undefined && { scope }),
   });
 
-  return {
-    ...firestoreRelay(firestore, boundedCalls(options), {
-      rows: rowsOf,
-      streams: firestore.collection(streams),
-      counterAt,
-      retentionMs,
-      shards,
-    }),
+  const calls = boundedCalls(options);
+  const places = { rows: rowsOf, streams: firestore.collection(streams), counterAt, retentionMs, shards };
+  const relayStore = firestoreRelay(firestore, calls, places);
+  const old = oldOutbox(places.rows, places.streams, calls);
+
+  return withMigrationCheck<OutboxStore<Transaction>>(old.check, {
+    ...relayStore,
+    async first(prefix) {
+      // The old collection is read first, so a row that the upgrade moves between the two reads is still found.
+      await old.assertNoInboxRows(prefix);
+      return relayStore.first(prefix);
+    },
     project: () => projectOf(firestore),
     maxMessageBytes: MAX_MESSAGE_BYTES,
     async readSlot(transaction, firstRow, key) {
@@ -134,7 +140,7 @@ export function firestoreOutbox(
       if (isNew) transaction.create(counterAt(key), { v: 1, epoch, next, outboxed, requests: [] });
       else transaction.update(counterAt(key), { next, outboxed });
     },
-  };
+  });
 }
 
 const placeIn = ({ place }: ReturnType<typeof rowOfFields>) => (place === undefined ? {} : { place });

@@ -15,6 +15,7 @@ import { inParallel, type PassContext, attempt, withinPass } from './pass-work.t
 import type { StreamRef } from './rows.ts';
 import { type DrainPorts, park } from './stream-lease.ts';
 import type { Swept, Tally } from '../sweep.ts';
+import { logUnmigrated } from '../unmigrated.ts';
 import { recordPass } from './metrics.ts';
 
 /** `due`: rows that were pending and due when they were seen, and streams that were tried in place of theirs. */
@@ -273,6 +274,7 @@ export async function passOver(
   total.blocked = await store.countBlocked();
   if (total.isWhole) recordPass(total.blocked, Math.max(oldestMs, oldestOf(waiting, readMs)));
   if (bound >= from + STEP_MS) await store.raiseBound(bound);
+  await logUnmigrated(store, log);
   return { swept: total, hasBacklog: unfinished().length > 0 };
 }
 

@@ -16,6 +16,8 @@ import { isRefused } from '../firestore/errors.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { inRange, pageOf } from '../firestore/pages.ts';
 import { at, toVersion } from '../firestore/timestamps.ts';
+import { oldSchedules } from '../firestore/unmigrated.ts';
+import { withMigrationCheck } from '../unmigrated.ts';
 import { dueMsOf, dueText, SHARDS, someShards } from '../shards.ts';
 import { entryOf, fieldsOf, millisOf } from './firestore-entries.ts';
 import { LEDGER_TIMES, type TransactionalLedger } from './ledger.ts';
@@ -149,5 +151,5 @@ export function firestoreLedger(
         );
       }),
   };
-  return ledger;
+  return withMigrationCheck(oldSchedules(entries, calls), ledger);
 }

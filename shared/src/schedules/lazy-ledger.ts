@@ -7,6 +7,7 @@ import { loadOnce } from '../async/load-once.ts';
 import { type Ledger, LEDGER_TIMES } from './ledger.ts';
 import { callable, checkOptions, isObject } from '../options.ts';
 import { SHARDS, someShards } from '../shards.ts';
+import { findUnmigrated, type MigrationCheck, withMigrationCheck } from '../unmigrated.ts';
 
 export type LazyLedgerOptions = Readonly<{
   /** Those of the ledger that is loaded (default: its own defaults). */
@@ -26,7 +27,8 @@ export function lazyLedger(load: () => Promise<Ledger>, options: LazyLedgerOptio
   checkOptions<LazyLedgerOptions>(options, { times: isObject, shards: someShards });
   const { times = LEDGER_TIMES, shards = SHARDS } = options;
   const loaded = loadOnce(load);
-  return {
+  const check: MigrationCheck = async (consumer) => findUnmigrated(await loaded(), consumer);
+  return withMigrationCheck<Ledger>(check, {
     times,
     shards,
     change: async (id, rule) => (await loaded()).change(id, rule),
@@ -35,5 +37,5 @@ export function lazyLedger(load: () => Promise<Ledger>, options: LazyLedgerOptio
     defer: async (...asked) => (await loaded()).defer(...asked),
     pending: async (consumer) => (await loaded()).pending(consumer),
     list: async (query) => (await loaded()).list(query),
-  };
+  });
 }

@@ -13,6 +13,7 @@ import type { TaskQueue } from '../tasks/task-queue.ts';
 import type { SweepContext } from '../handler.ts';
 import type { Sweep, Tally } from '../sweep.ts';
 import { ATTR, count, gauge, isMeasured } from '../telemetry/instruments.ts';
+import { logUnmigrated } from '../unmigrated.ts';
 import { markRefusedKept, markScheduled, markTried, recover } from './decide.ts';
 import { enqueue } from './enqueue.ts';
 import type { Entry } from './entry.ts';
@@ -161,6 +162,7 @@ export function sweepSchedules(
       const pending = await ledger.pending(context.consumer);
       gauge('pendingSchedules', pending, { [ATTR.consumer]: context.consumer });
     }
+    await logUnmigrated(ledger, context.log, context.consumer);
     return total;
   };
 }

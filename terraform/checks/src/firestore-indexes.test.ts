@@ -63,6 +63,7 @@ const sagas = await imported(
   'firestoreTraces',
   'firestoreLocks',
 );
+const { findUnmigrated } = await imported('shared/src/unmigrated.ts', 'findUnmigrated');
 const { recordsContract } = await imported('shared/src/desk/contract.ts', 'recordsContract');
 const { firestoreRecords } = await imported('shared/src/desk/firestore-records.ts', 'firestoreRecords');
 
@@ -206,6 +207,13 @@ test('locks are found in a collection of the caller’s own, by the index that F
   assert.equal((await locks.heldBy('order', '17')).length, 1);
 });
 
+test('the checks for unmigrated data need no further index', async () => {
+  for (const store of [streams, ledger, outbox]) assert.equal(await findUnmigrated(store, 'c'), undefined);
+  await (client.collection('old-inbox') as Numbers).doc('key.owner.000000').set({ v: 1, key: 'key' });
+  const store = firestoreOutbox(client, { rows: 'old-inbox-rows' }) as Record<string, Made>;
+  await assert.rejects(async () => store['first']?.('key.'), { code: 'STORE_NOT_MIGRATED' });
+});
+
 test('every place in the library that makes a query was there', async () => {
   const library = fileURLToPath(new URL('../../../shared/src/', import.meta.url));
   const files = (await readdir(library, { recursive: true })).filter(
@@ -242,7 +250,7 @@ test('every collection of the library that was queried has its other fields with
   // What is not the library's is named here, so that a store under another name is not passed over.
   assert.deepEqual(
     [...queried].filter((name) => !collections.includes(name)),
-    ['accounts'],
+    ['accounts', 'old-inbox-rows', 'old-inbox'],
   );
   const named = planned.filter(({ field }) => field === '*').map(({ collection }) => collection);
   assert.deepEqual(

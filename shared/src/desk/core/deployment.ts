@@ -27,6 +27,8 @@ export type ReadStores = Readonly<{
   streams: Pick<StreamStore, 'read' | 'held'> & Pick<StreamAdmin, 'list'>;
   ledger: Pick<Ledger, 'read'>;
   counters: CounterStart;
+  /** Only checked for unmigrated data. */
+  outbox?: object;
   /** Only for a function whose claims are in Redis. */
   redis(): Promise<RedisState>;
 }>;

@@ -2,6 +2,7 @@
 import { toMilliseconds } from '../../../duration.ts';
 import { hashOf } from '../../../hash.ts';
 import type { ListedStream } from '../../../order/stream-store.ts';
+import { findUnmigrated } from '../../../unmigrated.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
@@ -104,6 +105,19 @@ export const STORES: Checks = {
         ? ok(`${collection} has an active TTL policy.`)
         : warn(`${collection} has no active TTL policy: it grows without end.`, APPLY_STORE);
     }
+  },
+
+  async *'firestore.upgraded'(described, { storesOf }) {
+    if (collectionsOf(described).length === 0) return;
+    const { streams, ledger, outbox = {} } = storesOf(described);
+    const results = await Promise.all(
+      [streams, ledger, outbox].map((store) => findUnmigrated(store, described.consumer)),
+    );
+    const findings = results.filter((finding) => finding !== undefined);
+    for (const { message } of findings) {
+      yield fail(message, 'Stop every process of the earlier release before you run the command.');
+    }
+    if (findings.length === 0) yield ok(`${described.consumer} has no data that needs an upgrade.`);
   },
 
   async *'streams.readable'(described, deployment) {

@@ -1,0 +1,109 @@
+/**
+ * The queries that find the first release's documents in Firestore. The version field `v` has no index, so each query
+ * uses a location or an indexed value that only the old format has.
+ *
+ * A database without old documents costs a few reads per store. While old streams or inbox rows remain, a new stream or
+ * a duplicate message costs one more read, so that only the affected messages wait.
+ */
+import {
+  type CollectionReference,
+  type DocumentReference,
+  type DocumentSnapshot,
+  FieldPath,
+  Timestamp,
+} from '@google-cloud/firestore';
+import type { ConfigError } from '../errors.ts';
+import { hashOf } from '../hash.ts';
+import { cacheCheck, type MigrationCheck, notMigrated } from '../unmigrated.ts';
+import type { Calls } from './calls.ts';
+import { inRange } from './pages.ts';
+
+const CALL = 'check for unmigrated data';
+/** How many documents are read from a collection that may also contain documents of another kind. */
+const SAMPLE = 5;
+
+const cachedQuery = (calls: Calls, query: MigrationCheck): MigrationCheck =>
+  cacheCheck(calls.clock, (consumer) => calls.call(CALL, () => query(consumer)));
+
+type OldStreams = Readonly<{
+  check: MigrationCheck;
+  /** For a stream without a current document. Rejects with `STORE_NOT_MIGRATED` if it has an old document. */
+  assertNew(consumer: string, key: string): Promise<void>;
+}>;
+
+export function oldStreams(order: CollectionReference, calls: Calls): OldStreams {
+  const parentOf = (consumer: string): DocumentReference => order.doc(hashOf(consumer));
+  const keysOf = (consumer: string): CollectionReference =>
+    parentOf(consumer).collection(`${order.path}-keys`);
+  const check = cachedQuery(calls, async (consumer) => {
+    if ((await keysOf(consumer).select().limit(1).get()).empty) return undefined;
+    // The upgrade keeps the old documents, and sets this flag after it has moved all of them.
+    if ((await parentOf(consumer).get()).get('upgraded') === true) return undefined;
+    return notMigrated(`ordered streams of the consumer "${consumer}" in ${order.path}`);
+  });
+  // Saves a read per redelivery. The IDs expire with their finding.
+  const knownOld = new WeakMap<ConfigError, Set<string>>();
+  return {
+    check,
+    async assertNew(consumer, key) {
+      const finding = await check(consumer);
+      if (finding === undefined) return;
+      const id = hashOf(consumer, key);
+      const ids = knownOld.get(finding) ?? new Set<string>();
+      knownOld.set(finding, ids);
+      if (!ids.has(id)) {
+        const old = await calls.call(CALL, () => keysOf(consumer).doc(id).get());
+        if (!old.exists || old.get('v') === 'moved') return;
+        ids.add(id);
+      }
+      throw finding;
+    },
+  };
+}
+
+type OldOutbox = Readonly<{
+  check: MigrationCheck;
+  /** Rejects with `STORE_NOT_MIGRATED` if the old inbox has an unpublished row whose ID starts with `prefix`. */
+  assertNoInboxRows(prefix: string): Promise<void>;
+}>;
+
+export function oldOutbox(rows: CollectionReference, streams: CollectionReference, calls: Calls): OldOutbox {
+  // The old inbox kept its rows in PREFIX-outbox, next to the outbox's PREFIX-outbox-rows.
+  const inboxPath = /^(.*[^/])-rows$/.exec(rows.path)?.[1] ?? 'pubsub-guarantees-outbox';
+  const inboxRows = rows.firestore.collection(inboxPath).select('v', 'key');
+  const checkInbox = cachedQuery(calls, async () =>
+    (await inboxRows.limit(SAMPLE).get()).docs.some(isOldInboxRow)
+      ? notMigrated(`unpublished inbox messages in ${inboxPath}`)
+      : undefined,
+  );
+  const checkOutbox = cachedQuery(calls, async () => {
+    // An old pending row has a timestamp in `pendingAt`. A current row has a map, which this range excludes.
+    const pending = await rows.where('pendingAt', '>=', new Timestamp(0, 0)).select().limit(1).get();
+    if (!pending.empty) return notMigrated(`unpublished outbox rows in ${rows.path}`);
+    const { docs } = await streams.select('v').limit(SAMPLE).get();
+    const hasOldStream = docs.some((document) => document.id !== 'bound' && document.get('v') === 1);
+    return hasOldStream ? notMigrated(`outbox streams in ${streams.path}`) : undefined;
+  });
+  return {
+    check: async () => (await checkOutbox('')) ?? checkInbox(''),
+    async assertNoInboxRows(prefix) {
+      const finding = await checkInbox('');
+      if (finding === undefined) return;
+      const query = inboxRows.orderBy(FieldPath.documentId()).startAt(prefix).endAt(`${prefix}~`).limit(1);
+      if (!(await calls.call(CALL, () => query.get())).empty) throw finding;
+    },
+  };
+}
+
+function isOldInboxRow(document: DocumentSnapshot): boolean {
+  return document.get('v') === 1 && document.id.startsWith(`${String(document.get('key'))}.`);
+}
+
+export function oldSchedules(entries: CollectionReference, calls: Calls): MigrationCheck {
+  return cachedQuery(calls, async (consumer) => {
+    // After the consumer's hash, an old `sweep` has a 16-digit time. A current one has a 3-digit shard and a slash.
+    const range = { field: 'sweep', from: `${hashOf(consumer)}/0000`, to: `${hashOf(consumer)}/000:` };
+    if ((await inRange(entries, range, 1).select().get()).empty) return undefined;
+    return notMigrated(`pending schedules of the consumer "${consumer}" in ${entries.path}`);
+  });
+}

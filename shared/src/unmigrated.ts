@@ -1,0 +1,82 @@
+/**
+ * Detects data in the first release's format that `pubsub-guarantees upgrade` has not migrated yet. The current queries
+ * do not select that data, so without a check it would be ignored silently.
+ *
+ * An adapter attaches its check to the store under a symbol. The check is then not part of the store's port, and it
+ * survives a wrapper that spreads the store.
+ */
+import type { Clock } from './clock.ts';
+import { codeOf, ConfigError, textOf } from './errors.ts';
+import type { Log } from './log.ts';
+
+/** Resolves to the error that describes the unmigrated data, if there is any. Rejects if the store cannot be read. */
+export type MigrationCheck = (consumer: string) => Promise<ConfigError | undefined>;
+
+const CHECK = Symbol('migration check');
+const RECHECK_MS = 60_000;
+
+const UPGRADE_ADVICE = 'Run "pubsub-guarantees upgrade" (see docs/upgrades.md).';
+
+export const notMigrated = (data: string): ConfigError =>
+  new ConfigError(
+    'STORE_NOT_MIGRATED',
+    `Found ${data} in the format of an earlier release. ${UPGRADE_ADVICE}`,
+  );
+
+/** For the error about a document whose version is not `current`. Names the command if the version is older. */
+export function describeVersion(found: unknown, current: number): string {
+  const text = `format version ${String(found)}; accepted: ${current}`;
+  return typeof found === 'number' && found < current ? `${text}. ${UPGRADE_ADVICE}` : text;
+}
+
+export const withMigrationCheck = <Store extends object>(check: MigrationCheck, store: Store): Store => ({
+  ...store,
+  [CHECK]: check,
+});
+
+/** Runs the store's check. A store without a check has no earlier format. */
+export async function findUnmigrated(store: object, consumer = ''): Promise<ConfigError | undefined> {
+  return (store as { [CHECK]?: MigrationCheck })[CHECK]?.(consumer);
+}
+
+/**
+ * Limits the reads of `check`. Concurrent callers share one run. A clean result is kept for good, a finding is kept for
+ * a minute, and a failure is not kept.
+ */
+export function cacheCheck(clock: Clock, check: MigrationCheck): MigrationCheck {
+  const runs = new Map<string, { result: ReturnType<MigrationCheck>; expiresAt: number }>();
+  return async (consumer) => {
+    const cached = runs.get(consumer);
+    if (cached !== undefined && clock.monotonic() < cached.expiresAt) return cached.result;
+    const run = { result: check(consumer), expiresAt: Infinity };
+    runs.set(consumer, run);
+    try {
+      const finding = await run.result;
+      if (finding !== undefined) run.expiresAt = clock.monotonic() + RECHECK_MS;
+      return finding;
+    } catch (error) {
+      runs.delete(consumer);
+      throw error;
+    }
+  };
+}
+
+/** A cached finding is logged once, so a relay that polls every few seconds logs one line a minute. */
+const logged = new WeakSet<ConfigError>();
+
+/** For sweeps. Never rejects, because the sweep's work on current data must continue. */
+export async function logUnmigrated(store: object, log: Log, consumer?: string): Promise<void> {
+  try {
+    const finding = await findUnmigrated(store, consumer);
+    if (finding === undefined || logged.has(finding)) return;
+    logged.add(finding);
+    log.error('stored data needs an upgrade', {
+      event: 'deployment_fault',
+      code: finding.code,
+      error: finding.message,
+    });
+  } catch (error) {
+    const fields = { code: codeOf(error), error: textOf(error) };
+    log.warn('could not check for unmigrated data; the next sweep tries again', fields);
+  }
+}
