@@ -213,11 +213,12 @@ accepts() { # variable, the kind of its function: its kinds of function, and its
     DEDUP_ON_CONFLICT) if [ "$2" = saga ]; then printf 'saga ^(deadLetter|ack)$'; else printf 'dedup|pipeline ^(deadLetter|ack|process)$'; fi ;;
     DEDUP_ON_STORE_UNAVAILABLE) printf 'dedup|pipeline ^(retry|process)$' ;;
     DELAY_LEDGER) printf 'delay|pipeline|saga ^(keys|all|off)$' ;;
-    ORDER_ON_GAP) printf 'fifo|pipeline ^(wait|skip)$' ;;
+    ORDER_ON_GAP | ORDER_GAP) printf 'fifo|pipeline ^(wait|skip)$' ;;
     ORDER_GAP_TIMEOUT) printf 'fifo|pipeline ^[0-9]+(s|m|h|d)$' ;;
     ORDER_MAX_ATTEMPTS) printf 'fifo|pipeline ^[1-9][0-9]*$' ;;
     ORDER_ON_UNKNOWN_STALE) printf 'fifo|pipeline ^(deadLetter|ack)$' ;;
     ORDER_ON_POISON) printf 'fifo|pipeline ^(block|skip)$' ;;
+    ORDER_POISON) printf 'fifo|pipeline ^(halt|skip)$' ;;
     ORDER_SCOPE) printf 'fifo|pipeline ^(source|consumer)$' ;;
     ORDER_START) printf 'fifo|pipeline ^([1-9][0-9]*|counter)$' ;;
     OUTBOX_SHARDS) printf '. ^([1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])$' ;;
@@ -235,6 +236,18 @@ for each in "${variables[@]}"; do
   matches "${kinds[$name]}" "$of" || stop "--env is $each; ${setting%%=*} is for ${of//|/ and }, and $name is ${kinds[$name]}"
   matches "${setting#*=}" "$values" || stop "--env is $each; accepted: a value like $values"
   environment[$name]+="$setting;"
+done
+# ORDER_POISON and ORDER_GAP are deprecated names of ORDER_ON_POISON and ORDER_ON_GAP. The functions read both.
+for policy in POISON GAP; do
+  warning=''
+  for name in "${names[@]}"; do
+    matches ";${environment[$name]:-}" ".*;ORDER_$policy=([a-z]+);" || continue
+    old=${BASH_REMATCH[1]} warning="ORDER_$policy is deprecated; use ORDER_ON_$policy"
+    if matches ";${environment[$name]}" ".*;ORDER_ON_$policy=([a-z]+);" && [ "${BASH_REMATCH[1]}" != "${old/halt/block}" ]; then
+      stop "--env: ORDER_$policy=$old and ORDER_ON_$policy=${BASH_REMATCH[1]} of $name disagree; remove ORDER_$policy, which is deprecated"
+    fi
+  done
+  [ -z "$warning" ] || printf 'deploy/gcloud.sh: warning: %s\n' "$warning" >&2
 done
 
 module_of() { # a function saga

@@ -23,6 +23,26 @@ export type OrderConfig = Readonly<{
   scope: 'source' | 'consumer';
 }>;
 
+/** A deprecated variable, its replacement, and the current value for each of its values. */
+type Alias<Value> = Readonly<{ name: string; replacement: string; values: ReadonlyMap<string, Value> }>;
+
+const POISON: Alias<OrderConfig['onPoison']> = {
+  name: 'ORDER_POISON',
+  replacement: 'ORDER_ON_POISON',
+  values: new Map([
+    ['halt', 'block'],
+    ['skip', 'skip'],
+  ]),
+};
+const GAP: Alias<OrderConfig['onGap']> = {
+  name: 'ORDER_GAP',
+  replacement: 'ORDER_ON_GAP',
+  values: new Map([
+    ['wait', 'wait'],
+    ['skip', 'skip'],
+  ]),
+};
+
 export function orderConfig(environment: Environment): OrderConfig {
   return {
     lease: duration(environment, 'ORDER_LEASE', '60s', { least: '1s' }),
@@ -31,14 +51,42 @@ export function orderConfig(environment: Environment): OrderConfig {
         ? 'counter'
         : whole(environment, 'ORDER_START', 1, ', or counter'),
     maxAttempts: whole(environment, 'ORDER_MAX_ATTEMPTS', 10),
-    onPoison: choice(environment, 'ORDER_ON_POISON', ['block', 'skip']),
-    onGap: choice(environment, 'ORDER_ON_GAP', ['wait', 'skip']),
+    onPoison: orDeprecated(environment, POISON, choice(environment, 'ORDER_ON_POISON', ['block', 'skip'])),
+    onGap: orDeprecated(environment, GAP, choice(environment, 'ORDER_ON_GAP', ['wait', 'skip'])),
     gap: {
       timeout: duration(environment, 'ORDER_GAP_TIMEOUT', '5m', { least: '1s' }),
     },
     onUnknownStale: choice(environment, 'ORDER_ON_UNKNOWN_STALE', ['deadLetter', 'ack']),
     scope: choice(environment, 'ORDER_SCOPE', ['source', 'consumer']),
   };
+}
+
+/** One warning for each deprecated variable that is set. */
+export function deprecationWarnings(environment: Environment): readonly string[] {
+  return [POISON, GAP].flatMap(({ name, replacement, values }) => {
+    const value = values.get(optional(environment, name) ?? '');
+    return value === undefined ? [] : [`${name} is deprecated; set ${replacement}=${value} instead`];
+  });
+}
+
+/** Returns the value of the deprecated variable if it is set, or else `current`. Throws if both are set and disagree. */
+function orDeprecated<Value>(
+  environment: Environment,
+  { name, replacement, values }: Alias<Value>,
+  current: Value,
+): Value {
+  const given = optional(environment, name);
+  if (given === undefined) return current;
+  const value = values.get(given);
+  if (value === undefined) throw bad(name, given, [...values.keys()].join(' or '));
+  const other = optional(environment, replacement);
+  if (other !== undefined && value !== current)
+    throw bad(
+      name,
+      given,
+      `a value that agrees with ${replacement}=${other}; remove ${name}, which is deprecated`,
+    );
+  return value;
 }
 
 function whole(environment: Environment, variable: string, standard: number, or = ''): number {

@@ -13,10 +13,11 @@ import type { StreamWake, WakeStream } from 'pubsub-guarantees/order';
 import { answerBody, answerSweep, type Endpoint, type Instance, STOPPING } from './answers.ts';
 import { connect } from './clients.ts';
 import { type Config, readConfig } from './config.ts';
+import { deprecationWarnings } from './order-config.ts';
 import { pipeline } from './pipelines.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import { listenerFor } from './requests.ts';
-import { runSweeps, withinLimit } from './sweeping.ts';
+import { runSweeps, withDeprecatedFields, withinLimit } from './sweeping.ts';
 import { checkWindowsAtStart, enforceWindows } from './windows.ts';
 
 /** Rejects with a ConfigError where `environment` does not configure the function `target`. */
@@ -34,6 +35,7 @@ export async function serve(
     labels: { consumer: config.consumer, function: config.name },
     debug: config.debug,
   });
+  for (const warning of deprecationWarnings(environment)) log.warn(warning);
   const { stop, counted, hasBegun, whenStopped } = instance.stopping(log);
   const connected = await connect(config, clock, log);
   const room = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'delivery' });
@@ -61,7 +63,7 @@ export async function serve(
   const answer = (request: IncomingMessage): Promise<HttpResponse> => {
     const path = request.method === 'POST' ? (request.url?.split('?', 1)[0] ?? '/') : '/';
     if (isSwept && path === '/sweep') {
-      return answerSweep(() => runSweeps(sweeps, config, clock, log, stop), log);
+      return answerSweep(() => runSweeps(sweeps, config, clock, log, stop).then(withDeprecatedFields), log);
     }
     const chosen = endpoints.get(path) ?? endpoint;
     return room.during(() => answerBody({ room, log }, chosen, request));

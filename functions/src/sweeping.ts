@@ -38,6 +38,28 @@ export async function runSweeps(
   return withinLimit(config, clock, log, sweep, stop);
 }
 
+/** For each sweep: the deprecated fields of the `/sweep` response, and the current field that each one repeats. */
+const DEPRECATED_FIELDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  order: { ready: 'due', taken: 'done' },
+  schedules: { recovered: 'done' },
+  payloads: { removed: 'done' },
+  outbox: { pending: 'due', published: 'done', halted: 'blocked' },
+};
+
+export function withDeprecatedFields(
+  results: Readonly<Record<string, object>>,
+): Readonly<Record<string, object>> {
+  return Object.fromEntries(
+    Object.entries(results).map(([sweep, result]) => {
+      const aliases = Object.entries(DEPRECATED_FIELDS[sweep] ?? {}).map(([old, current]) => [
+        old,
+        Reflect.get(result, current),
+      ]);
+      return [sweep, { ...result, ...Object.fromEntries(aliases) }];
+    }),
+  );
+}
+
 /** Runs what is no delivery within the time limit of one: the context's signal is aborted at its end, or with `stop`. */
 export async function withinLimit<Result>(
   config: Pick<Config, 'consumer' | 'timeout'>,

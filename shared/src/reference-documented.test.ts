@@ -82,6 +82,16 @@ test('every variable that a deployable reads is described, and every one that is
   assert.deepEqual(missing(found(/'([A-Z][A-Z0-9_]+)'/g, readers), described), []);
 });
 
+/** They still work, and the reference must not advertise them. */
+const DEPRECATED = ['ORDER_GAP', 'ORDER_POISON', 'order_halted', 'outbox_halted'];
+
+test('deprecated variables and events are not described', () => {
+  assert.deepEqual(
+    DEPRECATED.filter((name) => page.includes(`\`${name}\``)),
+    [],
+  );
+});
+
 test('every event of the log is described, and every one that is described is logged', () => {
   const events = new Set<string>();
   for (const text of sources.values()) {
@@ -93,7 +103,7 @@ test('every event of the log is described, and every one that is described is lo
       for (const [, event = ''] of place.matchAll(/'([a-z]+(?:_[a-z]+)+)'/g)) events.add(event);
   }
   assert.ok(events.size > 25, `only ${events.size} events are found in the sources`);
-  assert.deepEqual(missing(named('### Events'), events), []);
+  assert.deepEqual(missing(new Set([...named('### Events'), ...DEPRECATED]), events), []);
   const quoted = found(/'([a-z]+(?:_[a-z]+)+)'/g);
   const described = [...named('### Events')].filter((name) => /^[a-z]+_[a-z_]+$/.test(name));
   assert.deepEqual(missing(quoted, described), []);

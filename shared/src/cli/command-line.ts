@@ -10,6 +10,7 @@ import { CLAIMS_HELP, CLAIMS_OPTIONS, type ClaimsLine, claimsLine } from './clai
 import { COST_HELP, costQuestion } from './cost-command.ts';
 import { ERASE_HELP, type EraseCommand, eraseCommand } from './erase-command.ts';
 import { JOBS_HELP, JOBS_OPTIONS, type JobsLine, jobsLine } from './jobs-command.ts';
+import { currentState } from './orders-command.ts';
 import { OUTBOX_HELP, type OutboxCommand, outboxCommand } from './outbox-command.ts';
 import { durationOf, SAGAS_HELP, type SagasCommand, sagasCommand } from './sagas-command.ts';
 import { STREAMS_HELP, type StreamsCommand, streamsCommand } from './streams-command.ts';
@@ -18,6 +19,8 @@ import { collectionOf, CommandLineError } from './usage.ts';
 export const HELP = `Usage: pubsub-guarantees streams|sagas|jobs|claims|outbox|erase|cost <command> [options]
 
 The desk has dead letters, changes in bulk and an audit of them: pubsub-guarantees desk --help
+
+  upgrade                         migrate Firestore data written by release 65754f7; see upgrade --help
 
 ${STREAMS_HELP}
 
@@ -57,6 +60,8 @@ export type StreamsLine = Common &
     source: string;
     scope: 'source' | 'consumer';
     deadLetterTopic?: string;
+    /** Set if the command was spelled `orders`. With scope `source`, an empty `source` is then looked up. */
+    isOrders?: true;
   }>;
 
 export type SagasLine = Common &
@@ -78,6 +83,8 @@ export type OutboxLine = Common &
     streams: string;
     counters: string;
     scope?: string;
+    /** Set if `list` was spelled `troubled`. */
+    isTroubled?: true;
   }>;
 
 export type EraseLine = Common & Readonly<{ area: 'erase'; command: EraseCommand; collection: string }>;
@@ -191,15 +198,16 @@ function parsed(args: readonly string[]) {
 function read(args: readonly string[], environment: Environment): CommandLine | 'help' {
   const { values, positionals } = parsed(args);
   if (values.help === true) return 'help';
-  const [area, ...rest] = positionals;
+  const [name, ...rest] = positionals;
+  const area = name === 'orders' ? 'streams' : name;
   if (!isArea(area)) {
     const text = `the command is ${JSON.stringify(area ?? '')}; accepted: ${Object.keys(AREAS).join(', ')} (see --help)`;
     throw new CommandLineError(text);
   }
   const isInPostgres = area === 'jobs' || area === 'claims';
   const own: readonly string[] = isInPostgres ? AREAS[area] : [...AREAS[area], ...EVERYWHERE];
-  const foreign = Object.keys(values).find((name) => !own.includes(name));
-  if (foreign !== undefined) throw new CommandLineError(`--${foreign} is no option of ${area}; see --help`);
+  const foreign = Object.keys(values).find((option) => !own.includes(option));
+  if (foreign !== undefined) throw new CommandLineError(`--${foreign} is no option of ${name}; see --help`);
   if (area === 'cost') {
     return { area, question: costQuestion(rest, values), json: values.json === true };
   }
@@ -212,15 +220,25 @@ function read(args: readonly string[], environment: Environment): CommandLine | 
   };
   if (area === 'erase') return eraseLine(rest, values, from);
   if (area === 'sagas') return sagasLine(rest, values, from);
-  return area === 'streams' ? streamsLine(rest, values, from) : outboxLine(rest, values, from);
+  return area === 'streams'
+    ? streamsLine(rest, values, from, name === 'orders')
+    : outboxLine(rest, values, from);
 }
 
 function common(values: Values, from: Environment): Common {
   return { project: project(from), database: firestoreNames(from).database, json: values.json === true };
 }
 
-function streamsLine(operands: readonly string[], values: Values, from: Environment): StreamsLine {
-  const command = streamsCommand(operands, values);
+function streamsLine(
+  operands: readonly string[],
+  values: Values,
+  from: Environment,
+  isOrders: boolean,
+): StreamsLine {
+  const command = streamsCommand(
+    operands,
+    isOrders ? { ...values, state: currentState(values.state) } : values,
+  );
   const shared = common(values, from);
   const { collectionPrefix } = firestoreNames(from);
   const consumer = values.consumer ?? optional(from, 'CONSUMER');
@@ -237,8 +255,10 @@ function streamsLine(operands: readonly string[], values: Values, from: Environm
     collection: collectionOf('--collection', values.collection ?? `${collectionPrefix}-order`),
     payloadCollection: `${collectionPrefix}-payload`,
     consumer,
-    source: command.kind === 'list' || scope === 'consumer' ? '' : sourceOf(shared.project, values, from),
+    source:
+      command.kind === 'list' || scope === 'consumer' ? '' : sourceOf(shared.project, values, from, isOrders),
     scope,
+    ...(isOrders && { isOrders }),
     ...(topic !== undefined && {
       deadLetterTopic: fullName(shared.project, 'topics', '--dead-letter-topic', topic),
     }),
@@ -246,11 +266,12 @@ function streamsLine(operands: readonly string[], values: Values, from: Environm
 }
 
 /** As it is given: the receivers of the library name their sources themselves. The functions use full names. */
-function sourceOf(projectId: string, values: Values, from: Environment): string {
+function sourceOf(projectId: string, values: Values, from: Environment, isOptional: boolean): string {
   if (values.source !== undefined && values.source !== '') return values.source;
   const configured = optional(from, 'SOURCE_SUBSCRIPTION');
   if (configured !== undefined)
     return fullName(projectId, 'subscriptions', 'SOURCE_SUBSCRIPTION', configured);
+  if (isOptional) return '';
   throw new CommandLineError(
     '--source is not given; accepted: the subscription, as `streams list` shows it, or --scope consumer',
   );
@@ -279,7 +300,8 @@ function sagasLine(operands: readonly string[], values: Values, from: Environmen
 }
 
 function outboxLine(operands: readonly string[], values: Values, from: Environment): OutboxLine {
-  const command = outboxCommand(operands, values);
+  const isTroubled = operands[0] === 'troubled';
+  const command = outboxCommand(isTroubled ? operands.with(0, 'list') : operands, values);
   const shared = common(values, from);
   const { collectionPrefix } = firestoreNames(from);
   const collection = collectionOf('--collection', values.collection ?? `${collectionPrefix}-outbox`);
@@ -292,6 +314,7 @@ function outboxLine(operands: readonly string[], values: Values, from: Environme
     streams: `${collection}-streams`,
     counters: collectionOf('--counters', values.counters ?? `${collectionPrefix}-counters`),
     ...(scope !== undefined && { scope }),
+    ...(isTroubled && { isTroubled }),
   };
 }
 

@@ -7,6 +7,7 @@ import type { RelayStore } from '../outbox/outbox-store.ts';
 import type { OutboxLine } from './command-line.ts';
 
 export function openOutbox(line: OutboxLine): Readonly<{ store: RelayStore; close(): Promise<void> }> {
+  if (line.isTroubled) process.stderr.write('warning: `outbox troubled` is deprecated; use `outbox list`\n');
   const { project, database, rows, streams, counters, scope } = line;
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const store = firestoreOutbox(firestore, {

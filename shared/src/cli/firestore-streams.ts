@@ -11,6 +11,7 @@ import type { StreamsLine } from './command-line.ts';
 export type OpenedStreams = Readonly<{ streams: StreamOperations; close(): Promise<void> }>;
 
 export async function openStreams(line: StreamsLine): Promise<OpenedStreams> {
+  if (line.isOrders) process.stderr.write('warning: `orders` is deprecated; use `streams`\n');
   const firestore = new Firestore({ projectId: line.project, databaseId: line.database });
   const store = firestoreStreams(firestore, { collection: line.collection });
   const { deadLetterTopic, command, scope: streamScope } = line;

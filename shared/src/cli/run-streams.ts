@@ -3,15 +3,21 @@
  */
 import { codeOf, PermanentError, textOf } from '../errors.ts';
 import type { StreamDetails, StreamOperations, StreamView } from '../order/admin.ts';
+import { findSource, oldState } from './orders-command.ts';
 import type { StreamsCommand } from './streams-command.ts';
 import { columns, type Printed, shown } from './usage.ts';
 
-/** Of one consumer; `source` is empty where its streams span all sources. */
+/** Whose streams these are. `source` is empty if they span all sources. `isOrders` selects the deprecated output. */
+type Owner = Readonly<{ consumer: string; source: string; scope?: 'source' | 'consumer'; isOrders?: true }>;
+
 export async function runStreams(
   streams: StreamOperations,
-  { consumer, source }: Readonly<{ consumer: string; source: string }>,
+  { consumer, source: given, scope, isOrders }: Owner,
   command: StreamsCommand,
 ): Promise<Printed> {
+  const needsSource = isOrders && scope === 'source' && given === '' && command.kind !== 'list';
+  const source = needsSource ? await findSource(streams, consumer, command.key) : given;
+  const asJson = (stream: StreamView): object => (isOrders ? { ...stream, state: oldState(stream) } : stream);
   switch (command.kind) {
     case 'list': {
       const { state, pageSize, page } = command;
@@ -24,9 +30,9 @@ export async function runStreams(
         error: textOf(error),
       }));
       return {
-        object: { ...list, unreadable },
+        object: { ...list, streams: list.streams.map(asJson), unreadable },
         lines: [
-          ...table(list.streams),
+          ...table(list.streams, isOrders),
           ...unreadable.map(({ key, error }) => `${shown(key)}  unreadable: ${error}`),
           ...(list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`]),
         ],
@@ -40,7 +46,10 @@ export async function runStreams(
           `no message of ${shown(command.key)} has come to this consumer${source === '' ? '' : ` through ${shown(source)}`}`,
         );
       }
-      return { object: stream, lines: detailLines(stream) };
+      return {
+        object: asJson(stream),
+        lines: detailLines(stream, isOrders ? oldState(stream) : stream.status),
+      };
     }
     case 'resume': {
       const resumed = await streams.resume({ consumer, source, key: command.key });
@@ -58,8 +67,18 @@ export async function runStreams(
   }
 }
 
-function table(streams: readonly StreamView[]): readonly string[] {
+function table(streams: readonly StreamView[], isOrders = false): readonly string[] {
   if (streams.length === 0) return ['no streams'];
+  if (isOrders) {
+    const rows = streams.map((stream) => [
+      shown(stream.key),
+      oldState(stream),
+      String(stream.last),
+      String(stream.attempts),
+      noteOf(stream),
+    ]);
+    return columns([['KEY', 'STATE', 'LAST', 'ATTEMPTS', ''], ...rows]);
+  }
   const rows = streams.map((stream) => [
     shown(stream.key),
     shown(stream.source),
@@ -77,12 +96,12 @@ function noteOf({ poison, waitingSince, next }: StreamView): string {
   return waitingSince === undefined ? '' : `waits for ${next} since ${waitingSince.toISOString()}`;
 }
 
-function detailLines(stream: StreamDetails): readonly string[] {
+function detailLines(stream: StreamDetails, state: string): readonly string[] {
   const { poison, gap, waitingSince, nextTryAt, leasedUntil, leaseOwner, skipped } = stream;
   const fields: readonly (readonly [string, string | undefined])[] = [
     ['key', shown(stream.key)],
     ['source', stream.source === '' ? undefined : shown(stream.source)],
-    ['state', stream.status],
+    ['state', state],
     ['last', String(stream.last)],
     ['next', String(stream.next)],
     ['held', `${stream.held}${stream.firstHeld === undefined ? '' : `, the first is ${stream.firstHeld}`}`],

@@ -71,14 +71,14 @@ function reportPoison(
     policy === 'block'
       ? 'in order: a stream is blocked at a message that cannot succeed, until an operator resumes or skips it'
       : 'in order: a stream goes on without a message that cannot succeed and was dead-lettered';
-  log.error(text, {
-    event: policy === 'block' ? 'order_blocked' : 'order_skipped',
-    ...logFieldsOf(ref),
-    sequence,
-    attempts,
-    code: codeOf(error),
-    error: textOf(error),
-  });
+  const fields = { ...logFieldsOf(ref), sequence, attempts, code: codeOf(error), error: textOf(error) };
+  log.error(text, { event: policy === 'block' ? 'order_blocked' : 'order_skipped', ...fields });
+  // A line has one event, so alerts that filter on the deprecated name need their own line.
+  if (policy === 'block')
+    log.error('in order: order_halted is a deprecated name of order_blocked', {
+      event: 'order_halted',
+      ...fields,
+    });
 }
 
 /** No warning: in a stream that arrives shuffled this is every moment, and most gaps close by themselves. */

@@ -159,12 +159,17 @@ function report(
     code: codeOf(error),
     error: textOf(error),
   };
-  if (blocked === undefined) log.warn('outbox: a row could not be published; its stream waits', fields);
-  else
-    log.error('outbox: a stream is blocked by a row that can never be published', {
-      event: 'outbox_blocked',
-      ...fields,
-    });
+  if (blocked === undefined)
+    return log.warn('outbox: a row could not be published; its stream waits', fields);
+  log.error('outbox: a stream is blocked by a row that can never be published', {
+    event: 'outbox_blocked',
+    ...fields,
+  });
+  // A line has one event, so alerts that filter on the deprecated name need their own line.
+  log.error('outbox: outbox_halted is a deprecated name of outbox_blocked', {
+    event: 'outbox_halted',
+    ...fields,
+  });
 }
 
 const storeTime = ({ clock }: DrainPorts, { storeOffsetMs }: Held): number =>

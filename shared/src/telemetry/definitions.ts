@@ -132,6 +132,17 @@ export const GAUGES = {
   openSagas: counter('sagas.open.age', 's', 'How long ago the oldest instance that is open was started'),
 } satisfies Readonly<Record<string, Definition>>;
 
+/** Metrics that are also recorded under a deprecated name, so that existing alerts and dashboards keep working. */
+export const DEPRECATED_NAMES: Readonly<
+  Partial<Record<keyof typeof COUNTERS | keyof typeof GAUGES, string>>
+> = {
+  unrecognisedRecords: 'pubsub_guarantees.foreign_records',
+  rescheduled: 'pubsub_guarantees.retries.put_off',
+  nextFailures: 'pubsub_guarantees.head_failures',
+  blockedStreams: 'pubsub_guarantees.streams.halted',
+  blockedOutboxStreams: 'pubsub_guarantees.outbox.streams.halted',
+};
+
 function counter(name: string, unit: string, description: string): Definition {
   return { name: `pubsub_guarantees.${name}`, unit, description };
 }

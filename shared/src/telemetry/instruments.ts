@@ -13,7 +13,7 @@ import {
   type MeterProvider,
   metrics,
 } from '@opentelemetry/api';
-import { COUNTERS, GAUGES, HISTOGRAMS } from './definitions.ts';
+import { COUNTERS, DEPRECATED_NAMES, GAUGES, HISTOGRAMS } from './definitions.ts';
 
 export const LIBRARY = 'pubsub-guarantees';
 
@@ -34,7 +34,7 @@ export const ATTR = {
 
 export type Capability = 'delivery' | 'once' | 'later' | 'in_order' | 'republish';
 
-/** Of every metric that the library may make. */
+/** The current name of every metric that the library records. Deprecated names are left out. */
 export const METRIC_NAMES: readonly string[] = [COUNTERS, HISTOGRAMS, GAUGES].flatMap((definitions) =>
   Object.values(definitions).map(({ name }) => name),
 );
@@ -49,9 +49,9 @@ const BOUNDS = [
 ];
 
 type Instruments = Readonly<{
-  counters: Map<CounterName, Counter>;
+  counters: Map<CounterName, readonly Counter[]>;
   histograms: Map<HistogramName, Histogram>;
-  gauges: Map<GaugeName, Gauge>;
+  gauges: Map<GaugeName, readonly Gauge[]>;
 }>;
 
 /** By provider: the API has no stand-in for meters, so what was made before an SDK was registered stays silent. */
@@ -60,13 +60,14 @@ const made = new WeakMap<MeterProvider, Instruments | 'no meter'>();
 export function count(name: CounterName, attributes: Attributes, by = 1): void {
   quietly(() => {
     const counters = instruments()?.counters;
-    const known = counters?.get(name);
-    if (known !== undefined) return known.add(by, attributes);
     if (counters === undefined) return;
-    const { name: full, ...options } = COUNTERS[name];
-    const fresh = metrics.getMeter(LIBRARY).createCounter(full, options);
-    counters.set(name, fresh);
-    fresh.add(by, attributes);
+    let known = counters.get(name);
+    if (known === undefined) {
+      const { name: full, ...options } = COUNTERS[name];
+      known = namesOf(name, full).map((each) => metrics.getMeter(LIBRARY).createCounter(each, options));
+      counters.set(name, known);
+    }
+    for (const counter of known) counter.add(by, attributes);
   });
 }
 
@@ -91,10 +92,17 @@ export function gauge(name: GaugeName, value: number, attributes: Attributes): v
     const gauges = instruments()?.gauges;
     if (gauges === undefined) return;
     const { name: full, ...options } = GAUGES[name];
-    const known = gauges.get(name) ?? metrics.getMeter(LIBRARY).createGauge(full, options);
+    const known =
+      gauges.get(name) ??
+      namesOf(name, full).map((each) => metrics.getMeter(LIBRARY).createGauge(each, options));
     gauges.set(name, known);
-    known.record(value, attributes);
+    for (const each of known) each.record(value, attributes);
   });
+}
+
+function namesOf(metric: CounterName | GaugeName, current: string): readonly string[] {
+  const deprecated = DEPRECATED_NAMES[metric];
+  return deprecated === undefined ? [current] : [current, deprecated];
 }
 
 export function quietly(work: () => void): void {

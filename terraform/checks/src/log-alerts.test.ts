@@ -86,13 +86,16 @@ const onCloudRun = (service: string): JsonObject => ({
 });
 const onAppEngine = (service: string): JsonObject => ({ type: 'gae_app', labels: { module_id: service } });
 
-/** What a service writes, as an entry of its own. */
-async function entryOf(resource: JsonObject, write: (log: unknown) => unknown): Promise<Json> {
+/** Each line that a service writes, as a log entry. */
+async function entriesOf(resource: JsonObject, write: (log: unknown) => unknown): Promise<readonly Json[]> {
   const lines: string[] = [];
   await write(jsonLog?.((line: unknown) => lines.push(String(line)), { labels: { function: 'fifo' } }));
-  assert.equal(lines.length, 1, lines.join('\n'));
-  const { severity, ...payload } = JSON.parse(lines[0] ?? '') as JsonObject;
-  return { severity: severity ?? '', resource, jsonPayload: payload };
+  const current = lines.filter((line) => !/"event":"(order|outbox)_halted"/.test(line));
+  assert.equal(current.length, 1, lines.join('\n'));
+  return lines.map((line) => {
+    const { severity, ...payload } = JSON.parse(line) as JsonObject;
+    return { severity: severity ?? '', resource, jsonPayload: payload };
+  });
 }
 
 const ref = { consumer: 'ledger-fifo', source: 's', key: 'k' };
@@ -211,8 +214,10 @@ const alertsOf = async (
   write: (log: unknown) => unknown,
   of = filters,
 ): Promise<readonly string[]> => {
-  const entry = await entryOf(resource, write);
-  return [...of].filter(([, filter]) => passesLogFilter(filter, entry)).map(([name]) => name);
+  const entries = await entriesOf(resource, write);
+  return entries.flatMap((entry) =>
+    [...of].filter(([, filter]) => passesLogFilter(filter, entry)).map(([name]) => name),
+  );
 };
 
 const EVERYWHERE = ['app', 'blocked', 'gaps', 'memory', 'refused', 'republisher_memory', 'sweep_failures'];
@@ -269,6 +274,19 @@ test('a change of the App Engine application raises an alert', () => {
 test('a blocked stream raises an alert, in every function with streams', async () => {
   for (const service of ['ledger-fifo', 'payments-pipe'])
     assert.deepEqual(await alertsOf(onCloudRun(service), poison('block')), ['blocked']);
+});
+
+test('alerts that filter on the deprecated events order_halted and outbox_halted still fire', async () => {
+  const deprecated = new Map(
+    [...filters].map(([name, filter]) => [name, filter.replace('_blocked"', '_halted"')]),
+  );
+  for (const name of ['blocked', 'outbox']) assert.doesNotMatch(deprecated.get(name) ?? '', /_blocked/);
+  const service = onCloudRun('ledger-fifo');
+  assert.deepEqual(await alertsOf(service, poison('block'), deprecated), ['blocked']);
+  assert.deepEqual(await alertsOf(service, poison('skip'), deprecated), []);
+  assert.deepEqual(await alertsOf(service, passed('permanent', { sequenceKey: 'k' }), deprecated), [
+    'outbox',
+  ]);
 });
 
 test('an old gap raises an alert', async () => {

@@ -289,10 +289,14 @@ describe('a planted defect is found:', () => {
   }
 });
 
-test('no module reads what is not known until something else is done', () => {
-  for (const module of committed.values())
-    assert.deepEqual(
-      module.resources.filter(({ kind }) => kind === 'data').map(({ type }) => `${module.name}: ${type}`),
-      [],
-    );
+test('no module reads a data source, except the project if the caller omits project_number', () => {
+  const reads = [...committed.values()].flatMap((module) =>
+    module.resources
+      .filter(({ kind }) => kind === 'data')
+      .map(({ type, body }) => [module.name, type, body['count']]),
+  );
+  assert.deepEqual(reads, [
+    ['modules/guarantee', 'google_project', '${var.project_number == null ? 1 : 0}'],
+    ['modules/republisher', 'google_project', '${local.is_cloud_run && var.project_number == null ? 1 : 0}'],
+  ]);
 });

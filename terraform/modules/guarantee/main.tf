@@ -23,7 +23,16 @@ module "policy" {
   outbox_shards = var.outbox == null ? null : var.outbox.shards
 }
 
+# Deprecated fallback for callers that do not set project_number.
+data "google_project" "project" {
+  count = var.project_number == null ? 1 : 0
+
+  project_id = var.project_id
+}
+
 locals {
+  project_number = var.project_number == null ? data.google_project.project[0].number : var.project_number
+
   names  = module.policy.names
   limits = module.policy.limits
   size   = module.policy.service
@@ -35,7 +44,7 @@ locals {
   has_outbox     = var.outbox != null || local.is_saga
   uses_firestore = contains(["fifo", "pipeline"], var.function) || (var.function == "dedup" && !local.is_redis && !local.is_postgres) || local.keeps_delays || local.has_outbox
   keeps_delays   = var.delay == null ? false : var.delay.ledger != "off" || var.delay.payloads
-  pubsub_agent   = "serviceAccount:service-${var.project_number}@gcp-sa-pubsub.iam.gserviceaccount.com"
+  pubsub_agent   = "serviceAccount:service-${local.project_number}@gcp-sa-pubsub.iam.gserviceaccount.com"
   # The sweep publishes to them what outboxes and inbox left behind; the target has its grant anyway. An orchestrator's
   # commands go to the topics of its steps, and its timers to its own.
   outbox_topics = setsubtract(
@@ -47,7 +56,7 @@ locals {
     compact([var.target_topic]),
   )
   # Known before the function is, unlike its own attribute: the function gets its own URL as a variable.
-  own_url       = "https://${local.names.function}-${var.project_number}.${var.region}.run.app"
+  own_url       = "https://${local.names.function}-${local.project_number}.${var.region}.run.app"
   redis_secrets = var.redis == null ? {} : { for key, secret in { url = var.redis.url_secret, ca = var.redis.ca_secret } : key => secret if secret != null }
 
   postgres_secrets = var.postgres == null ? {} : { for key, secret in { url = var.postgres.url_secret, ca = var.postgres.ca_secret } : key => secret if secret != null }

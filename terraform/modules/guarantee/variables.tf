@@ -4,11 +4,12 @@ variable "project_id" {
 }
 
 variable "project_number" {
-  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`. It is not read here, because a plan that reads it after other changes does not know the members of its grants, and replaces them."
+  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`. Always set it. Otherwise the module reads it, and a plan that defers the read until after other changes replaces the grants that contain the number."
   type        = string
+  default     = null
 
   validation {
-    condition     = can(regex("^[0-9]+$", var.project_number))
+    condition     = var.project_number == null || can(regex("^[0-9]+$", var.project_number))
     error_message = "project_number must be a number such as 123456789012, not the ID of the project."
   }
 }
@@ -207,6 +208,8 @@ variable "order" {
     gap_timeout_seconds = optional(number)
     on_unknown_stale    = optional(string)
     scope               = optional(string)
+    poison              = optional(string) # Deprecated: use on_poison.
+    gap                 = optional(string) # Deprecated: use on_gap.
   })
   default = {}
 }

@@ -260,13 +260,15 @@ variable "order" {
     gap_timeout_seconds = optional(number)
     on_unknown_stale    = optional(string)
     scope               = optional(string)
+    poison              = optional(string) # Deprecated: use on_poison.
+    gap                 = optional(string) # Deprecated: use on_gap.
   })
   default = {}
 
   validation {
     condition = (
       length([
-        for value in [var.order.start, var.order.on_poison, var.order.on_gap, var.order.on_unknown_stale, var.order.scope] :
+        for value in [var.order.start, var.order.on_poison, var.order.on_gap, var.order.on_unknown_stale, var.order.scope, var.order.poison, var.order.gap] :
         value if value != null
       ]) == 0
       && var.order.max_attempts == null && var.order.gap_timeout_seconds == null
@@ -300,6 +302,26 @@ variable "order" {
   }
 
   validation {
+    condition     = var.order.poison == null ? true : contains(["halt", "skip"], var.order.poison)
+    error_message = "order.poison must be halt or skip. It is deprecated: set order.on_poison to block or skip instead."
+  }
+
+  validation {
+    condition     = var.order.gap == null ? true : contains(["wait", "skip"], var.order.gap)
+    error_message = "order.gap must be wait or skip. It is deprecated: set order.on_gap instead."
+  }
+
+  validation {
+    condition     = var.order.poison == null || var.order.on_poison == null || (var.order.poison == "skip") == (var.order.on_poison == "skip")
+    error_message = "order.poison and order.on_poison disagree. Remove order.poison, which is deprecated."
+  }
+
+  validation {
+    condition     = var.order.gap == null || var.order.on_gap == null || var.order.gap == var.order.on_gap
+    error_message = "order.gap and order.on_gap disagree. Remove order.gap, which is deprecated."
+  }
+
+  validation {
     condition     = var.order.on_unknown_stale == null ? true : contains(["deadLetter", "ack"], var.order.on_unknown_stale)
     error_message = "order.on_unknown_stale must be deadLetter or ack."
   }
@@ -315,7 +337,7 @@ variable "order" {
   }
 
   validation {
-    condition     = var.order.on_gap != "skip" || coalesce(var.order.gap_timeout_seconds, 300) >= var.limits.handler_timeout_seconds
+    condition     = (var.order.on_gap != "skip" && var.order.gap != "skip") || coalesce(var.order.gap_timeout_seconds, 300) >= var.limits.handler_timeout_seconds
     error_message = "order.gap_timeout_seconds (300 unless set) must be at least limits.handler_timeout_seconds with order.on_gap = \"skip\": numbers whose messages are being delivered would be skipped."
   }
 }

@@ -1,10 +1,18 @@
 # --- on Cloud Run: the queue's calls carry a token, which Cloud Run checks for the right to call and the republisher
 # for its audience and account
 
+# Deprecated fallback for callers that do not set project_number.
+data "google_project" "project" {
+  count = local.is_cloud_run && var.project_number == null ? 1 : 0
+
+  project_id = var.project_id
+}
+
 locals {
-  is_cloud_run = var.cloud_run != null
+  is_cloud_run   = var.cloud_run != null
+  project_number = local.is_cloud_run && var.project_number == null ? data.google_project.project[0].number : var.project_number
   # Known before the service is: the service gets its own URL as a variable.
-  url = local.is_cloud_run ? "https://${var.name}-${var.project_number}.${var.cloud_run.region}.run.app" : null
+  url = local.is_cloud_run ? "https://${var.name}-${local.project_number}.${var.cloud_run.region}.run.app" : null
 
   cloud_run_environment = merge(local.environment, {
     # App Engine sets it by itself.

@@ -4,13 +4,13 @@ variable "project_id" {
 }
 
 variable "project_number" {
-  description = "Number of the project, needed on Cloud Run: `gcloud projects describe PROJECT --format='value(projectNumber)'`."
+  description = "Number of the project, used on Cloud Run: `gcloud projects describe PROJECT --format='value(projectNumber)'`. Always set it there. Otherwise the module reads it."
   type        = string
   default     = null
 
   validation {
-    condition     = var.project_number == null ? var.cloud_run == null : can(regex("^[0-9]+$", var.project_number))
-    error_message = "project_number must be set on Cloud Run, and be a number such as 123456789012."
+    condition     = var.project_number == null || can(regex("^[0-9]+$", var.project_number))
+    error_message = "project_number must be a number such as 123456789012, not the ID of the project."
   }
 }
 

@@ -1,0 +1,46 @@
+/**
+ * `orders`, the deprecated name of `streams`. It differs in two ways: the states `blocked` and `due` are called `halted`
+ * and `ready`, and a stream is named by its key only, so its source has to be looked up.
+ */
+import { PermanentError } from '../errors.ts';
+import type { StreamOperations, StreamStatus, StreamView } from '../order/admin.ts';
+import { CommandLineError, shown } from './usage.ts';
+
+const OLD_STATES: Readonly<Partial<Record<StreamStatus, string>>> = { blocked: 'halted', due: 'ready' };
+
+export const oldState = ({ status }: StreamView): string => OLD_STATES[status] ?? status;
+
+/** Translates the value of `orders list --state` to the value of `streams list --state`. */
+export function currentState(state = 'any'): string {
+  if (state === 'any' || state === 'waiting') return state;
+  const current = Object.entries(OLD_STATES).find(([, old]) => old === state)?.[0];
+  if (current !== undefined) return current;
+  throw new CommandLineError(`--state is ${JSON.stringify(state)}; accepted: any, waiting, halted, ready`);
+}
+
+/**
+ * Returns the source of the consumer's only stream with this key, or an empty string if the stream has consumer scope or
+ * does not exist. Keys are not indexed, so the search costs one read for each stream of the consumer.
+ */
+export async function findSource(streams: StreamOperations, consumer: string, key: string): Promise<string> {
+  const sources: string[] = [];
+  let pageToken: string | undefined;
+  do {
+    const page = await streams.list(consumer, {
+      pageSize: 500,
+      ...(pageToken !== undefined && { pageToken }),
+    });
+    for (const stream of [...page.streams, ...page.unreadable])
+      if (stream.key === key) sources.push(stream.source);
+    pageToken = page.nextPageToken;
+  } while (pageToken !== undefined);
+  if (sources.length <= 1) return sources[0] ?? '';
+  const found = sources
+    .toSorted()
+    .map((source) => source || '(consumer scope)')
+    .join(', ');
+  throw new PermanentError(
+    'STREAM_UNKNOWN',
+    `the key ${shown(key)} has a stream in several sources: ${found}; use \`streams\` with --source or --scope`,
+  );
+}
