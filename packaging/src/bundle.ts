@@ -14,6 +14,8 @@ export type Bundle = Readonly<{
   files: ReadonlyMap<string, Uint8Array>;
   /** Names of the packages that it imports, sorted. */
   packages: readonly string[];
+  /** The source files that it imports, directly or not, relative to the repository. */
+  sources: readonly string[];
 }>;
 
 /**
@@ -54,6 +56,7 @@ export async function bundle(
   return {
     files: new Map(outputFiles.map(({ path, contents }) => [relative(outdir, path), contents])),
     packages: [...packages].toSorted(),
+    sources: Object.keys(metafile.inputs),
   };
 }
 
