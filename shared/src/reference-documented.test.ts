@@ -83,7 +83,7 @@ test('every variable that a deployable reads is described, and every one that is
 });
 
 /** They still work, and the reference must not advertise them. */
-const DEPRECATED = ['ORDER_GAP', 'ORDER_POISON', 'order_halted', 'outbox_halted'];
+const DEPRECATED = ['ORDER_GAP', 'ORDER_POISON', 'dedup_foreign', 'order_halted', 'outbox_halted'];
 
 test('deprecated variables and events are not described', () => {
   assert.deepEqual(

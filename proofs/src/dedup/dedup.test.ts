@@ -208,7 +208,7 @@ describe('once', () => {
     assert.equal(clock.monotonic(), 5_000);
   });
 
-  test('processes a message whose record is unrecognised, with a warning', async () => {
+  test('processes a message whose record is unrecognised, with a warning under each event name', async () => {
     const clock = virtualClock();
     const log = memoryLog();
     const unrecognised: ClaimStore = {
@@ -218,7 +218,7 @@ describe('once', () => {
     const { deliver, runs } = worker(clock, unrecognised, done);
     assert.deepEqual(await deliver(aMessage('1'), aContext(clock, { log })), ack());
     assert.equal(runs(), 1);
-    assert.deepEqual(log.events(), ['dedup_unrecognised']);
+    assert.deepEqual(log.events(), ['dedup_unrecognised', 'dedup_foreign']);
   });
 
   test('repeats a completion of unknown outcome, and then leaves the claim alone', async () => {

@@ -42,7 +42,14 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
       claimed: (received, answer, sentAt) => run({ ...received, next }, answer, sentAt),
       duplicate: () => ack('duplicate'),
       unguarded({ message, context, identity }, reason, event) {
-        context.log.warn(reason, { event, key: identity.key, messageId: message.id });
+        const fields = { key: identity.key, messageId: message.id };
+        context.log.warn(reason, { event, ...fields });
+        // A line has one event, so alerts that filter on the deprecated name need their own line.
+        if (event === 'dedup_unrecognised')
+          context.log.warn('dedup_foreign is a deprecated name of dedup_unrecognised', {
+            event: 'dedup_foreign',
+            ...fields,
+          });
         count('possibleDuplicates', { [ATTR.consumer]: context.consumer, [ATTR.reason]: event });
         return next(message, { ...context, possibleDuplicate: true });
       },
