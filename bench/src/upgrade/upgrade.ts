@@ -14,24 +14,28 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 const DOCUMENTS = 5_000;
 const HEAP_MIB = 64;
 const MESSAGE = Buffer.alloc(2_048, 'x');
-const REPORT_PEAK = `data:text/javascript,
+const REPORT_USAGE = `data:text/javascript,
   let peak = 0;
   setInterval(() => (peak = Math.max(peak, process.memoryUsage.rss())), 20).unref();
-  process.on('exit', () => console.error('peak', peak));`;
+  process.on('exit', () => console.error(JSON.stringify({ peak, ...process.cpuUsage() })));`;
 
-type Figures = Readonly<{ documents: number; seconds: number; peakMib: number }>;
+type Figures = Readonly<{ documents: number; seconds: number; cpuSeconds: number; peakMib: number }>;
 
 export async function upgradeBench(print: (line: string) => void, size: number): Promise<object> {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const sets = Math.ceil((DOCUMENTS * size) / 5);
   const runs = [await measure(0), await measure(sets), await measure(sets * 10)] as const;
-  for (const { documents, seconds, peakMib } of runs) {
-    print(`${documents} documents: ${seconds.toFixed(1)} s, peak resident memory ${peakMib} MiB`);
+  for (const { documents, seconds, cpuSeconds, peakMib } of runs) {
+    print(
+      `${documents} documents: ${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU, peak ${peakMib} MiB`,
+    );
   }
   const [empty, small, large] = runs;
   const judged = limits(print);
-  const timeRatio = (large.seconds - empty.seconds) / (small.seconds - empty.seconds);
-  judged.atMost('time for ten times the documents, without startup', timeRatio, 13);
+  const ratio = (name: 'seconds' | 'cpuSeconds'): number =>
+    (large[name] - empty[name]) / (small[name] - empty[name]);
+  judged.atMost('time for ten times the documents, without startup', ratio('seconds'), 13);
+  judged.atMost('CPU time of the command for ten times the documents', ratio('cpuSeconds'), 13);
   judged.atMost('peak memory for ten times the documents', large.peakMib / small.peakMib, 1.3);
   if (judged.missed().length > 0) process.exitCode = 1;
   return { runs, missed: judged.missed() };
@@ -49,7 +53,7 @@ async function measure(sets: number): Promise<Figures> {
       }
       await batch.commit();
     }
-    const flags = [`--max-old-space-size=${HEAP_MIB}`, '--max-semi-space-size=8', '--import', REPORT_PEAK];
+    const flags = [`--max-old-space-size=${HEAP_MIB}`, '--max-semi-space-size=8', '--import', REPORT_USAGE];
     const args = [...flags, BIN, 'upgrade', 'c=', '--project', 'bench', '--prefix', 'b', '--json'];
     const env = { METADATA_SERVER_DETECTION: 'none', FIRESTORE_EMULATOR_HOST: `127.0.0.1:${port}` };
     const begun = performance.now();
@@ -58,7 +62,9 @@ async function measure(sets: number): Promise<Figures> {
     const { counts } = JSON.parse(stdout) as { counts: Record<string, { upgraded: number }> };
     const documents = Object.values(counts).reduce((sum, { upgraded }) => sum + upgraded, 0);
     if (documents !== sets * 5) throw new Error(`Expected ${sets * 5} upgraded documents, but got ${stdout}`);
-    return { documents, seconds, peakMib: Math.round(Number(/^peak (\d+)$/m.exec(stderr)?.[1]) / 2 ** 20) };
+    const usage = JSON.parse(/^\{.+$/m.exec(stderr)?.[0] ?? '') as Record<'peak' | 'user' | 'system', number>;
+    const cpuSeconds = (usage.user + usage.system) / 1e6;
+    return { documents, seconds, cpuSeconds, peakMib: Math.round(usage.peak / 2 ** 20) };
   } finally {
     await firestore.terminate();
     await servers.close();

@@ -64,6 +64,8 @@ const sagas = await imported(
   'firestoreLocks',
 );
 const { findUnmigrated } = await imported('shared/src/unmigrated.ts', 'findUnmigrated');
+const { upgrade } = await imported('shared/src/upgrade/upgrade.ts', 'upgrade');
+const old = await imported('proofs/src/upgrade/old-documents.ts', 'everyKind', 'store');
 const { recordsContract } = await imported('shared/src/desk/contract.ts', 'recordsContract');
 const { firestoreRecords } = await imported('shared/src/desk/firestore-records.ts', 'firestoreRecords');
 
@@ -214,6 +216,17 @@ test('the checks for unmigrated data need no further index', async () => {
   await assert.rejects(async () => store['first']?.('key.'), { code: 'STORE_NOT_MIGRATED' });
 });
 
+test('the upgrade needs no further index', async () => {
+  const other = await opened(planned);
+  try {
+    await old.store(other.client, old.everyKind('pubsub-guarantees'));
+    const options = { project: 'p', sources: new Map([['billing', '']]) };
+    assert.deepEqual(((await upgrade(other.client, options)) as { problems: unknown }).problems, []);
+  } finally {
+    await other.close();
+  }
+});
+
 test('every place in the library that makes a query was there', async () => {
   const library = fileURLToPath(new URL('../../../shared/src/', import.meta.url));
   const files = (await readdir(library, { recursive: true })).filter(
@@ -255,7 +268,8 @@ test('every collection of the library that was queried has its other fields with
   const named = planned.filter(({ field }) => field === '*').map(({ collection }) => collection);
   assert.deepEqual(
     collections.filter((name) => !named.includes(name)),
-    [],
+    // The first release's collections: the upgrade reads them by ID and adds no document to them.
+    [suffixed('outbox'), suffixed('order-keys')],
   );
 });
 
