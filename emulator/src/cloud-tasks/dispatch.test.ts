@@ -104,6 +104,7 @@ test('treats a response that does not come before the deadline as recorded', asy
   fixture.clock.advance(14_999);
   await settle();
   assert.equal(fixture.tasks.stats().inFlight, 1, 'not before the deadline');
+  assert.equal(fixture.tasks.underWay(), 1, 'the deprecated name of inFlight');
   fixture.clock.advance(1);
   await nothingInFlight();
   fixture.clock.advance(100);

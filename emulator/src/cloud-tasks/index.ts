@@ -83,6 +83,8 @@ export type RunningCloudTasks = RunningServer &
     look: TasksLook;
     /** `stats().inFlight` alone, for callers that ask at every turn of the event loop. */
     inFlight(): number;
+    /** @deprecated Use `inFlight`. */
+    underWay(): number;
     /** Everything that it holds as plain JSON data; the form is described in saved.ts. */
     save(): object;
     /** The same for writing it in pieces: its long lists are iterators over what it holds at this moment. */
@@ -197,6 +199,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     },
     stats: () => ({ ...sumOf([...queues.values()]), inFlight: inFlight() }),
     inFlight,
+    underWay: inFlight,
     look: tasksLook(queues),
   };
 }

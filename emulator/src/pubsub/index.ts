@@ -66,6 +66,8 @@ export type RunningPubsub = RunningServer &
     look: PubsubLook;
     /** What a move of the clock waits for: pushes, and answers of pull clients that a move gave no time. */
     inFlight(): number;
+    /** @deprecated Use `inFlight`. */
+    underWay(): number;
     /** Everything that it holds as plain JSON data; the form is described in saved.ts. */
     save(): object;
     /** The same for writing it in pieces: its long lists are iterators over what it holds at this moment. */
@@ -153,6 +155,7 @@ export async function startPubsub({
     load: restarts.load,
     prepare: restarts.prepare,
     inFlight,
+    underWay: inFlight,
     look: pubsubLook(registry),
     stats() {
       const states = [...registry.states()];
