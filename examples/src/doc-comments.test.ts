@@ -112,11 +112,13 @@ const exampleOf = ({ comment }: Commented): string | undefined =>
 /** Entry point and names of the functions that it exports. The environment is for the deployables alone. */
 async function exported(): Promise<ReadonlyMap<string, readonly string[]>> {
   const manifest: unknown = JSON.parse(await readFile(new URL('package.json', LIBRARY), 'utf8'));
-  const entries = Object.entries((manifest as { exports: Record<string, { source: string }> }).exports);
+  const { exports } = manifest as { exports: Record<string, { source: string }> };
   const named = new Map<string, readonly string[]>();
   const taken = new Set<string>();
-  for (const [entry, { source }] of entries) {
-    if (entry === './environment') continue;
+  for (const [entry, own] of Object.entries(exports)) {
+    // The `./internal` twin of an entry point has no deprecated aliases.
+    const { source } = exports[entry.replace('.', './internal')] ?? own;
+    if (/^\.\/(?:environment|internal)/.test(entry) || source.startsWith('./src/public/')) continue;
     const module = (await import(new URL(source, LIBRARY).href)) as Record<string, unknown>;
     // An entry point may export again what another one exports.
     const names = Object.keys(module).filter(

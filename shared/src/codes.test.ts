@@ -8,7 +8,7 @@ import { CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './code
 import { VERDICTS } from './faults.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-const OTHER = /(?:^|\/)testing\/|\.test\.ts$|contract\.ts$|(?:^|\/)codes\.ts$/;
+const OTHER = /(?:^|\/)(?:testing|legacy)\/|\.test\.ts$|contract\.ts$|(?:^|\/)codes\.ts$/;
 const KINDS: Readonly<Record<string, ReadonlySet<string>>> = {
   Config: new Set(Object.keys(CONFIG_CODES)),
   Permanent: new Set([...Object.keys(MESSAGE_CODES), ...Object.keys(CALL_CODES)]),

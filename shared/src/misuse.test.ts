@@ -33,7 +33,10 @@ type Callable = (...values: unknown[]) => unknown;
 const manifest: unknown = JSON.parse(await readFile(new URL('../package.json', import.meta.url), 'utf8'));
 const entries = Object.entries((manifest as { exports: Record<string, { source: string }> }).exports);
 const functions = new Map<string, Callable>();
-for (const [entry, { source }] of entries) {
+for (const [path, { source }] of entries) {
+  // The modules in public/ add deprecated aliases to an `./internal` entry point.
+  if (source.startsWith('./src/public/')) continue;
+  const entry = path.replace('/internal', '');
   const module = (await import(new URL(`../${source}`, import.meta.url).href)) as Record<string, unknown>;
   for (const [name, value] of Object.entries(module)) {
     if (typeof value === 'function') functions.set(`${entry} ${name}`, value as Callable);

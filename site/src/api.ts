@@ -83,13 +83,16 @@ export async function writeApi(folder: string): Promise<number> {
   return app.logger.warningCount + app.logger.errorCount;
 }
 
-/** The name that a program imports, by source file. `/environment` is for the deployables alone. */
+/** The name that a program imports, by source file. `/environment` and `/internal` are only for the deployables. */
 function entryPoints(): ReadonlyMap<string, string> {
   const { name, exports } = JSON.parse(readFileSync(join(LIBRARY, 'package.json'), 'utf8')) as Manifest;
   return new Map(
     Object.entries(exports)
-      .filter(([entry]) => entry !== './environment')
-      .map(([entry, { source }]) => [join(LIBRARY, source), entry.replace('.', name)]),
+      .filter(([entry]) => !/^\.\/(?:environment|internal)/.test(entry))
+      // The modules in public/ add deprecated aliases, which the reference leaves out.
+      .map(([entry, own]) => ({ entry, source: (exports[entry.replace('.', './internal')] ?? own).source }))
+      .filter(({ source }) => !source.startsWith('./src/public/'))
+      .map(({ entry, source }) => [join(LIBRARY, source), entry.replace('.', name)]),
   );
 }
 

@@ -85,21 +85,15 @@ export {
   /** @deprecated Import it from `pubsub-guarantees/publish`. */
   LIMITS,
 } from '../message.ts';
-export {
-  /** @deprecated Use `memoryStreams` from `pubsub-guarantees/testing`. */
-  memoryStreams as memoryOrder,
-} from '../order/memory.ts';
 export type {
   /** @deprecated Import it from `pubsub-guarantees/order`. */
   CounterStart,
 } from '../order/options.ts';
-export {
+export type {
   /** @deprecated Import it from `pubsub-guarantees/order`. */
-  readWake,
+  WakeTasksOptions,
   /** @deprecated Import it from `pubsub-guarantees/order`. */
-  type WakeTasksOptions,
-  /** @deprecated Import it from `pubsub-guarantees/order`. */
-  type Woken,
+  Woken,
 } from '../order/wake.ts';
 export type {
   /** @deprecated Import it from `pubsub-guarantees/outbox`. */

@@ -8,6 +8,7 @@ import type { Duration } from '../duration.ts';
 import type { Handler, Middleware, SweepContext } from '../handler.ts';
 import { callable, isObject, oneOf } from '../options.ts';
 import { type OrderedDelivery, orderedDelivery } from '../order/in-order.ts';
+import { type MemoryStreams, memoryStreams, type MemoryStreamsOptions } from '../order/memory.ts';
 import type * as current from '../order/options.ts';
 import type { StreamAdmin, StreamStore } from '../order/stream-store.ts';
 import * as wakes from '../order/wake.ts';
@@ -18,6 +19,23 @@ import { withRenamedOptions } from './rename.ts';
 
 /** @deprecated Use `StreamStore & StreamAdmin` from `pubsub-guarantees/order`. */
 export type OrderStore = StreamStore & StreamAdmin;
+
+type KeyRef = Readonly<{ consumer: string; key: string }>;
+type MemoryOrder = OrderStore &
+  Readonly<{
+    heldNumbers(ref: KeyRef): readonly number[];
+    stateOf(ref: KeyRef): ReturnType<MemoryStreams['stateOf']>;
+  }>;
+
+/** @deprecated Use `memoryStreams` from `pubsub-guarantees/testing`. */
+export function memoryOrder(options?: MemoryStreamsOptions): MemoryOrder {
+  const store = memoryStreams(options);
+  return {
+    ...store,
+    heldNumbers: (ref) => store.heldNumbers({ source: '', ...ref }),
+    stateOf: (ref) => store.stateOf({ source: '', ...ref }),
+  };
+}
 
 /** @deprecated Import it from `pubsub-guarantees/order`, where `policy` is the option `onGap`. */
 export type GapOptions = current.GapOptions & Readonly<{ policy?: 'wait' | 'skip' }>;
@@ -117,6 +135,12 @@ export function wakeOrder(
 /** @deprecated Import it from `pubsub-guarantees/order`, where it also has a `source`. */
 export type WakeCall = Omit<wakes.WakeCall, 'source'>;
 
+/** @deprecated Import it from `pubsub-guarantees/order`. */
+export function readWake(body: Uint8Array): WakeCall {
+  const { consumer, key } = wakes.readWake(body);
+  return { consumer, key };
+}
+
 /** @deprecated Import it from `pubsub-guarantees/order`, where `wake` takes a stream instead of a key. */
 export type WakeTasks = Readonly<{
   wake(key: string, atMs: number): Promise<void>;
@@ -128,7 +152,7 @@ export function wakeTasks(queue: TaskQueue, options: wakes.WakeTasksOptions): Wa
   const tasks = wakes.wakeTasks(queue, options);
   return {
     ...tasks,
-    wake: (key, atMs) => tasks.wake(typeof key === 'string' ? { source: '', key } : key, atMs),
+    wake: (key, atMs) => tasks.wake({ source: '', key }, atMs),
   };
 }
 

@@ -97,7 +97,7 @@ export type PublishPendingOptions = Readonly<{
 export type PublishPendingResult = Readonly<{
   published: number;
   failed: number;
-  /** Rows that were due and were not tried. */
+  /** Rows that were due and were not published. The messages of one delivery count as one row. */
   left: number;
   /** Always absent. */
   cursor?: string;

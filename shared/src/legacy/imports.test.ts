@@ -1,0 +1,37 @@
+/** Deprecated aliases stay out of the current code, and the root entry point loads no vendor client. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { readdir, readFile } from 'node:fs/promises';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+
+const SOURCES = new URL('../', import.meta.url);
+
+test('only public/ imports legacy/, and nothing imports public/', async () => {
+  const importers: string[] = [];
+  for (const name of await readdir(SOURCES, { recursive: true })) {
+    const file = name.replaceAll('\\', '/');
+    if (!file.endsWith('.ts') || /^legacy\/.*\.test\.ts$/.test(file)) continue;
+    const source = await readFile(new URL(file, SOURCES), 'utf8');
+    const folders = source.matchAll(/(?:from |import\(?\s*)'\.[./]*\/(legacy|public)\//g);
+    importers.push(...[...folders].map(([, folder]) => `${file.split('/')[0]} imports ${folder}`));
+  }
+  assert.deepEqual([...new Set(importers)], ['public imports legacy']);
+});
+
+test('the root entry point loads no package but the OpenTelemetry API', async () => {
+  const program = `
+    import { registerHooks } from 'node:module';
+    const packages = new Set();
+    registerHooks({
+      resolve(specifier, context, next) {
+        if (!/^(?:\\.|node:|file:)/.test(specifier)) packages.add(specifier);
+        return next(specifier, context);
+      },
+    });
+    await import(${JSON.stringify(new URL('public/index.ts', SOURCES).href)});
+    console.log(JSON.stringify([...packages]));`;
+  const run = promisify(execFile);
+  const { stdout } = await run(process.execPath, ['--input-type=module', '-e', program], { timeout: 60_000 });
+  assert.deepEqual(JSON.parse(stdout), ['@opentelemetry/api']);
+});
