@@ -1,0 +1,93 @@
+/**
+ * The recordings are saved states of the Firestore emulator. Unlike a dump of the fields, a saved state keeps each
+ * document's update time, on which claims and Desk's plans depend. The clock moves only if a scenario advances it.
+ */
+import type { Firestore, Transaction } from '@google-cloud/firestore';
+import { systemClock } from 'pubsub-guarantees';
+import { firestoreClaims, firestoreInbox } from 'pubsub-guarantees/dedup/firestore';
+import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
+import { firestoreSagas, firestoreStepRecords, firestoreTraces } from 'pubsub-guarantees/sagas/firestore';
+import { startFirestore } from 'pubsub-guarantees-emulator';
+import { clientOf } from '../../../../servers/firestore-servers.ts';
+import { dumpDocuments } from '../../documents.ts';
+import { recordScenarios } from '../recordings.ts';
+import {
+  type Backend,
+  type Database,
+  DOWNTIME_MS,
+  type Dump,
+  type TransactionalStores,
+} from '../scenario.ts';
+import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
+import { delaysScenario } from '../scenarios/delays.ts';
+import { deskScenario } from '../scenarios/desk.ts';
+import { outboxScenario } from '../scenarios/outbox.ts';
+import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
+import { countersScenario, streamsScenario } from '../scenarios/streams.ts';
+
+const START_MS = Date.UTC(2026, 0, 1);
+/** Generous, so that a busy machine does not fail a scenario. */
+const callTimeout = '60s';
+
+type Stores = TransactionalStores<Transaction> &
+  Readonly<{ firestore: Firestore; address: string; advance(milliseconds: number): void }>;
+
+async function open(dump?: Dump): Promise<Database<Stores>> {
+  let nowMs = dump === undefined ? START_MS : dump.atMs + DOWNTIME_MS;
+  const clock = { ...systemClock(), now: () => nowMs };
+  const server = await startFirestore({ clock });
+  if (dump !== undefined) server.load(JSON.parse(dump.text));
+  const firestore = clientOf(server.address);
+  const options = { clock, callTimeout } as const;
+  return {
+    clock,
+    stores: {
+      firestore,
+      address: server.address,
+      advance: (milliseconds: number): void => void (nowMs += milliseconds),
+      transact: <Result>(work: (transaction: Transaction) => Promise<Result>) =>
+        firestore.runTransaction(work),
+      claims: firestoreClaims(firestore, options),
+      inbox: firestoreInbox(firestore, options),
+      outbox: firestoreOutbox(firestore, options),
+      sagas: firestoreSagas(firestore, options),
+      steps: firestoreStepRecords(firestore, options),
+      traces: firestoreTraces(firestore, options),
+    },
+    dump: async () => JSON.stringify(server.save()),
+    async records() {
+      const collections: Record<string, unknown[]> = {};
+      for (const [path, fields] of Object.entries(await dumpDocuments(firestore))) {
+        // A shard's name depends on a random ID.
+        const json = JSON.stringify(fields).replaceAll(/"s\d{3}":/g, '"sNNN":');
+        (collections[path.split('/').at(-2) ?? ''] ??= []).push(JSON.parse(json));
+      }
+      return collections;
+    },
+    async close() {
+      await firestore.terminate();
+      await server.close();
+    },
+  };
+}
+
+export function firestoreBackend(): Backend<Stores> {
+  return {
+    name: 'firestore',
+    extension: 'json',
+    scenarios: [
+      claimsScenario,
+      inboxScenario<Transaction>(),
+      outboxScenario<Transaction>(),
+      countersScenario,
+      streamsScenario,
+      delaysScenario,
+      sagasScenario<Transaction>(),
+      tracesScenario<Transaction>(),
+      deskScenario,
+    ],
+    open,
+  };
+}
+
+export const recordFirestore = (): Promise<void> => recordScenarios(firestoreBackend());

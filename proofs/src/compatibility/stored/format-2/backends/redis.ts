@@ -1,0 +1,56 @@
+/** A recording has each key's value in Latin-1, one character per byte, and its remaining time to live. */
+import { Redis } from 'ioredis';
+import { systemClock } from 'pubsub-guarantees';
+import type { ClaimStore } from 'pubsub-guarantees/dedup';
+import { redisClaims } from 'pubsub-guarantees/dedup/redis';
+import { startRedis } from '../../../../dedup/redis-server.ts';
+import { recordScenarios } from '../recordings.ts';
+import { type Backend, DOWNTIME_MS } from '../scenario.ts';
+import { claimsScenario } from '../scenarios/claims.ts';
+
+type Entry = Readonly<{ key: string; value: string; ttlMs: number }>;
+
+async function readEntries(redis: Redis): Promise<Entry[]> {
+  const entries: Entry[] = [];
+  for (const key of (await redis.keys('*')).toSorted()) {
+    const value = (await redis.getBuffer(key))?.toString('latin1') ?? '';
+    entries.push({ key, value, ttlMs: await redis.pttl(key) });
+  }
+  return entries;
+}
+
+/** The fencing token differs between runs. It is the second word of a text record, or bytes 1 and 2 of a packed one. */
+function omitToken(value: string): string {
+  return value.startsWith('2') ? value.replace(/ \d+/, '') : value.slice(0, 1) + value.slice(3);
+}
+
+export function redisBackend(): Backend<{ claims: ClaimStore }> {
+  return {
+    name: 'redis',
+    extension: 'json',
+    scenarios: [claimsScenario],
+    async open(dump) {
+      const server = await startRedis();
+      const redis = new Redis(server.port, '127.0.0.1');
+      for (const { key, value, ttlMs } of JSON.parse(dump?.text ?? '[]') as Entry[]) {
+        await redis.set(key, Buffer.from(value, 'latin1'), 'PX', ttlMs - DOWNTIME_MS);
+      }
+      return {
+        clock: systemClock(),
+        stores: { claims: redisClaims(redis, { callTimeout: '60s' }) },
+        dump: async () => JSON.stringify(await readEntries(redis)),
+        // A record has no field names, so its bytes are compared as if they were a version marker.
+        async records() {
+          const entries = await readEntries(redis);
+          return Object.fromEntries(entries.map(({ key, value }) => [key, { v: omitToken(value) }]));
+        },
+        async close() {
+          redis.disconnect();
+          await server.close();
+        },
+      };
+    },
+  };
+}
+
+export const recordRedis = (): Promise<void> => recordScenarios(redisBackend());

@@ -1,0 +1,80 @@
+/** The tests that every store runs on its recordings. */
+import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
+import { readScenario } from './recordings.ts';
+import { type Backend, type Database, type Dump, type InTransit, type Run, startRun } from './scenario.ts';
+
+export async function guardRecordings<Stores>(t: TestContext, backend: Backend<Stores>): Promise<void> {
+  async function withDatabase<Result>(
+    dump: Dump | undefined,
+    work: (database: Database<Stores>, run: Run) => Promise<Result>,
+  ): Promise<Result> {
+    const database = await backend.open(dump);
+    const run = startRun(database.clock);
+    try {
+      return await work(database, run);
+    } finally {
+      await run.finish();
+      await database.close();
+    }
+  }
+
+  for (const scenario of backend.scenarios) {
+    const { name, outcome } = scenario;
+    const recorded = readScenario(backend, name);
+    let recordedFields: readonly string[] = [];
+    let hasMigration = false;
+
+    await t.test(`${name}: ${outcome}`, () =>
+      withDatabase(recorded, async (database, run) => {
+        recordedFields = listFields({ ...(await database.records()), ...listInTransit(recorded) });
+        hasMigration = database.migrate !== undefined;
+        await scenario.resume(database.stores, run, recorded);
+      }),
+    );
+
+    if (hasMigration) {
+      await t.test(`${name}: the same holds after a migration`, () =>
+        withDatabase(recorded, async (database, run) => {
+          await database.migrate?.();
+          await scenario.resume(database.stores, run, recorded);
+        }),
+      );
+    }
+
+    // During a rollout, processes of the release read the records that the current code writes.
+    await t.test(`${name}: the current code writes every recorded field`, () =>
+      withDatabase(undefined, async (database, run) => {
+        await scenario.write(database.stores, run);
+        const inTransit = listInTransit({ messages: run.publisher.published, tasks: run.queue.created });
+        const written = new Set(listFields({ ...(await database.records()), ...inTransit }));
+        assert.notDeepEqual(recordedFields, []);
+        const missing = [...new Set(recordedFields)].filter((field) => !written.has(field));
+        assert.deepEqual(missing, []);
+      }),
+    );
+  }
+}
+
+/** A wake-up is JSON. A delay task is a version byte, a 32-bit length, a JSON header and the message. */
+function listInTransit({ messages, tasks }: InTransit): object {
+  return {
+    messages: messages.map(({ attributes }) => attributes),
+    tasks: tasks.map((task) => {
+      const body = Buffer.from(task.body);
+      if (body.toString().startsWith('{')) return body.toString();
+      return { v: body[0], header: body.toString('utf8', 5, 5 + body.readUInt32BE(1)) };
+    }),
+  };
+}
+
+/** Lists the path and type of every value, also inside JSON strings. A version marker is listed with its value. */
+function listFields(value: unknown, path = ''): string[] {
+  if (value === null) return [];
+  if (typeof value === 'string' && /^\[?\{".*[}\]]$/.test(value)) return listFields(JSON.parse(value), path);
+  if (Array.isArray(value)) return value.flatMap((item) => listFields(item, `${path}[]`));
+  if (typeof value === 'object') {
+    return Object.entries(value).flatMap(([name, field]) => listFields(field, `${path}.${name}`));
+  }
+  return [`${path}: ${path.endsWith('.v') ? JSON.stringify(value) : typeof value}`];
+}

@@ -1,0 +1,107 @@
+import assert from 'node:assert/strict';
+import type { Firestore } from '@google-cloud/firestore';
+import { ack, silent } from 'pubsub-guarantees';
+import { deadLettering } from 'pubsub-guarantees/dead-letters';
+import { delay, republish } from 'pubsub-guarantees/delay';
+import { firestorePayloads } from 'pubsub-guarantees/payload/firestore';
+import { schedules, sweepSchedules } from 'pubsub-guarantees/schedules';
+import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
+import type { Task } from 'pubsub-guarantees/tasks';
+import { CONSUMER, message, type Run, type Scenario, SOURCE, textOf, topic } from '../scenario.ts';
+
+type Stores = Readonly<{ firestore: Firestore; advance(milliseconds: number): void }>;
+
+const TOPIC = topic('events');
+const DAY_MS = 86_400_000;
+/** Too large for the task, so it goes to the payload store. */
+const LARGE = 'large '.repeat(250);
+
+function connect(
+  { firestore }: Stores,
+  run: Run,
+  publisher: Pick<Run['publisher'], 'publish'> = run.publisher,
+) {
+  const { clock, queue } = run;
+  const ledger = firestoreLedger(firestore, { clock });
+  const payloads = firestorePayloads(firestore, { clock });
+  const stage = delay(queue, { clock, topic: TOPIC, ledger, payloads, maxTaskBytes: 1_500 })(async () =>
+    ack(),
+  );
+  const republisher = republish(
+    { publisher, queue, deadLetters: deadLettering(publisher, topic('dead')) },
+    { clock, log: silent, ledger, payloads, allowedTopics: [TOPIC] },
+  );
+  return {
+    ledger,
+    api: schedules(ledger, queue, { clock, consumer: CONSUMER, source: SOURCE, topic: TOPIC }),
+    send: async (id: string, afterMs: number, attributes: Record<string, string> = {}, text = id) => {
+      const deliverAt = new Date(clock.now() + afterMs).toISOString();
+      const delivered = { ...message(run, id, { deliverAt, ...attributes }), data: Buffer.from(text) };
+      assert.deepEqual(await stage(delivered, run.context()), ack('scheduled'));
+    },
+    dispatch: ({ body, scheduleTimeMs }: Task) => republisher({ body, etaMs: scheduleTimeMs }),
+  };
+}
+
+export const delaysScenario: Scenario<Stores> = {
+  name: 'delays',
+  outcome: 'tasks and schedules are published when due, and schedules can be cancelled and replaced',
+
+  async write(stores, run) {
+    const { api, send, dispatch } = connect(stores, run);
+    await send('delivered', 1_000, { scheduleKey: 'delivered' });
+    await send('firing', 1_000, { scheduleKey: 'firing' });
+    const [delivered, firing] = run.queue.created;
+    assert(delivered && firing);
+    stores.advance(2_000);
+    await dispatch(delivered);
+    await run.interrupt((hang) => connect(stores, run, { publish: hang }).dispatch(firing));
+
+    await send('inline', DAY_MS, { colour: 'red' });
+    await send('large', DAY_MS, {}, LARGE);
+    await send('distant', 40 * DAY_MS);
+    for (const key of ['kept', 'cancelled', 'replaced']) await send(key, DAY_MS, { scheduleKey: key });
+    // The process stops after this commit, before it creates the task.
+    const deliverAt = new Date(run.clock.now() + DAY_MS);
+    await stores.firestore.runTransaction((transaction) =>
+      api.put(transaction, 'taskless', { data: 'taskless', deliverAt }),
+    );
+  },
+
+  async resume(stores, run, { tasks }) {
+    const { clock, queue, publisher } = run;
+    const { api, ledger, send, dispatch } = connect(stores, run);
+    const pending = await api.list();
+    for (const key of ['kept', 'taskless']) assert(pending.schedules.some((one) => one.key === key));
+    const cancel = await stores.firestore.runTransaction((transaction) =>
+      api.cancel(transaction, 'cancelled'),
+    );
+    assert.equal(cancel.answer, 'cancelled');
+    await send('replacement', DAY_MS, { scheduleKey: 'replaced' });
+    assert.equal((await sweepSchedules(ledger, queue, { clock })(run.context())).failed, 0);
+
+    const dispatched = new Set<Task>();
+    async function publishAfter(milliseconds: number): Promise<string[]> {
+      stores.advance(milliseconds);
+      const before = publisher.published.length;
+      for (const task of [...tasks, ...queue.created]) {
+        if (dispatched.has(task) || task.scheduleTimeMs > clock.now()) continue;
+        dispatched.add(task);
+        assert((await dispatch(task)).status < 300);
+      }
+      return publisher.published.slice(before).map(textOf).toSorted();
+    }
+    assert.deepEqual(await publishAfter(0), ['firing']);
+    assert.deepEqual(await publishAfter(DAY_MS + 1_000), [
+      'inline',
+      'kept',
+      LARGE,
+      'replacement',
+      'taskless',
+    ]);
+    assert.deepEqual(await publishAfter(29 * DAY_MS), []);
+    assert.deepEqual(await publishAfter(10 * DAY_MS), ['distant']);
+    assert.deepEqual([...new Set(publisher.published.map((sent) => sent.topic))], [TOPIC]);
+    assert.equal(publisher.published.find((sent) => textOf(sent) === 'inline')?.attributes['colour'], 'red');
+  },
+};

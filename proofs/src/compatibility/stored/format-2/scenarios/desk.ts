@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict';
+import { ack, deadLetter, PermanentError, silent } from 'pubsub-guarantees';
+import { deadLettering } from 'pubsub-guarantees/dead-letters';
+import { type Desk, keepDeadLetters, parseDescription, perform, sweepPlans } from 'pubsub-guarantees/desk';
+import { openDesk } from 'pubsub-guarantees/desk/firestore';
+import { CONSUMER, message, PROJECT, type Run, type Scenario, textOf, topic } from '../scenario.ts';
+
+type Stores = Readonly<{ address: string }>;
+
+const ACTOR = { name: 'operator@example.com', how: 'test', role: 'editor' } as const;
+const environment = {
+  CONSUMER,
+  SOURCE_SUBSCRIPTION: 'shop',
+  TARGET_TOPIC: 'events',
+  DEAD_LETTER_TOPIC: 'dead',
+};
+const DESCRIPTION = JSON.stringify({
+  version: 1,
+  project: PROJECT,
+  functions: [{ kind: 'dedup', sourceTopic: 'orders', returnTopic: 'returns', environment }],
+});
+
+/** Desk publishes to the run's publisher. Its other clients all point at the Firestore server. */
+async function withDesk({ address }: Stores, run: Run, work: (desk: Desk) => Promise<void>): Promise<void> {
+  const opened = openDesk(
+    { ...parseDescription(DESCRIPTION), localStack: `http://${address}` },
+    {
+      clock: run.clock,
+      log: silent,
+      environment: { FIRESTORE_EMULATOR_HOST: address, PUBSUB_EMULATOR_HOST: address },
+    },
+  );
+  try {
+    await work({ ...opened, publisher: run.publisher });
+  } finally {
+    await opened.close();
+  }
+}
+
+async function act<Result>(desk: Desk, action: string, input: object = {}): Promise<Result> {
+  return (await perform(desk, ACTOR, action, input)).result as Result;
+}
+
+async function listKeys(desk: Desk, state: string): Promise<string[]> {
+  const { deadLetters } = await act<{ deadLetters: { key: string }[] }>(desk, 'dead-letters list', { state });
+  return deadLetters.map(({ key }) => key).toSorted();
+}
+
+export const deskScenario: Scenario<Stores> = {
+  name: 'desk',
+  outcome:
+    'an interrupted plan resumes, a draft can be applied, and dead letters and the audit log are readable',
+
+  write: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      const reject = deadLettering(run.publisher, topic('dead'));
+      for (const id of ['a', 'b', 'c']) {
+        const error = new PermanentError(id === 'c' ? 'NO_STOCK' : 'SPAM', 'The order was rejected.');
+        await reject(async () => deadLetter(error))(
+          message(run, `order ${id}`, { dedupId: id }),
+          run.context(),
+        );
+      }
+      for (const [index, { data, attributes }] of run.publisher.published.entries()) {
+        const letter = { ...message(run, String(index), attributes), data: Buffer.from(data) };
+        assert.deepEqual(await keepDeadLetters(desk)(letter, run.context()), ack());
+      }
+      await act(desk, 'dead-letters discard', { error: 'NO_STOCK' });
+      const { id } = await act<{ id: string }>(desk, 'dead-letters discard', { error: 'SPAM' });
+
+      // The process stops after it has discarded the first dead letter, while it holds the plan's lease.
+      const stopped = Promise.withResolvers<void>();
+      let discarded = 0;
+      const commit: Desk['records']['commit'] = async (writes) => {
+        if (writes.some(({ collection }) => collection === 'dead-letters')) discarded += 1;
+        if (discarded < 2) return desk.records.commit(writes);
+        stopped.resolve();
+        return new Promise(() => {});
+      };
+      // The stopped clock keeps the first rounds from ending early on a slow machine.
+      const clock = { ...desk.clock, monotonic: () => 0 };
+      const dying = { ...desk, clock, records: { ...desk.records, commit } };
+      await Promise.race([stopped.promise, act(dying, 'plans apply', { id, reason: 'Spam' })]);
+      assert.equal((await listKeys(desk, 'discarded')).length, 1);
+    }),
+
+  resume: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      const audit = await act<{ records: object[] }>(desk, 'audit');
+      assert.partialDeepStrictEqual(audit.records, [{ actor: ACTOR.name, action: 'plans apply' }]);
+
+      assert.partialDeepStrictEqual(await sweepPlans(desk, run.context()), { due: 1, done: 1, failed: 0 });
+      assert.deepEqual(await listKeys(desk, 'discarded'), ['a', 'b']);
+
+      const { deadLetters } = await act<{ deadLetters: { id: string }[] }>(desk, 'dead-letters list', {
+        key: 'c',
+      });
+      const { download } = await perform(desk, ACTOR, 'dead-letters data', { id: deadLetters[0]?.id });
+      assert.equal(download && textOf({ data: download.bytes }), 'order c');
+
+      const { plans } = await act<{ plans: { id: string; state: string }[] }>(desk, 'plans list');
+      assert.deepEqual(plans.map(({ state }) => state).toSorted(), ['done', 'draft']);
+      await act(desk, 'plans apply', {
+        id: plans.find(({ state }) => state === 'draft')?.id,
+        reason: 'Sold out',
+      });
+      await sweepPlans(desk, run.context());
+      assert.deepEqual(await listKeys(desk, 'discarded'), ['a', 'b', 'c']);
+    }),
+};

@@ -1,0 +1,179 @@
+import assert from 'node:assert/strict';
+import { ack, type Handler, type OutgoingMessage } from 'pubsub-guarantees';
+import { inbox } from 'pubsub-guarantees/dedup';
+import {
+  correlated,
+  defineSaga,
+  done,
+  orchestrator,
+  outsideParticipant,
+  participant,
+  refused,
+  sagas,
+  sagaTraces,
+  sweepSagas,
+  undone,
+} from 'pubsub-guarantees/sagas';
+import { event, message, type Run, type Scenario, type TransactionalStores, topic } from '../scenario.ts';
+
+const SAGAS = topic('sagas');
+
+const defineOrder = () =>
+  defineSaga<{ total: number }>('order', { version: 1, deadline: '1d' })
+    .compensable('reserve', { topic: topic('stock'), do: (data) => data, undo: (_data, reply) => reply })
+    .pivot('charge', { topic: topic('payments'), do: (data) => data });
+
+/** Returns a function that delivers a message to the orchestrator or to a participant. */
+function connect<Tx>(
+  stores: TransactionalStores<Tx>,
+  run: Run,
+  effects: string[],
+  hang?: () => Promise<never>,
+) {
+  const { clock, publisher } = run;
+  const transactional = inbox(stores.inbox, { clock, publisher });
+  const stock = participant(stores.steps, {
+    replyTo: [SAGAS],
+    steps: {
+      reserve: {
+        async do(_body, { saga }) {
+          effects.push(`reserve ${saga.id}`);
+          return done({ shelf: 7 });
+        },
+        async undo(body, { saga }) {
+          effects.push(`release ${saga.id} ${JSON.stringify(body)}`);
+          return undone();
+        },
+      },
+    },
+  });
+  const payments = outsideParticipant(stores.steps, {
+    replyTo: [SAGAS],
+    steps: {
+      charge: {
+        async call(body, { saga }) {
+          await hang?.();
+          effects.push(`charge ${saga.id} ${JSON.stringify(body)}`);
+          return saga.id === 'declined' ? refused('DECLINED') : done();
+        },
+      },
+    },
+  });
+  const handlers: Readonly<Record<string, Handler>> = {
+    sagas: transactional(orchestrator(stores.sagas, [defineOrder()], { topic: SAGAS })),
+    stock: transactional(stock),
+    payments,
+  };
+  return async (sent: OutgoingMessage): Promise<void> => {
+    const consumer = sent.topic.split('/').at(-1) ?? '';
+    const delivered = { ...message(run, '1', sent.attributes), data: Buffer.from(sent.data) };
+    const outcome = await handlers[consumer]?.(delivered, run.context(consumer));
+    assert(outcome?.kind === 'ack', `${consumer} returned ${JSON.stringify(outcome)}`);
+    if (consumer === 'payments') for (const reply of outcome.publish ?? []) await publisher.publish(reply);
+  };
+}
+
+const isTimer = ({ attributes }: OutgoingMessage): boolean => attributes['deliverAt'] !== undefined;
+
+export function sagasScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
+  return {
+    name: 'sagas',
+    outcome: 'open sagas complete or compensate, and no recorded step runs again',
+
+    async write(stores, run) {
+      const deliver = connect(stores, run, []);
+      /** Delivers the first `count` messages of a new saga, and returns the next message. */
+      async function start(id: string, count: number): Promise<OutgoingMessage> {
+        let next = defineOrder().start(id, { total: 5 }, { topic: SAGAS });
+        await run.publisher.publish(next);
+        for (let delivered = 0; delivered < count; delivered += 1) {
+          await deliver(next);
+          next = run.publisher.published.findLast((sent) => !isTimer(sent)) ?? next;
+        }
+        return next;
+      }
+      await start('completed', 5);
+      await start('reply-lost', 2);
+      await start('declined', 3);
+      const charge = await start('charging', 3);
+      await run.interrupt((hang) => connect(stores, run, [], hang)(charge));
+    },
+
+    async resume(stores, run, { messages }) {
+      const { clock, publisher } = run;
+      const effects: string[] = [];
+      const deliver = connect(stores, run, effects);
+      let position = 0;
+      async function drain(): Promise<void> {
+        for (; position < Math.min(publisher.published.length, 100); position += 1) {
+          const sent = publisher.published[position];
+          if (sent !== undefined && !isTimer(sent)) await deliver(sent);
+        }
+      }
+      // Pub/Sub redelivers all messages but those of one saga, which only the sweep can find.
+      for (const sent of messages) {
+        if (!isTimer(sent) && sent.attributes['sagaId'] !== 'reply-lost') await deliver(sent);
+      }
+      await drain();
+      const swept = await sweepSagas(stores.sagas, publisher, { topic: SAGAS, clock })(run.context('sagas'));
+      assert.equal(swept.done, 1);
+      await drain();
+
+      assert.deepEqual(effects, [
+        'charge declined {"total":5}',
+        'charge charging {"total":5}',
+        'release declined {"shelf":7}',
+        'charge reply-lost {"total":5}',
+      ]);
+      const listed = await sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher, clock }).list();
+      assert.deepEqual(Object.fromEntries(listed.sagas.map(({ id, state }) => [id, state])), {
+        completed: 'completed',
+        'reply-lost': 'completed',
+        declined: 'compensated',
+        charging: 'completed',
+      });
+    },
+  };
+}
+
+export function tracesScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
+  const traced = (stores: TransactionalStores<Tx>, { clock, publisher }: Run, states: string[]): Handler =>
+    inbox(stores.inbox, { clock, publisher })(
+      correlated({ traces: stores.traces, records: stores.steps })(async ({ id }, { correlation }) => {
+        const step = await correlation.step('reserve');
+        states.push(step.state);
+        step.done();
+        if (id === 'last') correlation.end('completed');
+        return ack('handled', id === 'first' ? [event('reserved')] : []);
+      }),
+    );
+
+  return {
+    name: 'traces',
+    outcome: 'an open choreography is listed, remembers its step and ends',
+
+    async write(stores, run) {
+      const handle = traced(stores, run, []);
+      await handle(message(run, 'first', { correlationId: 'open' }), run.context());
+      await handle(message(run, 'last', { correlationId: 'ended' }), run.context());
+    },
+
+    async resume(stores, run, { messages: [reserved] }) {
+      const traces = sagaTraces(stores.traces);
+      const listOpen = async () =>
+        (await traces.open({ olderThan: '1m' })).open.map((one) => one.correlationId);
+      assert.deepEqual(await listOpen(), ['open']);
+      assert.equal((await traces.of('ended'))?.end, 'completed');
+
+      const states: string[] = [];
+      const last = message(run, 'last', reserved?.attributes);
+      assert.deepEqual((await traced(stores, run, states)(last, run.context())).kind, 'ack');
+      assert.deepEqual(states, ['done']);
+      assert.deepEqual(await listOpen(), []);
+      assert.partialDeepStrictEqual(await traces.of('open'), {
+        end: 'completed',
+        messages: [{ sent: [topic('events')], caused: [{ outcome: 'handled' }] }],
+      });
+    },
+  };
+}

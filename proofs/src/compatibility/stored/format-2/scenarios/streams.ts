@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import type { Firestore } from '@google-cloud/firestore';
+import { ack, deadLetter, type Handler, PermanentError, retry, TransientError } from 'pubsub-guarantees';
+import { type OrderedDelivery, orderedDelivery, readWake, wakeTasks } from 'pubsub-guarantees/order';
+import { firestoreCounters, firestoreStreams } from 'pubsub-guarantees/order/firestore';
+import { sequencer } from 'pubsub-guarantees/sequence';
+import { CONSUMER, collectInto, event, message, type Run, type Scenario, SOURCE } from '../scenario.ts';
+
+type Stores = Readonly<{ firestore: Firestore; advance: (milliseconds: number) => void }>;
+
+function deliver(streams: OrderedDelivery, run: Run, handler: Handler, key: string, number: number) {
+  const attributes = { sequenceKey: key, sequence: String(number), sequenceEpoch: 'epoch' };
+  return streams.middleware(handler)(message(run, `${key} ${number}`, attributes), run.context());
+}
+
+export const streamsScenario: Scenario<Stores> = {
+  name: 'streams',
+  outcome: 'held messages come out in order after a gap, a crash, a failure and a block',
+
+  async write({ firestore }, run) {
+    const { clock } = run;
+    const streams = orderedDelivery(firestoreStreams(firestore, { clock }), { clock });
+    const succeed: Handler = async () => ack();
+    for (const number of [1, 3, 4]) await deliver(streams, run, succeed, 'gap', number);
+    for (const key of ['failed', 'blocked', 'crashed']) await deliver(streams, run, succeed, key, 2);
+    const fail: Handler = async () => retry(new TransientError('DOWN', 'The service is down.'));
+    await deliver(streams, run, fail, 'failed', 1);
+    const poison: Handler = async () => deadLetter(new PermanentError('INVALID', 'The order is invalid.'));
+    await deliver(streams, run, poison, 'blocked', 1);
+    await run.interrupt((hang) => deliver(streams, run, hang, 'crashed', 1));
+    await run.interrupt((hang) => hang().catch(() => streams.stop()));
+    const wakeUps = wakeTasks(run.queue, { consumer: CONSUMER, clock });
+    await wakeUps.wake({ source: SOURCE, key: 'failed' }, clock.now() + 1_000);
+  },
+
+  async resume({ firestore, advance }, run, { tasks }) {
+    const { clock } = run;
+    const streams = orderedDelivery(firestoreStreams(firestore, { clock }), { clock });
+    const handled: string[] = [];
+    const handler = collectInto(handled);
+    try {
+      for (const [state, keys] of [
+        ['waiting', ['crashed', 'gap']],
+        ['blocked', ['blocked']],
+        ['due', ['crashed', 'failed']],
+      ] as const) {
+        const listed = await streams.list(CONSUMER, { state });
+        assert.deepEqual(listed.streams.map(({ key }) => key).toSorted(), keys);
+      }
+
+      for (const { body } of tasks) await streams.wake(handler)(readWake(body), run.context());
+      assert.deepEqual(handled.splice(0), ['failed 1', 'failed 2']);
+
+      assert.deepEqual(await deliver(streams, run, handler, 'gap', 1), ack('stale'));
+      await deliver(streams, run, handler, 'gap', 2);
+      await streams.sweep(handler)(run.context());
+      await deliver(streams, run, handler, 'crashed', 1);
+      // A crashed message runs again after a backoff.
+      advance(60_000);
+      assert.equal(await streams.resume({ consumer: CONSUMER, source: SOURCE, key: 'blocked' }), true);
+      await streams.sweep(handler)(run.context());
+    } finally {
+      await streams.stop();
+    }
+    assert.deepEqual(
+      { ...Object.groupBy(handled, (text) => text.split(' ')[0] ?? '') },
+      {
+        gap: ['gap 2', 'gap 3', 'gap 4'],
+        crashed: ['crashed 1', 'crashed 2'],
+        blocked: ['blocked 1', 'blocked 2'],
+      },
+    );
+  },
+};
+
+export const countersScenario: Scenario<Stores> = {
+  name: 'counters',
+  outcome: 'numbering continues in the same epoch',
+
+  async write({ firestore }, { clock, publisher }) {
+    const numbers = sequencer(firestoreCounters(firestore, { clock }));
+    await numbers.publishBatch(publisher, 'account', [event('first'), event('second')]);
+  },
+
+  async resume({ firestore }, { clock }, { messages: [first] }) {
+    const next = await sequencer(firestoreCounters(firestore, { clock })).next('account');
+    assert.deepEqual(next, { key: 'account', number: 3, epoch: first?.attributes['sequenceEpoch'] });
+  },
+};
