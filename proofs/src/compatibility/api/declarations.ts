@@ -1,0 +1,55 @@
+/** Rolls the public declarations of a checkout into one file of ambient modules. */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, posix, relative } from 'node:path';
+import { EMULATOR, entryPoints, LIBRARY, packageFolder } from './checkout.ts';
+
+const RELATIVE_IMPORT = /(from |import\(|import )(['"])(\.[^'"]*)\.[jt]s\2/g;
+
+/** An entry point becomes the module `RELEASE:SPECIFIER`, and a file behind it `RELEASE/PACKAGE/PATH`. */
+export function rollUpDeclarations(root: string, release: string): string {
+  const output = mkdtempSync(join(tmpdir(), 'declarations-'));
+  try {
+    return [LIBRARY, EMULATOR].map((name) => rollUpPackage(root, release, name, output)).join('');
+  } finally {
+    rmSync(output, { recursive: true });
+  }
+}
+
+function rollUpPackage(root: string, release: string, name: string, output: string): string {
+  const folder = packageFolder(root, name);
+  execFileSync(join(root, 'node_modules/.bin/tsc'), [
+    '-p',
+    folder,
+    '--noCheck',
+    '--emitDeclarationOnly',
+    '--removeComments',
+    '--rootDir',
+    folder,
+    '--outDir',
+    join(output, name),
+    '--tsBuildInfoFile',
+    join(output, `${name}.tsbuildinfo`),
+  ]);
+  const modules: string[] = [];
+  const reachable = new Set<string>();
+  for (const [specifier, source] of entryPoints(root, name)) {
+    const path = posix.join(name, relative(folder, source).replace(/\.ts$/, ''));
+    reachable.add(path);
+    modules.push(`declare module '${release}:${specifier}' {\nexport * from '${release}/${path}';\n}\n`);
+  }
+  // The loop also visits the paths that it adds.
+  for (const path of reachable) {
+    const body = readFileSync(join(output, `${path}.d.ts`), 'utf8')
+      .replaceAll(/^(export )?declare /gm, '$1')
+      .replaceAll('    ', '\t')
+      .replaceAll(RELATIVE_IMPORT, (_, keyword: string, _quote, target: string) => {
+        const imported = posix.join(posix.dirname(path), target);
+        reachable.add(imported);
+        return `${keyword}'${release}/${imported}'`;
+      });
+    modules.push(`declare module '${release}/${path}' {\n${body}}\n`);
+  }
+  return modules.join('');
+}

@@ -1,0 +1,29 @@
+/** The public surface of a checkout apart from its exports, as a list of entries. Each entry starts with its kind. */
+import { readManifest } from './checkout.ts';
+import { probeCommands, type Probed } from './commands.ts';
+import { probeRoutes } from './routes.ts';
+import { probeMetrics } from './source-names.ts';
+import { probeTerraform } from './terraform.ts';
+
+const PUBLIC_SCRIPTS = ['start', 'test', 'demo', 'pack', 'package'];
+
+/** Commands and routes cannot be listed from outside, so `candidates` names the `run` and `route` entries to try. */
+export async function probeSurface(root: string, candidates: readonly string[]): Promise<Probed> {
+  const ofKind = (kind: string): string[] =>
+    [...new Set(candidates)]
+      .filter((entry) => entry.startsWith(kind))
+      .map((entry) => entry.slice(kind.length));
+  const [commands, ...others] = await Promise.all([
+    probeCommands(root, ofKind('run ')),
+    probeRoutes(root, ofKind('route ')),
+    probeMetrics(root),
+    probeTerraform(root),
+  ]);
+  const { scripts = {} } = readManifest(root);
+  const entries = [
+    ...PUBLIC_SCRIPTS.filter((name) => name in scripts).map((name) => `script ${name}`),
+    ...commands.entries,
+    ...others.flat(),
+  ];
+  return { entries: [...new Set(entries)], errors: commands.errors };
+}
