@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type SavedStack, startStack, startToolkit } from 'pubsub-guarantees-emulator';
+import { type SavedStack, startStack, startToolkit, until } from 'pubsub-guarantees-emulator';
 import { MINUTE } from './format-1-scenario.ts';
 import { readFixture } from './format-1-state.ts';
 import { publish, pull, trafficAfter, upTo } from './format-1-traffic.ts';
@@ -29,6 +29,13 @@ async function upgraded(state: SavedStack): Promise<SavedStack> {
   }
 }
 
+function hasDrainedInputs({ pubsub }: SavedStack): boolean {
+  const { subscriptions } = pubsub as { subscriptions: { name: string; unacknowledged?: unknown[] }[] };
+  return subscriptions.every(
+    ({ name, unacknowledged }) => !name.endsWith('-in-sub') || !unacknowledged?.length,
+  );
+}
+
 test('after a kill and an upgrade, no message is lost, early or out of order', async (t) => {
   const { steps, state } = readFixture('stack.json') as { steps: number; state: SavedStack };
   const stack = await startToolkit({ state: await upgraded(state) });
@@ -37,7 +44,9 @@ test('after a kill and an upgrade, no message is lost, early or out of order', a
     stack,
     upTo(steps).map((n) => trafficAfter(n, steps)),
   );
-  for (const minutes of [1, 1, 12]) await stack.clock.advance(minutes * MINUTE);
+  // The clock stands still while `advance` waits for a push, so a push must not be waiting for a lease to expire.
+  await until(() => hasDrainedInputs(stack.save()), 'the functions acknowledge every message', 200);
+  for (const minutes of [2, 12]) await stack.clock.advance(minutes * MINUTE);
 
   assert.deepEqual(await pull(stack, 'dead-letters'), []);
   const topics = ['dedup-out', 'delay-out', 'fifo-out', 'pipeline-out'];

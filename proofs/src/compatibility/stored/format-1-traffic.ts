@@ -9,7 +9,7 @@ export const STACK_START = Date.UTC(2200, 0, 1);
 
 type Sent = Readonly<{ data: string; attributes: Attributes }>;
 /** Messages by the function that receives them. */
-export type Traffic = Readonly<Record<'dedup' | 'delay' | 'fifo' | 'pipeline', readonly Sent[]>>;
+type Traffic = Readonly<Record<'dedup' | 'delay' | 'fifo' | 'pipeline', readonly Sent[]>>;
 
 export const upTo = (size: number): number[] => Array.from({ length: size }, (_, index) => index + 1);
 
