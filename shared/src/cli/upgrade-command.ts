@@ -8,12 +8,12 @@ import { CommandLineError } from './usage.ts';
 export const UPGRADE_HELP = `Usage: pubsub-guarantees upgrade [CONSUMER=SUBSCRIPTION | CONSUMER=]... [options]
 
 Converts the Firestore documents of the first release (schedules, outbox, inbox and ordered streams) to the current
-format. Stop all functions, publishers and relays first. You can interrupt the command and run it again, but you
-cannot undo it.
+format. Stop all functions, subscribers, publishers, relays and the republisher first, unless you pass --dry-run.
+You can interrupt the command and run it again, but you cannot undo it.
 
   pubsub-guarantees upgrade orders-fifo=orders-fifo-push --project shop --dry-run
 
-Pass one pair for each consumer that has ordered streams:
+Pass one pair for each consumer that has ordered streams. A dry run without pairs lists those consumers.
 
   CONSUMER=SUBSCRIPTION           the consumer's subscription, as an ID or a full name
   CONSUMER=                       the streams span all subscriptions (consumer scope)
