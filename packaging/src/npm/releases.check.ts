@@ -26,6 +26,10 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const RELEASES = join(ROOT, 'proofs/releases');
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 
+const NODE_OPTIONS: Readonly<Record<string, string>> = {
+  '65754f7': `--import=${import.meta.resolve('./drop-start-line.ts')}`,
+};
+
 const run = promisify(execFile);
 
 // The project is inside the repository, so that Google's clients and the local stack resolve without an install.
@@ -44,9 +48,15 @@ async function installLibrary(): Promise<void> {
 }
 
 /** Resolves with the standard output. If Node exits with an error, the assertion shows all of its output. */
-async function runNode(cwd: string, args: readonly string[]): Promise<string> {
+async function runNode(release: string, args: readonly string[]): Promise<string> {
+  const cwd = join(project, release);
   // With NODE_TEST_CONTEXT, a nested test runner skips its files and exits with 0.
-  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, METADATA_SERVER_DETECTION: 'none' };
+  const env = {
+    ...process.env,
+    NODE_TEST_CONTEXT: undefined,
+    NODE_OPTIONS: NODE_OPTIONS[release],
+    METADATA_SERVER_DETECTION: 'none',
+  };
   try {
     return (await run(process.execPath, args, { cwd, env })).stdout;
   } catch (error) {
@@ -66,13 +76,13 @@ for (const release of readdirSync(RELEASES).filter((name) => /^[0-9a-f]+$/.test(
       const compilerOptions = { noEmit: true, composite: false, declaration: false, customConditions: [] };
       const config = { extends: join(ROOT, 'tsconfig.base.json'), compilerOptions };
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
-      const checked = await runNode(folder, [TSC, '--listFiles']);
+      const checked = await runNode(release, [TSC, '--listFiles']);
       assert.ok(checked.includes(join(project, 'node_modules/pubsub-guarantees/dist')), 'uses the tarball');
     });
 
     for (const file of globSync('**/*.test.ts', { cwd: folder })) {
       test(file, async (t) => {
-        const report = await runNode(folder, ['--conditions=source', '--test', '--test-reporter=tap', file]);
+        const report = await runNode(release, ['--conditions=source', '--test', '--test-reporter=tap', file]);
         const skipped = [...report.matchAll(/# SKIP (.*)/g)].map(([, reason]) => reason);
         if (skipped.length > 0) t.skip(skipped.join('; '));
         else assert.match(report, /^# pass [1-9]/m);
