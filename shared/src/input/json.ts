@@ -1,0 +1,120 @@
+/**
+ * JSON that is exact or rejected. `JSON.stringify` turns a Map into `{}` and NaN into `null`, `JSON.parse` rounds
+ * 64-bit integers, and deeply nested values overflow the stack of any recursive code that handles them later.
+ */
+
+/** Levels of arrays and objects. `JSON.stringify` and other recursive code overflow at a few thousand. */
+export const MAX_JSON_DEPTH = 1_000;
+
+/** The message gives the place and the cause. It never quotes the data, because errors are logged. */
+export class JsonError extends Error {
+  override readonly name = 'JsonError';
+}
+
+/**
+ * `JSON.stringify` that throws a JsonError instead of changing a value. The error gives the value's path, starting
+ * with `name`. As in `JSON.stringify`, `toJSON` is called (so a Date becomes a string) and undefined properties are omitted.
+ */
+export function encodeJson(value: unknown, name: string): string {
+  const holders: unknown[] = [];
+  const keys: string[] = [];
+  const reject = (problem: string): JsonError => {
+    const steps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(holders[index])));
+    return new JsonError(`${name}${steps.join('').slice(0, 200)} ${problem}`);
+  };
+  function check(this: Readonly<Record<string, unknown>>, key: string, member: unknown): unknown {
+    while (holders.length > 0 && holders.at(-1) !== this) holders.pop();
+    keys.length = holders.length;
+    keys.push(key);
+    if (member === undefined && holders.length > 0 && !Array.isArray(this)) return undefined;
+    const kind = member === null && this[key] instanceof Date ? 'an invalid Date' : unsupportedKind(member);
+    if (kind !== undefined) throw reject(`is ${kind}, which JSON cannot represent`);
+    if (typeof member !== 'object' || member === null) return member;
+    if (holders.includes(member)) throw reject('is a circular reference, which JSON cannot represent');
+    if (holders.push(member) > MAX_JSON_DEPTH) throw tooDeep(name, MAX_JSON_DEPTH);
+    return member;
+  }
+  try {
+    return JSON.stringify(value, check);
+  } catch (cause) {
+    if (cause instanceof JsonError) throw cause;
+    throw new JsonError(`${name} cannot be converted to JSON: ${String(cause)}`, { cause });
+  }
+}
+
+function pathStep(key: string, isIndex: boolean): string {
+  if (isIndex) return `[${key}]`;
+  return /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
+}
+
+function unsupportedKind(value: unknown): string | undefined {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return undefined;
+  if (value === undefined) return 'undefined';
+  if (typeof value === 'number' || value instanceof Number) {
+    return Number.isFinite(Number(value)) ? undefined : String(value);
+  }
+  if (typeof value !== 'object') return `a ${typeof value}`;
+  if (Array.isArray(value) || value instanceof String || value instanceof Boolean) return undefined;
+  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (tag === 'Object' && !(Symbol.iterator in value)) return undefined;
+  // Built-in classes keep their content in internal slots, which JSON.stringify does not read.
+  const isBuiltIn = /^(?:Error|Promise|(?:Weak)?(?:Map|Set))$/.test(tag) || ArrayBuffer.isView(value);
+  if (!isBuiltIn && Object.keys(value).length > 0) return undefined;
+  return tag === 'Object' ? 'an iterable' : `${/^[AEIO]/.test(tag) ? 'an' : 'a'} ${tag}`;
+}
+
+const tooDeep = (name: string, maxDepth: number): JsonError =>
+  new JsonError(`${name} is nested more than ${maxDepth} levels deep`);
+
+const [QUOTE, BACKSLASH, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('"\\[]{}');
+
+/** Throws a JsonError if JSON text, or its UTF-8 bytes, nests too deeply. It takes one pass and allocates nothing. */
+export function checkJsonDepth(json: string | Uint8Array, name: string, maxDepth = MAX_JSON_DEPTH): void {
+  for (let at = 0, depth = 0, inString = false; at < json.length; at += 1) {
+    const code = typeof json === 'string' ? json.charCodeAt(at) : json[at];
+    if (code === QUOTE) inString = !inString;
+    else if (inString) at += code === BACKSLASH ? 1 : 0;
+    else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth -= 1;
+    else if ((code === OPEN_ARRAY || code === OPEN_OBJECT) && ++depth > maxDepth)
+      throw tooDeep(name, maxDepth);
+  }
+}
+
+/** Whether `literal` is an integer that reads back with other digits after it has become a JavaScript number. */
+export function isRoundedInteger(literal: string): boolean {
+  const digits = /^(-?\d{16,})(?:\.0+)?$/.exec(literal)?.[1];
+  return digits !== undefined && String(Number(digits)) !== digits;
+}
+
+/** Text without a match has no number that `JSON.parse` changes, and needs no reviver. */
+const LARGE_NUMBER = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/;
+
+/**
+ * `JSON.parse` for input. Throws a JsonError for invalid UTF-8, invalid JSON, too much nesting, and a number that
+ * overflows. An integer that a number would round is rejected too, unless `onLargeInteger` converts its digits.
+ */
+export function decodeJson(
+  json: string | Uint8Array,
+  name: string,
+  onLargeInteger?: (digits: string) => unknown,
+): unknown {
+  checkJsonDepth(json, name);
+  function revive(key: string, value: unknown, context?: Readonly<{ source?: string }>): unknown {
+    if (typeof value !== 'number') return value;
+    const where = key === '' ? '' : ` at ${JSON.stringify(key.slice(0, 60))}`;
+    if (!Number.isFinite(value)) throw new JsonError(`${name} has a number${where} that is too large`);
+    const literal = context?.source ?? '';
+    if (!isRoundedInteger(literal)) return value;
+    if (onLargeInteger !== undefined) return onLargeInteger(literal.replace(/\.0+$/, ''));
+    throw new JsonError(
+      `${name} has an integer${where} beyond 2^53, which would be rounded. Write it as a string`,
+    );
+  }
+  try {
+    const text = typeof json === 'string' ? json : new TextDecoder('utf-8', { fatal: true }).decode(json);
+    return LARGE_NUMBER.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
+  } catch (cause) {
+    if (cause instanceof JsonError) throw cause;
+    throw new JsonError(`${name} is not ${cause instanceof SyntaxError ? 'valid JSON' : 'UTF-8'}`, { cause });
+  }
+}
