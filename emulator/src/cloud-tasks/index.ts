@@ -65,8 +65,8 @@ export type CloudTasksOptions = Readonly<{
    */
   maxTaskBytes?: number;
   /**
-   * How long the name of a task that is done or deleted cannot be used again: 0 to 4 hours, in milliseconds.
-   * Default one hour (API reference, CreateTaskRequest.task: "~1hour"); other pages of Google's say up to four.
+   * How long the name of a task that is done or deleted cannot be used again: 0 to 24 hours, in milliseconds.
+   * Default: one hour. Cloud Tasks can take up to 24 hours to release a name.
    */
   rememberTaskNamesForMs?: number;
   /** The same for a deleted queue. Default 7 days (API reference, DeleteQueue). */
@@ -116,7 +116,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     'rememberTaskNamesForMs',
     options.rememberTaskNamesForMs ?? HOUR_MS,
     0,
-    4 * HOUR_MS,
+    24 * HOUR_MS,
   );
   const queueNamesMs = inRange(
     'rememberQueueNamesForMs',

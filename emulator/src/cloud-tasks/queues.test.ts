@@ -197,7 +197,8 @@ test('purging deletes all tasks, remembers their names and notes the time', asyn
 
 test('refuses options out of their range and names a port that is taken', async () => {
   const clock = manualClock(START_MS);
-  await assert.rejects(startCloudTasks({ clock, rememberTaskNamesForMs: 4 * HOUR_MS + 1 }), RangeError);
+  await (await startCloudTasks({ clock, rememberTaskNamesForMs: 24 * HOUR_MS })).close();
+  await assert.rejects(startCloudTasks({ clock, rememberTaskNamesForMs: 24 * HOUR_MS + 1 }), RangeError);
   await assert.rejects(startCloudTasks({ clock, maxTaskBytes: 0 }), RangeError);
   await assert.rejects(
     startCloudTasks({ clock, port: fixture.tasks.port }),

@@ -30,6 +30,8 @@ export type HeldPorts = Readonly<{
   faults: Faults | undefined;
   /** Whether pushes also go to addresses that are not this machine's own. */
   remoteTargets: boolean;
+  /** Whether a nack of a push pauses the whole subscription. */
+  pushBackoff: boolean;
   topics: Readonly<{ has(name: string): boolean }>;
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
   topicRetentionMs: (topic: string) => number;
@@ -82,7 +84,7 @@ export function holdSubscription(ports: HeldPorts, config: Subscription, nextAck
 }
 
 /** Starts, changes or ends the push, as the subscription is configured now. */
-export function setPush({ log, identity, faults, remoteTargets }: HeldPorts, state: Held): void {
+export function setPush({ log, identity, faults, remoteTargets, pushBackoff }: HeldPorts, state: Held): void {
   const { clock, config, delivery, expiration } = state;
   state.push?.stop();
   const { detached } = state.current;
@@ -91,7 +93,7 @@ export function setPush({ log, identity, faults, remoteTargets }: HeldPorts, sta
     pushConfig === null
       ? undefined
       : startPush(
-          { clock, log, identity, faults, remoteTargets, delivery, pushed: expiration.used },
+          { clock, log, identity, faults, remoteTargets, pushBackoff, delivery, pushed: expiration.used },
           config,
           pushConfig,
         );

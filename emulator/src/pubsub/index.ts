@@ -47,6 +47,8 @@ export type PubsubOptions = Readonly<{
   caller?: CallerNow;
   /** Pushes also go to addresses that are not this machine's own. Default: false, and such a push fails. */
   remoteTargets?: boolean;
+  /** A nack of a push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
+  pushBackoff?: boolean;
 }>;
 
 type PubsubStats = Readonly<{
@@ -103,9 +105,10 @@ export async function startPubsub({
   faults,
   caller,
   remoteTargets = false,
+  pushBackoff = false,
 }: PubsubOptions = {}): Promise<RunningPubsub> {
   const { publisher, subscriber, schemaService, iamPolicy } = pubsubServiceDefinitions();
-  const registry = createRegistry({ clock, log, identity, faults, remoteTargets });
+  const registry = createRegistry({ clock, log, identity, faults, remoteTargets, pushBackoff });
   const { policies, resource } = registry;
   const iam: IamPorts = { policies, resource, caller: caller ?? (() => undefined) };
   const disturb = faults && rpcFaults(faults, 'pubsub', skipDropAck(registry.find));

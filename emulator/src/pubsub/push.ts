@@ -16,6 +16,7 @@ import { remoteTarget } from '../loopback.ts';
 import { sendingAgents } from '../sending-agents.ts';
 import type { Delivery } from './delivery.ts';
 import type { Consumer, Lease } from './lease.ts';
+import { createPushBackoff } from './push-backoff.ts';
 import { pushRequest, type PushRequest } from './push-request.ts';
 import { pushToken } from './push-token.ts';
 import type { PushConfig, Subscription } from './wire.ts';
@@ -46,6 +47,8 @@ export type PushPorts = Readonly<{
   faults: Faults | undefined;
   /** Whether the endpoint may be on another machine. */
   remoteTargets: boolean;
+  /** Whether a nack pauses the whole subscription. */
+  pushBackoff: boolean;
 }>;
 
 export function startPush(ports: PushPorts, subscription: () => Subscription, config: PushConfig): Push {
@@ -64,6 +67,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
     broken: (why) => ({ success: false, why }),
     copyLimitMs: () => subscription().ackDeadlineSeconds * 1000,
   });
+  const backoff = ports.pushBackoff ? createPushBackoff(clock, () => delivery.dispatch()) : undefined;
   let window = MAX_IN_FLIGHT;
   let failuresInARow = 0;
   let pause: Cancel | undefined;
@@ -79,6 +83,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   const failed = (lease: Lease, why: string): void => {
     log(`push of ${lease.entry.message.messageId} to ${config.pushEndpoint} failed: ${why}`);
     failuresInARow += 1;
+    if (!stopped) backoff?.recordNack();
     window = Math.max(1, Math.floor(window * 0.75));
     if (failuresInARow < DOWN_AFTER || stopped) return;
     pause ??= clock.after(DOWN_GAP_MS, () => {
@@ -117,7 +122,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
     kind: 'push',
     ackDeadlineSeconds: () => subscription().ackDeadlineSeconds,
     room: () =>
-      pause === undefined && inFlight.size < window
+      pause === undefined && backoff?.isPaused() !== true && inFlight.size < window
         ? {
             messages: window - inFlight.size,
             bytes: Infinity,
@@ -138,6 +143,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   };
   const stop = (): void => {
     stopped = true;
+    backoff?.cancel();
     pause?.();
     pause = undefined;
     delivery.leave(consumer);

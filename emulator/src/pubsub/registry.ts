@@ -88,7 +88,7 @@ type Published = Readonly<{ messageIds: readonly string[]; deliver(): void }>;
 type TopicState = { topic: Topic; readonly subscriptions: Set<Held>; readonly log: Retained };
 
 type Settings = Pick<HeldPorts, 'clock'> &
-  Partial<Pick<HeldPorts, 'log' | 'identity' | 'faults' | 'remoteTargets'>>;
+  Partial<Pick<HeldPorts, 'log' | 'identity' | 'faults' | 'remoteTargets' | 'pushBackoff'>>;
 
 export function createRegistry({
   clock,
@@ -96,6 +96,7 @@ export function createRegistry({
   identity,
   faults,
   remoteTargets = false,
+  pushBackoff = false,
 }: Settings): Registry {
   const topics = new Map<string, TopicState>();
   const snapshots = createSnapshots(clock.now);
@@ -159,6 +160,7 @@ export function createRegistry({
     identity,
     faults,
     remoteTargets,
+    pushBackoff,
     topics,
     publish,
     topicRetentionMs,

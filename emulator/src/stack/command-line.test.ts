@@ -97,6 +97,7 @@ test('single ports win over the base, and 0 is any that is free', () => {
       ports: { tasks: 0 },
       official: false,
       remoteTargets: false,
+      pushBackoff: false,
       indexes: {},
       services: ['tasks'],
     },

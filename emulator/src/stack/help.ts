@@ -15,6 +15,7 @@ const COMMON = `
   --indexes MODE         composite indexes that Firestore would need: warn (default), enforce or off
   --index-file FILE      a firestore.indexes.json: the indexes that are defined
   --remote-targets       let pushes, tasks and triggers go to addresses that are not this machine's own
+  --push-backoff         pause a whole push subscription after a nack, as Pub/Sub does
   --official             Google's own Pub/Sub and Firestore emulators, where they are installed
   --external             those that PUBSUB_EMULATOR_HOST and FIRESTORE_EMULATOR_HOST name
   --write-env FILE       write the variables there when ready; removed at the end

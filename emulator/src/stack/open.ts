@@ -120,6 +120,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
         // What the stack itself creates is the project's owner's.
         caller: caller === undefined ? undefined : () => (isReady ? caller : undefined),
         remoteTargets: options.remoteTargets ?? false,
+        pushBackoff: options.pushBackoff ?? false,
         official,
         external,
       },

@@ -53,6 +53,8 @@ export type ServerSettings = Readonly<{
   caller: CallerNow | undefined;
   /** Whether pushes, tasks and events may go to other machines. */
   remoteTargets: boolean;
+  /** Whether a nack of a push pauses the whole subscription. */
+  pushBackoff: boolean;
   /** Google's emulators instead of this package's. */
   official: boolean;
   /** `host:port` of emulators that run already. */
@@ -98,6 +100,7 @@ async function startOwnPubsub(settings: ServerSettings, closers: Closers): Promi
       identity,
       faults,
       remoteTargets,
+      pushBackoff: settings.pushBackoff,
       log: (line) => log(`[pubsub] ${line}`),
     }),
   );

@@ -44,6 +44,8 @@ export type StackOptions<S extends Service = Service> = Readonly<{
    * that nothing that reaches the stack can make it send requests elsewhere.
    */
   remoteTargets?: boolean;
+  /** A nack of a push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
+  pushBackoff?: boolean;
   /**
    * Google's own Pub/Sub and Firestore emulators in place of this package's. Then the clock cannot be moved, faults are
    * for Cloud Tasks alone, and nothing can be saved, loaded or reset. Default: false.

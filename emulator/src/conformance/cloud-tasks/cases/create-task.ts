@@ -99,7 +99,7 @@ export const taskNameCases: readonly TasksCase[] = [
     await world.call('PurgeQueue', { name: world.queue });
     await refused(waiting(world, 't'), 'ALREADY_EXISTS', EXISTS);
   }),
-  // Other pages say up to four hours; the quotas page and the protos say about one, which is this server's default.
+  // Other pages say up to 24 hours; the quotas page and the protos say about one, which is this server's default.
   of('frees the name of a task about an hour after it was executed or deleted', QUOTAS, async (world) => {
     await openQueue(world);
     await waiting(world, 't');

@@ -1,0 +1,41 @@
+/**
+ * A model of Pub/Sub's push backoff, which pauses a whole subscription after a nack.
+ *
+ * Google documents two points and no formula (https://cloud.google.com/pubsub/docs/push#push_backoff). One nack a
+ * second gives a delivery about every 500 ms, and five give one every 30 to 60 s. This model passes through both: each
+ * further nack within a second triples the pause.
+ */
+import type { Cancel, Clock } from '../clock.ts';
+
+const WINDOW_MS = 1_000;
+const FIRST_PAUSE_MS = 500;
+const MAX_PAUSE_MS = 60_000;
+/** This many nacks within the window reach the longest pause. */
+const MAX_COUNTED_NACKS = 6;
+
+export type PushBackoff = Readonly<{ recordNack(): void; isPaused(): boolean; cancel(): void }>;
+
+/** `resume` is called when a pause ends. */
+export function createPushBackoff(clock: Clock, resume: () => void): PushBackoff {
+  let nackTimes: readonly number[] = [];
+  let pause: Readonly<{ endMs: number; cancel: Cancel }> | undefined;
+  return {
+    recordNack() {
+      const now = clock.now();
+      nackTimes = [...nackTimes.filter((time) => time > now - WINDOW_MS), now].slice(-MAX_COUNTED_NACKS);
+      const pauseMs = Math.min(FIRST_PAUSE_MS * 3 ** (nackTimes.length - 1), MAX_PAUSE_MS);
+      if (pause !== undefined && pause.endMs >= now + pauseMs) return;
+      pause?.cancel();
+      const cancel = clock.after(pauseMs, () => {
+        pause = undefined;
+        resume();
+      });
+      pause = { endMs: now + pauseMs, cancel };
+    },
+    isPaused: () => pause !== undefined,
+    cancel() {
+      pause?.cancel();
+      pause = undefined;
+    },
+  };
+}
