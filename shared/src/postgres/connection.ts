@@ -8,7 +8,11 @@
 import { withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../clock.ts';
 import { storeUnavailable, TransientError } from '../errors.ts';
+import { backendReaper, tagStatement } from './abandoned.ts';
+import { beginOn, type Transaction, type TransactionLimits } from './begin.ts';
 import { isTooSlow, isUnknown, translate } from './errors.ts';
+import { destroySocket, preparePool } from './pool.ts';
+import { checkParameters } from './text.ts';
 
 export type PostgresRow = Readonly<Record<string, unknown>>;
 
@@ -47,6 +51,8 @@ export type Connection = Readonly<{
    * the statement: a connection that broke (`STORE_UNAVAILABLE`), and others in the way (`TRANSACTION_CONTENTION`).
    */
   own: PostgresQueries;
+  /** Like `own`, but the connection is destroyed if a statement takes longer than `limitMs`. */
+  ownWithin(limitMs: number): PostgresQueries;
   /** A statement waits for its answer. */
   isBusy(): boolean;
   /** `destroy` after an unknown outcome, or in the middle of a transaction. */
@@ -58,6 +64,8 @@ export type Connections = Readonly<{
   query: Statement;
   /** For several calls that belong together. */
   take(): Promise<Connection>;
+  /** Opens a transaction at READ COMMITTED on a connection of its own. */
+  begin(limits: TransactionLimits): Promise<Transaction>;
   /** One connection that is kept as long as it is used every second, so that no other user of the pool can have it. */
   kept: Statement;
   /** The connection of `kept` stays out of the pool until `signal` is aborted, however seldom it is used. */
@@ -70,53 +78,58 @@ const ignore = (): void => {};
 const KEPT_MS = 1_500;
 const FAIL_TRANSACTION = `do $$ begin raise exception 'the client could not send a statement'; end $$`;
 
-const guardedPools = new WeakSet<PostgresPool>();
-
-/**
- * Node ends the process for an `error` event without a listener. The pool emits one for an idle connection that the server
- * closed. A new client emits one before `connect()` has resolved, where the server's last word comes with its greeting.
- */
-function survive(pool: PostgresPool): void {
-  if (guardedPools.has(pool)) return;
-  guardedPools.add(pool);
-  pool.on?.('error', ignore);
-  pool.on?.('connect', (client) => (client as PostgresClient).on?.('error', ignore));
-}
-
 export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number): Connections {
-  survive(pool);
-  const within = async <Value>(what: string, work: () => Promise<Value>): Promise<Value> => {
-    const late = (): Error => storeUnavailable(`Postgres: no answer to ${what} within ${limitMs} ms`);
+  preparePool(pool);
+  const timeout = (what: string, ms: number): Error =>
+    storeUnavailable(`Postgres: no answer to ${what} within ${ms} ms`);
+
+  const connect = async (): Promise<PostgresClient> => {
+    const connecting = pool.connect();
     try {
-      return await withTimeLimit(clock, limitMs, work, late);
+      return await withTimeLimit(
+        clock,
+        limitMs,
+        () => connecting,
+        () => timeout('connect', limitMs),
+      );
     } catch (error) {
-      throw translate(what, error);
+      // A connection that arrives late goes back to the pool.
+      connecting.then((late) => late.release(), ignore);
+      throw translate('connect', error);
     }
   };
 
   const take = async (): Promise<Connection> => {
-    const connecting = pool.connect();
-    const client = await within('connect', () => connecting).catch((error: unknown) => {
-      // It may come after all, and belongs to the pool then.
-      connecting.then((late) => late.release(), ignore);
-      throw error;
-    });
+    const client = await connect();
     client.on?.('error', ignore);
+    // A connection has one statement at a time, also where a caller does not wait for each.
+    let last: Promise<unknown> = Promise.resolve();
+    let open = 0;
     let isOver = false;
     const release = (destroy = false): void => {
       if (isOver) return;
       isOver = true;
       client.off?.('error', ignore);
       client.release(destroy);
+      if (!destroy) return;
+      destroySocket(client);
+      if (open > 0) reaper.abandon(client);
     };
-    // A connection has one statement at a time, also where a caller does not wait for each.
-    let last: Promise<unknown> = Promise.resolve();
-    let open = 0;
-    const inTurn = <Value>(work: () => Promise<Value>): Promise<Value> => {
+    /** The limit includes the wait behind earlier statements. */
+    const inTurn = <Value>(what: string, ms: number, work: () => Promise<Value>): Promise<Value> => {
       open += 1;
-      const mine = last.then(work);
-      last = mine.catch(ignore).finally(() => (open -= 1));
-      return mine;
+      const mine = last
+        .then(() => {
+          if (isOver) throw storeUnavailable(`Postgres: ${what}: the connection is closed`);
+          return work();
+        })
+        .finally(() => (open -= 1));
+      last = mine.catch(ignore);
+      const late = (): Error => {
+        release(true);
+        return timeout(what, ms);
+      };
+      return ms === Infinity ? mine : withTimeLimit(clock, ms, () => mine, late);
     };
     /** A failure that the server has not seen fails the transaction too, or a caller that swallows it would commit the rest. */
     const ownStatement: PostgresQueries['query'] = async (text, values) => {
@@ -135,17 +148,26 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
         throw known instanceof TransientError && known.code !== 'STORE_REFUSED' ? known : error;
       }
     };
+    const ownWithin = (ms: number): PostgresQueries => ({
+      query: (text, values) => inTurn('a statement', ms, () => ownStatement(text, values)),
+    });
     return {
       release,
       isBusy: () => open > 0,
-      own: { query: (text, values) => inTurn(() => ownStatement(text, values)) },
+      own: ownWithin(Infinity),
+      ownWithin,
       async query(what, text, values = []) {
+        checkParameters(what, values);
         try {
-          // The limit includes the wait behind a statement that a caller has not waited for.
-          return (await within(what, () => inTurn(() => client.query(text, [...values])))).rows;
+          const { rows } = await inTurn(what, limitMs, () =>
+            client.query(tagStatement(client, text), [...values]),
+          );
+          reaper.retry();
+          return rows;
         } catch (error) {
-          if (isUnknown(error)) release(true);
-          throw error;
+          const known = translate(what, error);
+          if (isUnknown(known)) release(true);
+          throw known;
         }
       },
     };
@@ -159,6 +181,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
       connection.release();
     }
   };
+  const reaper = backendReaper((text, values) => query('a cleanup', text, values), limitMs, isUnknown);
 
   let held: Connection | undefined;
   let last: Promise<unknown> = Promise.resolve();
@@ -191,7 +214,13 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     return mine;
   };
 
-  return { query, take, kept, keepUntil: (signal) => void keepers.add(signal) };
+  return {
+    query,
+    take,
+    kept,
+    begin: async (limits) => beginOn(pool, await take(), limitMs, limits),
+    keepUntil: (signal) => void keepers.add(signal),
+  };
 }
 
 /** A column that is a JSON text: whatever types the client is set to make, of a text it makes none. */

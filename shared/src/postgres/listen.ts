@@ -5,9 +5,12 @@
  * LISTEN belongs to a session, so a pooler in transaction mode cannot carry it: the connection goes to the server itself.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { unlessAborted, withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, sleep } from '../clock.ts';
-import { ConfigError, textOf } from '../errors.ts';
+import { ConfigError, storeUnavailable, textOf } from '../errors.ts';
 import type { Log } from '../log.ts';
+import { quote } from './names.ts';
+import { destroySocket, HANDSHAKE_TIMEOUT_MS } from './pool.ts';
 
 /** A connection that is not a pool's: `new Client(options)` of `pg`. */
 export type ListeningClient = Readonly<{
@@ -19,6 +22,10 @@ export type ListeningClient = Readonly<{
 }>;
 
 const PAUSES: Growth = { minMs: 200, maxMs: 30_000 };
+/** A listener sends nothing by itself, so only a probe reveals a silent connection. */
+const PROBE_INTERVAL_MS = 15_000;
+/** Keeps a worker's shutdown short if the server does not confirm the close. */
+const CLOSE_TIMEOUT_MS = 1_000;
 
 export type ListenPorts = Readonly<{
   open: () => ListeningClient;
@@ -37,31 +44,44 @@ export async function listening(
   notified: (payload?: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
+  const within = (ms: number, call: () => Promise<unknown>): Promise<unknown> =>
+    withTimeLimit(clock, ms, call, () => storeUnavailable(`Postgres: no response within ${ms} ms`));
   let failures = 0;
   while (!signal.aborted) {
     const client = open();
     if (typeof client?.connect !== 'function') {
       throw new ConfigError('INVALID_OPTION', 'listen answers no client; accepted: new Client() of pg');
     }
-    const broken = new Promise<void>((resolve) => {
-      client.on('error', () => resolve());
-      client.on('end', () => resolve());
-      signal.addEventListener('abort', () => resolve(), { once: true });
-    });
+    const broken = new AbortController();
+    const breakOff = (): void => broken.abort();
+    client.on('error', breakOff);
+    client.on('end', breakOff);
+    signal.addEventListener('abort', breakOff);
+    const call = (work: () => Promise<unknown>): Promise<unknown> =>
+      within(HANDSHAKE_TIMEOUT_MS, () => unlessAborted(signal, work));
+    // Repeating LISTEN has no effect, so it doubles as the probe.
+    const listen = (): Promise<unknown> => call(() => client.query(`listen ${quote(channel)}`));
     try {
       client.on('notification', ({ payload }) => notified(payload));
-      await client.connect();
-      await client.query(`listen "${channel}"`);
+      await call(() => client.connect());
+      await listen();
       failures = 0;
       notified();
-      await broken;
+      for (;;) {
+        await sleep(clock, PROBE_INTERVAL_MS, broken.signal);
+        if (broken.signal.aborted) break;
+        await listen();
+      }
     } catch (error) {
-      log.warn('notifications do not arrive; jobs are found by polling', {
-        event: 'job_listener_broken',
-        error: textOf(error),
-      });
+      if (!signal.aborted) {
+        log.warn('notifications do not arrive; jobs are found by polling', {
+          event: 'job_listener_broken',
+          error: textOf(error),
+        });
+      }
     }
-    await client.end().catch(() => {});
+    signal.removeEventListener('abort', breakOff);
+    await within(CLOSE_TIMEOUT_MS, () => client.end()).catch(() => destroySocket(client));
     failures += 1;
     await sleep(clock, pauseAfter(failures, PAUSES) * (0.5 + random()), signal);
   }

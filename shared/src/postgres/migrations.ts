@@ -7,7 +7,8 @@
  */
 import { type Clock, sleep } from '../clock.ts';
 import { ConfigError, TransientError } from '../errors.ts';
-import type { Connection, Connections } from './connection.ts';
+import { commitAfter, type Transaction } from './begin.ts';
+import type { Connections } from './connection.ts';
 import { quote } from './names.ts';
 
 type Migration = Readonly<{ version: number; statements: readonly string[] }>;
@@ -21,6 +22,36 @@ export type MigrationPlan = Readonly<{
   always?: readonly string[];
 }>;
 
+/** What accounts that own nothing may do in a schema. Object names are given without the schema. */
+export type Privileges = Readonly<{
+  /** Privileges by table, for example `{ claim: 'select, insert' }`. */
+  tables: Readonly<Record<string, string>>;
+  sequences?: readonly string[];
+  functions?: readonly string[];
+}>;
+
+export const READ_WRITE = 'select, insert, update, delete';
+
+/** The GRANT statements for a plan's `always`. */
+export function grantStatements(
+  schema: string,
+  accounts: readonly string[],
+  { tables, sequences = [], functions = [] }: Privileges,
+): readonly string[] {
+  if (accounts.length === 0) return [];
+  const s = quote(schema);
+  return [
+    `usage on schema ${s}`,
+    ...Object.entries(tables).map(([table, privileges]) => `${privileges} on ${s}.${table}`),
+    ...sequences.map((name) => `usage on sequence ${s}.${name}`),
+    ...functions.map((name) => `execute on function ${s}.${name}`),
+  ].map((privilege) => `grant ${privilege} to ${accounts.map(quote).join(', ')}`);
+}
+
+/** Limit for one statement of a migration. */
+export const MIGRATION_TIMEOUT_MS = 600_000;
+/** A migration holds exclusive locks, so a stalled migrator must lose them quickly. */
+const IDLE_MS = 10_000;
 const LOCK_MS = 2_000;
 const PAUSE_MS = 500;
 /** Ten minutes of a transaction in the way. */
@@ -31,7 +62,7 @@ const TRIES = 240;
  * their locks.
  */
 export async function migrateBy(
-  connections: Pick<Connections, 'take'>,
+  connections: Pick<Connections, 'begin'>,
   clock: Clock,
   { schema, table, migrations, always = [] }: MigrationPlan,
 ): Promise<number> {
@@ -63,39 +94,34 @@ export async function migrateBy(
 
 /** One transaction, alone among those that migrate this schema. */
 async function tried(
-  { take }: Pick<Connections, 'take'>,
+  { begin }: Pick<Connections, 'begin'>,
   clock: Clock,
   schema: string,
-  work: (connection: Connection) => Promise<void>,
+  work: (transaction: Transaction) => Promise<void>,
 ): Promise<void> {
+  const setup = `set local idle_in_transaction_session_timeout = ${IDLE_MS}`;
   for (let left = TRIES; ; left -= 1) {
-    const connection = await take();
-    const { query, release } = connection;
     try {
-      // At a higher level the snapshot is older than the lock, and hides what the lock's last holder has migrated.
-      await query('begin', 'begin isolation level read committed');
-      await query('migrate', `set local lock_timeout = ${LOCK_MS}`);
-      await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [`migrate ${schema}`]);
-      await work(connection);
-      await query('commit', 'commit');
-      return;
+      // READ COMMITTED matters: an older snapshot would hide what the lock's last holder has migrated.
+      const begun = await begin({ timeoutMs: MIGRATION_TIMEOUT_MS, lockTimeoutMs: LOCK_MS, setup });
+      return await commitAfter(begun, async ({ query }) => {
+        await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [
+          `migrate ${schema}`,
+        ]);
+        await work(begun);
+      });
     } catch (error) {
-      await query('rollback', 'rollback').catch(() => release(true));
       const isBusy = error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
       if (!isBusy || left === 0) throw error;
-    } finally {
-      release();
     }
     await sleep(clock, PAUSE_MS);
   }
 }
 
-/**
- * Throws ConfigError where the tables are older than this program, or more than one version newer: it would not know
- * what they mean.
- */
-export function checkVersion(what: string, found: number, own: number): void {
-  if (found >= own && found <= own + 1) return;
-  const text = `the tables of ${what} have version ${found}; accepted: ${own} or ${own + 1}`;
+/** Throws ConfigError unless the version is between `oldest` and the one after `current`. */
+export function checkVersion(what: string, found: number, oldest: number, current = oldest): void {
+  if (found >= oldest && found <= current + 1) return;
+  const advice = found < oldest ? 'Run the migration.' : 'Upgrade this program.';
+  const text = `the tables of ${what} have version ${found}; accepted: ${oldest} to ${current + 1}. ${advice}`;
   throw new ConfigError('STORE_NOT_MIGRATED', text);
 }

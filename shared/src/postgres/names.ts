@@ -1,15 +1,28 @@
-/**
- * Names that become part of a statement, where no parameter is allowed.
- */
+/** The one rule for database identifiers (schemas and roles), which SQL does not accept as parameters. */
 import { refused } from '../errors.ts';
 
-const NAME = /^[A-Za-z_][A-Za-z0-9_]{0,62}$/;
+/**
+ * Covers Cloud SQL's IAM users, such as `123-compute@developer` and `worker@shop.iam`. Quotes, backslashes and `$` are
+ * excluded, so a name is also safe inside a string literal or a function body.
+ */
+const IDENTIFIER = /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.@+-]*$/u;
+/** Postgres silently truncates longer names. */
+const MAX_BYTES = 63;
 
-/** Throws ConfigError for what is no plain identifier; 63 bytes is Postgres's own limit. */
+export const IDENTIFIER_RULE = `a name of letters, digits, "_" and (after the first character) "-.@+", at most ${MAX_BYTES} bytes`;
+
+export const isIdentifier = (name: unknown): name is string =>
+  typeof name === 'string' && Buffer.byteLength(name) <= MAX_BYTES && IDENTIFIER.test(name);
+
+/** Throws ConfigError if `name` is not a valid schema or role name. */
 export function checkIdentifier(path: string, name: unknown): void {
-  if (typeof name === 'string' && NAME.test(name)) return;
-  throw refused(path, name, 'a plain name: letters, digits and "_", at most 63');
+  if (!isIdentifier(name)) throw refused(path, name, IDENTIFIER_RULE);
 }
 
-/** Quoted, of a checked name. */
-export const quote = (name: string): string => `"${name}"`;
+/** Throws ConfigError unless `names` is an array of valid role names. */
+export function checkAccounts(path: string, names: unknown): void {
+  if (!Array.isArray(names)) throw refused(path, names, 'a list of names of accounts');
+  for (const name of names) checkIdentifier(path, name);
+}
+
+export const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;

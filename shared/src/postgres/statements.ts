@@ -4,6 +4,7 @@
  */
 import { jsonOf, type PostgresRow } from './connection.ts';
 import { translate } from './errors.ts';
+import { checkParameters } from './text.ts';
 import type { PostgresTransaction } from './transaction.ts';
 
 /** With the errors of this library. */
@@ -11,8 +12,9 @@ export async function statementIn(
   tx: PostgresTransaction,
   what: string,
   text: string,
-  values: readonly unknown[],
+  values: readonly unknown[] = [],
 ): Promise<readonly PostgresRow[]> {
+  checkParameters(what, values);
   try {
     return (await tx.query(text, [...values])).rows;
   } catch (error) {
@@ -22,6 +24,7 @@ export async function statementIn(
 
 /** Not waited for: an error fails the transaction's next statement, and so its commit. */
 export function sendIn(tx: PostgresTransaction, text: string, values: readonly unknown[]): void {
+  checkParameters('a write', values);
   tx.query(text, [...values]).catch(() => {});
 }
 

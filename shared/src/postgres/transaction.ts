@@ -2,21 +2,26 @@
  * Transactions of the caller's own, in which jobs are enqueued beside other writes.
  */
 import { systemClock } from '../clock.ts';
-import { callable, port } from '../options.ts';
+import { type Duration, toMilliseconds } from '../duration.ts';
+import { callable, checkOptions, durationFrom } from '../options.ts';
+import { commitAfter } from './begin.ts';
 import { connectionsOf, type PostgresPool, type PostgresQueries } from './connection.ts';
-import { isUnknown } from './errors.ts';
 import { lendTransaction } from './lent-transaction.ts';
+import { checkPool } from './pool.ts';
 
 /** What a transaction is to a store: an object of its own for each, with the client's `query`. */
 export type PostgresTransaction = PostgresQueries;
 
-/** For BEGIN, COMMIT and ROLLBACK; statements in between have the limits of the caller's client. */
+/** For connecting, BEGIN, COMMIT and ROLLBACK. */
 const LIMIT_MS = 10_000;
 
 /**
  * Runs `work` between BEGIN and COMMIT on one connection of the pool, at READ COMMITTED. Rejects with what `work` threw,
  * after ROLLBACK; with `STORE_UNAVAILABLE` where the outcome of the commit is unknown: tried again, an enqueue with a key
  * answers `repeated`. A statement that failed must not be swallowed: the commit rejects then too (`STORE_REFUSED`).
+ *
+ * The server ends the transaction if one statement, or one idle period between statements, exceeds `timeout` (default
+ * `10m`, at least `1ms`). This releases the locks of a process that has stopped or lost its network.
  *
  * @example
  * await inTransaction(pool, async (tx) => {
@@ -27,26 +32,24 @@ const LIMIT_MS = 10_000;
 export async function inTransaction<Result>(
   pool: PostgresPool,
   work: (tx: PostgresTransaction) => Promise<Result>,
+  options: Readonly<{ timeout?: Duration }> = {},
 ): Promise<Result> {
-  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
+  checkPool(pool);
   callable('work', work);
-  const { query, own, release } = await connectionsOf(pool, systemClock(), LIMIT_MS).take();
-  const lent = lendTransaction(own);
-  try {
-    await query('begin', 'begin isolation level read committed');
-    const result = await work(lent.tx);
-    lent.close();
+  checkOptions<typeof options>(options, { timeout: durationFrom('1ms') });
+  const timeoutMs = toMilliseconds(options.timeout ?? '10m', 'timeout');
+  const begun = await connectionsOf(pool, systemClock(), LIMIT_MS).begin({ timeoutMs });
+  return commitAfter(begun, async ({ query, own, shortenIdleSql }) => {
+    const lent = lendTransaction(own);
+    let result: Result;
+    try {
+      result = await work(lent.tx);
+    } finally {
+      lent.close();
+    }
     lent.assertNoneRefused();
-    // In an aborted transaction a statement fails, where COMMIT would answer ROLLBACK without an error.
-    await query('commit', 'select 1');
-    await query('commit', 'commit');
+    // This also fails in an aborted transaction, where COMMIT would roll back without an error.
+    await query('commit', `select ${shortenIdleSql}`);
     return result;
-  } catch (error) {
-    lent.close();
-    if (isUnknown(error)) release(true);
-    else await query('rollback', 'rollback').catch(() => release(true));
-    throw error;
-  } finally {
-    release();
-  }
+  });
 }

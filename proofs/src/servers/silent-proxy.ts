@@ -1,0 +1,53 @@
+/**
+ * A TCP proxy on this machine whose connections can go silent, as when a network drops all packets. Neither side of a
+ * silent connection receives data or a FIN, so each must give up by itself.
+ */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+
+/** `request` drops this chunk and all later traffic. `reply` delivers this chunk first. */
+export type Silence = 'request' | 'reply';
+
+export type SilentProxy = Readonly<{
+  port: number;
+  /** Silences all connections that are open now. */
+  silenceAll(): void;
+  close(): Promise<void>;
+}>;
+
+/** `rule` sees each chunk that a client sends on a working connection, as Latin-1 text. */
+export async function startSilentProxy(
+  port: number,
+  rule: (chunk: string) => Silence | undefined = () => undefined,
+): Promise<SilentProxy> {
+  const links = new Set<{ sockets: readonly Socket[]; isSilent: boolean }>();
+  const proxy = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
+    const server = connect({ port, host: '127.0.0.1', noDelay: true });
+    const link = { sockets: [client, server], isSilent: false };
+    links.add(link);
+    client.on('data', (chunk: Buffer) => {
+      if (link.isSilent) return;
+      const silence = rule(chunk.toString('latin1'));
+      link.isSilent = silence !== undefined;
+      if (silence !== 'request') server.write(chunk);
+    });
+    server.on('data', (chunk: Buffer) => link.isSilent || client.write(chunk));
+    const end = (): void => {
+      if (link.isSilent) return;
+      links.delete(link);
+      for (const socket of link.sockets) socket.destroySoon();
+    };
+    for (const socket of link.sockets) socket.on('error', end).on('end', end);
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  return {
+    port: (proxy.address() as AddressInfo).port,
+    silenceAll() {
+      for (const link of links) link.isSilent = true;
+    },
+    async close() {
+      for (const { sockets } of links) for (const socket of sockets) socket.destroy();
+      await once(proxy.close(), 'close');
+    },
+  };
+}

@@ -1,0 +1,77 @@
+/**
+ * Ends the server side of connections that this process has given up on.
+ *
+ * Postgres does not notice a closed socket while a statement waits for a lock, and never sees the close if the network
+ * is silent. Each timed-out call would leave a backend behind until the server rejects new clients. `SET LOCAL` cannot
+ * limit a statement outside a transaction, and a session setting does not work through PgBouncer.
+ *
+ * A pooler hides the backend's process ID, so statements carry a comment that identifies their client.
+ */
+import { randomBytes } from 'node:crypto';
+
+/** During a long outage, only the latest connections are remembered. */
+const MAX_PENDING = 200;
+
+/**
+ * The process ID alone is not proof, because a new primary may have given it to another session. A commit that waits for a
+ * synchronous standby is left alone: ending that wait would make unreplicated rows visible.
+ */
+const TERMINATE = `select pg_terminate_backend(pid) from pg_stat_activity
+  where usename = session_user and datname = current_database() and pid <> pg_backend_pid()
+    and wait_event is distinct from 'SyncRep'
+    and (substring(query from '/[*] (client [0-9a-f]{16}) [*]/') = any ($1::text[])
+      or pid = any ($2::bigint[]) and query in ('', 'commit', 'rollback')
+        and state_change < clock_timestamp() - $3::float8 * interval '1 ms')`;
+
+const tags = new WeakMap<object, string>();
+
+function tagOf(client: object): string {
+  const tag = tags.get(client) ?? `client ${randomBytes(8).toString('hex')}`;
+  tags.set(client, tag);
+  return tag;
+}
+
+/** The comment follows the first keyword, because `pg_stat_activity` truncates long statements. */
+export const tagStatement = (client: object, text: string): string =>
+  text.replace(/^\s*\w+(?=\s)/, `$& /* ${tagOf(client)} */`);
+
+export type BackendReaper = Readonly<{
+  /** Terminates the backend of a destroyed client in the background. */
+  abandon(client: object): void;
+  /** Retries earlier failures. Call it when the server is reachable. */
+  retry(): void;
+}>;
+
+export function backendReaper(
+  query: (text: string, values: readonly unknown[]) => Promise<unknown>,
+  callTimeoutMs: number,
+  isUnreachable: (error: unknown) => boolean,
+): BackendReaper {
+  let pending: Readonly<{ tag: string; pid: unknown }>[] = [];
+  let isRunning = false;
+  const run = async (): Promise<void> => {
+    isRunning = true;
+    while (pending.length > 0) {
+      const batch = pending;
+      pending = [];
+      try {
+        await query(TERMINATE, [batch.map(({ tag }) => tag), batch.map(({ pid }) => pid), callTimeoutMs / 2]);
+      } catch (error) {
+        // Any other error, such as a revoked privilege, would recur.
+        if (isUnreachable(error)) pending = [...batch, ...pending].slice(-MAX_PENDING);
+        break;
+      }
+    }
+    isRunning = false;
+  };
+  const retry = (): void => {
+    if (!isRunning && pending.length > 0) void run();
+  };
+  return {
+    retry,
+    abandon(client) {
+      pending.push({ tag: tagOf(client), pid: 'processID' in client ? client.processID : null });
+      retry();
+    },
+  };
+}

@@ -1,0 +1,54 @@
+/** Prepares a caller's pool for network failures that `pg` does not handle by default. */
+import { port } from '../options.ts';
+import type { PostgresClient, PostgresPool } from './connection.ts';
+
+/** Time limit for opening or closing a connection. */
+export const HANDSHAKE_TIMEOUT_MS = 10_000;
+
+type ClosableClient = { end(...args: unknown[]): unknown };
+type ClientClass = new (options: object) => ClosableClient;
+
+export const checkPool = (pool: unknown): void =>
+  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
+
+const ignore = (): void => {};
+const preparedPools = new WeakSet<PostgresPool>();
+
+export function preparePool(pool: PostgresPool): void {
+  if (preparedPools.has(pool)) return;
+  preparedPools.add(pool);
+  // An `error` event without a listener ends the process. The pool emits it when the server closes an idle connection.
+  // A new client emits it before `connect()` resolves if the server's greeting and a fatal error arrive together.
+  pool.on?.('error', ignore);
+  pool.on?.('connect', (client) => (client as PostgresClient).on?.('error', ignore));
+  if ('Client' in pool && typeof pool.Client === 'function') {
+    pool.Client = withHandshakeTimeout(pool.Client as ClientClass);
+  }
+}
+
+/**
+ * By default, a connection that is accepted but never answered keeps its pool slot forever. The timeout goes on the
+ * pool's client class because the pool's own `connectionTimeoutMillis` would also fail the caller's queued queries.
+ */
+function withHandshakeTimeout(Client: ClientClass): ClientClass {
+  return class extends Client {
+    constructor(options: Readonly<{ connectionTimeoutMillis?: number | undefined }>) {
+      // The pool's `password` option is not enumerable, so a spread would drop it.
+      const descriptors = Object.getOwnPropertyDescriptors(options);
+      const value = options.connectionTimeoutMillis || HANDSHAKE_TIMEOUT_MS;
+      const connectionTimeoutMillis = { value, enumerable: true, writable: true };
+      super(Object.defineProperties({}, { ...descriptors, connectionTimeoutMillis }));
+    }
+
+    override end(...args: unknown[]): unknown {
+      // A graceful close waits for the server's FIN, and the open socket would keep the process alive.
+      setTimeout(() => destroySocket(this), HANDSHAKE_TIMEOUT_MS).unref();
+      return super.end(...args);
+    }
+  };
+}
+
+/** Closes the socket of a `pg` client without waiting for the server. Does nothing for other clients. */
+export function destroySocket(client: object): void {
+  (client as { connection?: { stream?: { destroy?(): void } } }).connection?.stream?.destroy?.();
+}

@@ -1,0 +1,73 @@
+/** A store's access to its tables. No statement runs until the schema's version is known to be compatible. */
+import { loadOnce } from '../async/load-once.ts';
+import type { Clock } from '../clock.ts';
+import { type Connections, connectionsOf, type PostgresPool, type Statement } from './connection.ts';
+import { checkVersion } from './migrations.ts';
+import { quote } from './names.ts';
+import { storableText } from './text.ts';
+
+export type SchemaSpec = Readonly<{
+  schema: string;
+  /** The version table. */
+  table: string;
+  /** The oldest version that the store can run on. */
+  oldest: number;
+  /** The version that `migrate` creates. The next version is accepted too, for rolling upgrades. */
+  current: number;
+}>;
+
+export type Schema = Omit<Connections, 'take'> &
+  Readonly<{
+    /** The version in the database. If it is older than `current`, it is read again every minute. */
+    version(): Promise<number>;
+    /** `storableText` for this database's encoding. */
+    storable(text: string, maxLength?: number): Promise<string>;
+  }>;
+
+const RECHECK_MS = 60_000;
+
+export function openSchema(
+  pool: PostgresPool,
+  clock: Clock,
+  callTimeoutMs: number,
+  { schema, table, oldest, current }: SchemaSpec,
+): Schema {
+  const connections = connectionsOf(pool, clock, callTimeoutMs);
+  const text = `select max(v)::text as v, current_setting('server_encoding') as encoding from ${quote(schema)}.${table}`;
+  const read = async (): Promise<{ version: number; encoding: string; readAtMs: number }> => {
+    const [row = {}] = await connections.query('the version', text);
+    const version = Number(row['v'] ?? 0);
+    checkVersion(`schema ${schema}`, version, oldest, current);
+    return { version, encoding: String(row['encoding']), readAtMs: clock.monotonic() };
+  };
+  const ready = loadOnce(read);
+  const checked =
+    (statement: Statement): Statement =>
+    async (what, sql, values) => {
+      await ready();
+      return statement(what, sql, values);
+    };
+
+  return {
+    query: checked(connections.query),
+    kept: checked(connections.kept),
+    keepUntil: connections.keepUntil,
+    async begin(limits) {
+      await ready();
+      return connections.begin(limits);
+    },
+    async version() {
+      const state = await ready();
+      if (state.version < current && clock.monotonic() - state.readAtMs >= RECHECK_MS) {
+        state.readAtMs = clock.monotonic();
+        // In the background, because the caller may hold the pool's last connection. A failure keeps the known version.
+        read().then(
+          (latest) => Object.assign(state, latest),
+          () => {},
+        );
+      }
+      return state.version;
+    },
+    storable: async (value, maxLength) => storableText(value, (await ready()).encoding, maxLength),
+  };
+}
