@@ -4,14 +4,8 @@
  */
 import { ConfigError, jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { readConfig } from './config.ts';
+import { shutdownLimits } from './shutdown.ts';
 import { start } from './start.ts';
-
-/**
- * The platforms give ten seconds or less between SIGTERM and SIGKILL. The second limit begins when the first is over, which
- * cuts off what is in flight (start.ts): a process that got no time meanwhile has the whole of it to answer.
- */
-const FINISH_MS = 6_000;
-const ANSWER_MS = 2_000;
 
 async function main(): Promise<void> {
   const config = readConfig(process.env);
@@ -29,7 +23,9 @@ async function main(): Promise<void> {
       log.error('did not stop in time');
       process.exit(1);
     };
-    setTimeout(() => setTimeout(tooLate, ANSWER_MS).unref(), FINISH_MS).unref();
+    const { finishMs, respondMs } = shutdownLimits(config);
+    // The timers are nested so that a process that got no CPU in the first period still has all of the second.
+    setTimeout(() => setTimeout(tooLate, respondMs).unref(), finishMs).unref();
     running.close().catch((error: unknown) => {
       log.error('did not stop cleanly', { error: String(error) });
       process.exitCode = 1;

@@ -137,13 +137,13 @@ test('health and warm-up pages answer 200, other paths 404, other methods 405', 
   assert.equal(received.length, 0);
 });
 
-test('each answer of the core is the status, and a failure of the core is 503', async () => {
-  for (const status of [200, 204, 503] as const) {
+test('each answer of the core is the status, and a failure of the core is 409', async () => {
+  for (const status of [200, 204, 409, 503] as const) {
     const { running } = await server(async () => ({ status }));
     assert.equal((await call(running)).status, status);
   }
   const { running } = await server(() => Promise.reject(new Error('a bug')));
-  assert.equal((await call(running)).status, 503);
+  assert.equal((await call(running)).status, 409);
 });
 
 test('a port that is taken is an error that names it', async () => {

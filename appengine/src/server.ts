@@ -58,7 +58,7 @@ export async function startServer(ports: ServerPorts, { port, host }: ServerOpti
     });
     answer(ports, request, response).catch((error: unknown) => {
       ports.log.error('a request failed', { error: error instanceof Error ? error.message : String(error) });
-      send(response, 503, 'failed');
+      send(response, 409, 'failed');
     });
   });
   await listen(server, port, host);
@@ -111,14 +111,14 @@ async function answerTask(
   response: ServerResponse,
 ): Promise<void> {
   const body = await read(request, (bytes) => room?.take(bytes) ?? true);
-  // Cloud Tasks slows its queue down, and sends it again.
-  if (body === 'no room') return refuse(response, 429, 'too many bytes are in flight');
+  // On App Engine only 503 makes Cloud Tasks slow the queue down.
+  if (body === 'no room') return refuse(response, 503, 'too many bytes are in flight');
   if (body === undefined) {
     log.error('a body is larger than any task', { acceptedBytes: MAX_BODY_BYTES });
     return refuse(response, 413, `accepted: at most ${MAX_BODY_BYTES} bytes`);
   }
   const { status } = await republish({ body, ...taskHeaders(request.headers) });
-  send(response, status, status === 503 ? 'try again' : status === 403 ? 'not for this republisher' : '');
+  send(response, status, status === 403 ? 'not for this republisher' : status >= 400 ? 'try again' : '');
 }
 
 /** Undefined when there is more than any task has, `no room` when `take` refuses. */

@@ -1,6 +1,6 @@
 /**
  * The republisher put together from its configuration. The caller of `start` closes it: `close` stops taking tasks,
- * ends those that wait for another process (their queue sends them again), gives publishes six seconds to finish, aborts
+ * ends those that wait for another process (their queue sends them again), gives publishes a short time to finish, aborts
  * what is left then, and closes the clients made here.
  */
 import type { Firestore } from '@google-cloud/firestore';
@@ -18,9 +18,7 @@ import { authentication } from './auth.ts';
 import type { Config } from './config.ts';
 import { googleKeys, type KeyReader } from './google-keys.ts';
 import { type Running, startServer } from './server.ts';
-
-/** Below what main.ts allows for the whole end: an aborted task is still answered, and its entry in the ledger written. */
-const FINISH_MS = 6_000;
+import { shutdownLimits } from './shutdown.ts';
 
 export async function start(
   config: Config,
@@ -92,7 +90,7 @@ export async function start(
       port: server.port,
       async close() {
         stop.abort();
-        const timer = setTimeout(() => cutOff.abort(), FINISH_MS);
+        const timer = setTimeout(() => cutOff.abort(), shutdownLimits(config).finishMs);
         await server.close();
         clearTimeout(timer);
         await release();

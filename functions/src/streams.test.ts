@@ -274,7 +274,7 @@ test('with the store down a wake-up is called again, and nothing is lost', async
     JSON.stringify({ v: 2, consumer: 'fifo', source: SOURCE, key: 'down' }),
   );
   stack.faults.clear();
-  assert.equal(status, 503);
+  assert.equal(status, 409);
 });
 
 test('a row that a killed publisher left behind is published by the sweep, and comes out in order', async () => {

@@ -15,7 +15,10 @@ const MOST_BYTES = 16_384;
 /** After so many failed calls of one task the stream is left to the sweep. */
 const MOST_CALLS = 5;
 
-/** Answers 200, or 400 for a body that is no wake-up, 404 for a stream that is not stored, 503 when it failed. */
+/**
+ * Returns 200, 400 for an invalid body, 404 for an unknown stream, or 409 if the wake-up failed. A 503 would make Cloud
+ * Tasks slow the wake-ups of all streams.
+ */
 export async function answerWake(
   request: Pick<HttpRequest, 'headers' | 'rawBody'>,
   consumer: string,
@@ -43,6 +46,6 @@ export async function answerWake(
     return { status: 200, body: JSON.stringify(woken) };
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    return refused(error instanceof PermanentError ? 400 : 503, text);
+    return refused(error instanceof PermanentError ? 400 : 409, text);
   }
 }

@@ -69,8 +69,9 @@ for (const [name, { path, headers }] of Object.entries(CASES)) {
     const url = `${running.url}${path}`;
     const body = (id: string): string => push(id.padEnd(700_000, '.'), { dedupId: id });
     const taken = await Promise.all(['1', '2', '3'].map(async (id) => inFlight(url, body(id), headers)));
-    assert.equal((await running.post(path, body('4'), headers)).status, 429);
-    assert.equal(await endless(url, headers), 429);
+    const full = name === 'republisher' ? 503 : 429;
+    assert.equal((await running.post(path, body('4'), headers)).status, full);
+    assert.equal(await endless(url, headers), full);
     held.open();
     const statuses = await Promise.all(taken.map(async ({ answer }) => (await answer).status));
     assert.ok(

@@ -254,13 +254,13 @@ test('over ten years every hop carries the reference alone, and the payload is t
   assert.ok(message.data.equals(target.published[0]?.data ?? Buffer.alloc(0)));
 });
 
-test('a store that is down at the due time is answered 503 until it is up', async () => {
+test('a store that is down at the due time is answered 409 until it is up', async () => {
   const { clock, deliver, dispatch, target, memory, answers } = world();
   await deliver(small(new Date(clock.now())));
   for (const call of [2, 3]) memory.failOn(call, 'refused');
   dispatch();
   await clock.advance(MINUTE_MS + 10_000);
-  assert.deepEqual(answers, [503, 503, 204]);
+  assert.deepEqual(answers, [409, 409, 204]);
   assert.equal(target.published.length, 1);
 });
 
@@ -286,7 +286,7 @@ test('a message that can never be published is dead-lettered whole, and only the
   await clock.advance(MINUTE_MS);
   refuseWith(new PermanentError('PUBLISH_REFUSED', 'deleted'));
   dead.failOn(1, 'refused');
-  assert.deepEqual(await run(0), { status: 503 });
+  assert.deepEqual(await run(0), { status: 409 });
   assert.deepEqual(await run(0), { status: 200 });
   assert.ok(message.data.equals(dead.published[0]?.data ?? Buffer.alloc(0)));
   assert.equal(dead.published[0]?.attributes['deadLetterReason'], 'PUBLISH_REFUSED');
@@ -304,7 +304,7 @@ test('on the last attempts with store and queue down the dead letter holds what 
   await clock.advance(MINUTE_MS);
   for (const call of [2, 3, 4]) memory.failOn(call, 'refused');
   queue.failOn(2, 'refused');
-  assert.deepEqual(await run(0, 0), { status: 503 });
+  assert.deepEqual(await run(0, 0), { status: 409 });
   assert.deepEqual(await run(0, 1), { status: 200 });
   assert.equal(dead.published[0]?.attributes['deadLetterReason'], 'STORE_UNAVAILABLE');
   await clock.advance(GRACE_MS + 1);
@@ -317,7 +317,7 @@ test('on the last attempts with the store down alone another task takes the plac
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);
   for (const call of [2, 3]) memory.failOn(call, 'refused');
-  assert.deepEqual(await run(0, 0), { status: 503 });
+  assert.deepEqual(await run(0, 0), { status: 409 });
   assert.deepEqual(await run(0, 1), { status: 204 });
   await clock.advance(MINUTE_MS);
   assert.deepEqual(await run(1), { status: 204 });

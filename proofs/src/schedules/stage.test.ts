@@ -119,7 +119,7 @@ test('a second run of a task that is publishing is refused, and afterwards finds
     publish: (...args: Parameters<typeof publish>) => slow.then(() => publish(...args)),
   });
   const first = dispatch(tasks.created[0]!);
-  assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 1)), { status: 503 });
+  assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 1)), { status: 409 });
   finish();
   assert.deepEqual(await clock.until(first), { status: 204 });
   assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 2)), { status: 204 });
@@ -141,7 +141,7 @@ test('a run whose lease ended before its publish began does not publish: another
   });
   await deliver(message({ scheduleKey: KEY, delay: '1' }));
   await clock.advance(1_000);
-  assert.deepEqual(await dispatch(tasks.created[0]!), { status: 503 });
+  assert.deepEqual(await dispatch(tasks.created[0]!), { status: 409 });
   assert.deepEqual(published(), []);
   isSlow = false;
   assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 1)), { status: 204 });
@@ -164,7 +164,7 @@ test('a republisher that was suspended under its lease does not publish: another
   const { clock, deliver, message, tasks, dispatch, published } = world;
   await deliver(message({ scheduleKey: KEY, delay: '1' }));
   await clock.advance(1_000);
-  assert.deepEqual(await dispatch(tasks.created[0]!), { status: 503 });
+  assert.deepEqual(await dispatch(tasks.created[0]!), { status: 409 });
   assert.deepEqual(published(), []);
   isAsleep = false;
   assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 1)), { status: 204 });
@@ -214,7 +214,7 @@ test('the last attempt of a queue with a limit gives no scheduled message to the
   target.failOn(1, 'refused');
   await deliver(message({ scheduleKey: KEY, delay: '1' }));
   await clock.advance(1_000);
-  assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 2)), { status: 503 });
+  assert.deepEqual(await clock.until(dispatch(tasks.created[0]!, 2)), { status: 409 });
   assert.equal(dead.published.length, 0);
   await clock.advance(700_000);
   assert.equal((await sweep()).done, 1);
@@ -241,7 +241,7 @@ test('a republisher without a ledger neither publishes nor dead-letters a messag
     deadLetters: deadLettering(target, 'dead'),
   };
   const run = republish(ports, { allowedTopics: [TOPIC], clock, log: silent });
-  assert.deepEqual(await clock.until(run({ body: tasks.created[0]!.body })), { status: 503 });
+  assert.deepEqual(await clock.until(run({ body: tasks.created[0]!.body })), { status: 409 });
   assert.equal(target.published.length, 0);
 });
 

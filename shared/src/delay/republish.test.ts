@@ -199,52 +199,52 @@ test('a topic that is not on the list does not lose a message to a queue that li
   assert.deepEqual([dead.published.length, queue.created.length], [0, 1]);
 });
 
-test('a dead letter that cannot be published is answered 503, and the task stays', async () => {
+test('a dead letter that cannot be published is answered 409, and the task stays', async () => {
   const { run, dead } = republisher();
   dead.failOn(1, 'refused');
-  assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 503 });
+  assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 409 });
   assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 200 });
 });
 
-test('a publish that fails, or whose reply is lost, is answered 503', async () => {
+test('a publish that fails, or whose reply is lost, is answered 409', async () => {
   const { answer, delayed, target, dead } = republisher();
   target.failOn(1, 'refused');
   target.failOn(2, 'reply lost');
-  assert.deepEqual(await answer(delayed()), { status: 503 });
-  assert.deepEqual(await answer(delayed()), { status: 503 });
+  assert.deepEqual(await answer(delayed()), { status: 409 });
+  assert.deepEqual(await answer(delayed()), { status: 409 });
   assert.deepEqual(await answer(delayed()), { status: 204 });
   assert.equal(dead.published.length, 0);
 });
 
-test('a publish that hangs is answered 503 after its time limit', async () => {
+test('a publish that hangs is answered 409 after its time limit', async () => {
   const { answer, clock, delayed, publishWith } = republisher();
   publishWith(() => new Promise(() => {}));
-  assert.deepEqual(await answer(delayed()), { status: 503 });
+  assert.deepEqual(await answer(delayed()), { status: 409 });
   assert.equal(clock.now(), START + 30_000);
 });
 
-test('a next task that cannot be stored is answered 503, or goes to the dead letters when it never can', async () => {
+test('a next task that cannot be stored is answered 409, or goes to the dead letters when it never can', async () => {
   const { answer, delayed, queue } = republisher();
   queue.failOn(1, 'refused');
   const hop = delayed({ dueTimeMs: START + 40 * 86_400_000, scheduleTimeMs: START });
-  assert.deepEqual(await answer(hop), { status: 503 });
+  assert.deepEqual(await answer(hop), { status: 409 });
   assert.deepEqual(await answer(hop), { status: 204 });
 });
 
 test('near the end of a queue that limits its attempts, a message that fails goes to the dead letters', async () => {
   const { answer, delayed, dead, publishWith } = republisher({ maxAttempts: 5 });
   publishWith(() => Promise.reject(new TransientError('MINE', 'of the message')));
-  assert.deepEqual(await answer(delayed(), { retryCount: 2 }), { status: 503 });
+  assert.deepEqual(await answer(delayed(), { retryCount: 2 }), { status: 409 });
   assert.equal(dead.published.length, 0);
   dead.failOn(1, 'refused');
-  assert.deepEqual(await answer(delayed(), { retryCount: 3 }), { status: 503 });
+  assert.deepEqual(await answer(delayed(), { retryCount: 3 }), { status: 409 });
   assert.deepEqual(await answer(delayed(), { retryCount: 4 }), { status: 200 });
 });
 
 test('near the end of a queue that limits its attempts, a topic that is away gives the message another task', async () => {
   const { answer, clock, delayed, dead, publishWith, published, queue } = republisher({ maxAttempts: 5 });
   publishWith(() => Promise.reject(new TransientError('PUBSUB_UNAVAILABLE', 'down')));
-  assert.deepEqual(await answer(delayed(), { retryCount: 2 }), { status: 503 });
+  assert.deepEqual(await answer(delayed(), { retryCount: 2 }), { status: 409 });
   assert.deepEqual(await answer(delayed(), { retryCount: 3 }), { status: 204 });
   assert.deepEqual([dead.published.length, queue.created.length], [0, 1]);
   publishWith(undefined);

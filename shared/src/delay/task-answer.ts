@@ -6,8 +6,18 @@ import { codeOf, faultOf, stackOf, textOf } from '../errors.ts';
 import type { Log } from '../log.ts';
 import type { Outcome } from '../outcome.ts';
 
-/** 204: published or scheduled on. 200: dead-lettered. 403: for no topic on the list. 503: to be tried again. */
-export type TaskAnswer = Readonly<{ status: 200 | 204 | 403 | 503 }>;
+/**
+ * - 204: published, or scheduled again.
+ * - 200: dead-lettered.
+ * - 403: the topic is not allowed.
+ * - 409: this task failed, and the queue retries it.
+ * - 503: this instance is full or stopping. Cloud Tasks then slows the whole queue, so no failure of a single task
+ *   returns 503.
+ */
+export type TaskAnswer = Readonly<{ status: 200 | 204 | 403 | 409 | 503 }>;
+
+/** Error codes that concern the instance and not the task. */
+const INSTANCE_UNAVAILABLE: ReadonlySet<string> = new Set(['MEMORY_FULL', 'STOPPING', 'PUBLISH_STOPPED']);
 
 /** The code of a task for a topic that is not on the list. */
 export const NOT_ALLOWED = 'TOPIC_NOT_ALLOWED';
@@ -33,5 +43,7 @@ export function report(outcome: Outcome, log: Log): void {
 export function answer(outcome: Outcome): TaskAnswer {
   if (outcome.kind === 'ack') return { status: 204 };
   if (outcome.kind === 'deadLetter' && outcome.published === true) return { status: 200 };
-  return { status: codeOf(outcome.error) === NOT_ALLOWED ? 403 : 503 };
+  const code = codeOf(outcome.error);
+  if (code === NOT_ALLOWED) return { status: 403 };
+  return { status: INSTANCE_UNAVAILABLE.has(code) ? 503 : 409 };
 }
