@@ -2,7 +2,7 @@
  * A payload store on a Firestore server, with the requests of its client in sight and failures on request.
  */
 import { randomUUID } from 'node:crypto';
-import { Firestore } from '@google-cloud/firestore';
+import { Firestore, type Settings } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { hashOf } from '../../../shared/src/hash.ts';
@@ -28,6 +28,7 @@ type Call = (
 
 export type Opened = PayloadStoreUnderTest &
   Readonly<{
+    firestore: Firestore;
     /** Counts from now on; `operations` starts anew each time it is asked. */
     watch(): Readonly<{
       operations(): Operations;
@@ -45,10 +46,16 @@ export type Opened = PayloadStoreUnderTest &
     rewrite(ref: PayloadRef, kind: 'manifest' | 'chunk', fields: object): Promise<void>;
   }>;
 
-export async function opened(address?: string): Promise<Opened> {
+export async function opened(address?: string, settings?: Settings): Promise<Opened> {
   const server = address === undefined ? await startFirestore({ clock: systemClock() }) : undefined;
   const [host = '', port] = (address ?? server?.address ?? '').split(':');
-  const firestore = new Firestore({ projectId: 'demo-project', host, port: Number(port), ssl: false });
+  const firestore = new Firestore({
+    projectId: 'demo-project',
+    host,
+    port: Number(port),
+    ssl: false,
+    ...settings,
+  });
   const collection = `payload-${randomUUID()}`;
   const chunks = firestore.collection(`${collection}-chunks`);
   let offsetMs = 0;
@@ -63,6 +70,7 @@ export async function opened(address?: string): Promise<Opened> {
   const chunk = (ref: PayloadRef, index: number) => chunks.doc(hashOf(ref.id, String(index)));
   return {
     ...spy,
+    firestore,
     store,
     now,
     watchSelected: () => watchSelected(firestore),

@@ -1,5 +1,5 @@
 /** The ground of saga tests on Firestore of the local stack, whose time a test moves. */
-import type { Firestore, Transaction } from '@google-cloud/firestore';
+import type { Firestore, Settings, Transaction } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { firestoreInbox } from '../../../shared/src/dedup/firestore.ts';
@@ -12,14 +12,16 @@ import {
 import { stepRecordId } from '../../../shared/src/sagas/step-records.ts';
 import type { Ground } from '../../../shared/src/testing/saga-ground.ts';
 
-export async function firestoreGround(): Promise<Ground<Transaction> & Readonly<{ firestore: Firestore }>> {
+export async function firestoreGround(
+  settings?: Settings,
+): Promise<Ground<Transaction> & Readonly<{ firestore: Firestore }>> {
   const clock = systemClock();
   let aheadMs = 0;
   const server = await startFirestore({
     clock: { now: () => clock.now() + aheadMs, after: clock.after },
     indexes: { mode: 'enforce' },
   });
-  const firestore = clientOf(server.address);
+  const firestore = clientOf(server.address, settings);
   const numbers = firestore.collection('numbers');
   const at = (name: string) => numbers.doc(name.replaceAll('/', '~'));
   return {

@@ -1,6 +1,7 @@
 /**
  * Hooks into the client's two kinds of requests: to count what is billed, to see what is asked for, and to lose replies.
  */
+import { type Duplex, Transform } from 'node:stream';
 import type { Firestore } from '@google-cloud/firestore';
 
 type Call = (method: string, ...rest: unknown[]) => Promise<unknown>;
@@ -68,4 +69,31 @@ export function loseReply(firestore: Firestore, lost: string, nth: number): () =
     throw Object.assign(new Error('made for a test'), { code: 14 });
   };
   return () => void Object.assign(client, { request });
+}
+
+/**
+ * Ends every query stream with UNAVAILABLE after its first document, so that the client resumes it from that document.
+ * Resumed queries and those in transactions, which the client never resumes, stay whole. Returns a count of the breaks.
+ */
+export function breakQueryStreams(firestore: Firestore): () => number {
+  const client = firestore as unknown as Client;
+  const { requestStream } = client;
+  let breaks = 0;
+  client.requestStream = async (method, ...rest) => {
+    const source = (await requestStream.call(firestore, method, ...rest)) as Duplex;
+    const { readTime, transaction, newTransaction } = rest[1] as Record<string, unknown>;
+    if (method !== 'runQuery' || (readTime ?? transaction ?? newTransaction) !== undefined) return source;
+    const broken = new Transform({
+      objectMode: true,
+      transform(response: Readonly<{ document?: unknown }>, _encoding, next) {
+        if (!response.document) return next(null, response);
+        this.push({ ...response, done: false });
+        breaks += 1;
+        source.unpipe(broken).resume();
+        setImmediate(next, Object.assign(new Error('the stream broke'), { code: 14 }));
+      },
+    });
+    return source.on('error', (error) => broken.destroy(error)).pipe(broken);
+  };
+  return () => breaks;
 }

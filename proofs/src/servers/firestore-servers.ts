@@ -2,30 +2,30 @@
  * The Firestore servers that the tests run on: the local stack's, and the one that TEST_FIRESTORE_EMULATOR_HOST names.
  */
 import assert from 'node:assert/strict';
-import { Firestore } from '@google-cloud/firestore';
+import { Firestore, type Settings } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/clock.ts';
 
 export type OpenedFirestore = Readonly<{ firestore: Firestore; close(): Promise<void> }>;
 
 /** Keeps the client from looking for a metadata server. */
-export function clientOf(address: string): Firestore {
+export function clientOf(address: string, settings: Settings = {}): Firestore {
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   const [host = '', port] = address.split(':');
-  return new Firestore({ projectId: 'test-project', host, port: Number(port), ssl: false });
+  return new Firestore({ projectId: 'test-project', host, port: Number(port), ssl: false, ...settings });
 }
 
 /** With `enforce` every query must do with the indexes that Firestore makes by itself. */
 type Indexes = 'off' | 'enforce';
 
-export async function onLocalStack(indexes: Indexes): Promise<OpenedFirestore> {
+export async function onLocalStack(indexes: Indexes, settings?: Settings): Promise<OpenedFirestore> {
   const faults: string[] = [];
   const server = await startFirestore({
     clock: systemClock(),
     indexes: { mode: indexes },
     log: (line) => faults.push(line),
   });
-  const firestore = clientOf(server.address);
+  const firestore = clientOf(server.address, settings);
   const close = async (): Promise<void> => {
     await firestore.terminate();
     await server.close();

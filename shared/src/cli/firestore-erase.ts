@@ -1,9 +1,11 @@
 /**
- * Erasing the record of one identity, over Google's client. The record is deleted as it was read: one that changes in
- * between, or that a handler is at work under, stays. A second call finds nothing, and says so.
+ * Erases the deduplication record of one identity. A record that is claimed, or that changes between the read and the
+ * delete, is kept.
  */
 import { Firestore, Timestamp } from '@google-cloud/firestore';
 import { PermanentError } from '../errors.ts';
+import { boundedCalls } from '../firestore/calls.ts';
+import { dataOf } from '../firestore/values.ts';
 import type { EraseLine } from './command-line.ts';
 import type { Printed } from './usage.ts';
 
@@ -11,13 +13,14 @@ import type { Printed } from './usage.ts';
 export async function runErase({ project, database, collection, command }: EraseLine): Promise<Printed> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const record = firestore.collection(collection).doc(command.key);
-  const found = await record.get();
+  const { call } = boundedCalls({ callTimeout: '30s' });
+  const found = await call('read of a claim', () => record.get());
   const name = `${collection}/${command.key}`;
   if (!found.exists || found.updateTime === undefined) {
     await firestore.terminate();
     return { object: { record: name, found: false, erased: false }, lines: [`there is no record ${name}`] };
   }
-  const { state, doneAt } = found.data() as Readonly<{ state?: unknown; doneAt?: unknown }>;
+  const { state, doneAt } = dataOf(found) as Readonly<{ state?: unknown; doneAt?: unknown }>;
   if (state !== 'done') {
     await firestore.terminate();
     throw new PermanentError(
@@ -26,7 +29,8 @@ export async function runErase({ project, database, collection, command }: Erase
     );
   }
   const since = doneAt instanceof Timestamp ? doneAt.toDate().toISOString() : 'an unknown time';
-  if (!command.isDry) await record.delete({ lastUpdateTime: found.updateTime });
+  const unchanged = { lastUpdateTime: found.updateTime };
+  if (!command.isDry) await call('removal of a claim', () => record.delete(unchanged));
   await firestore.terminate();
   return {
     object: { record: name, found: true, erased: !command.isDry, doneAt: since },

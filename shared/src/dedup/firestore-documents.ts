@@ -10,6 +10,7 @@ import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, Written } fro
 import { isWriteRefused, unavailable } from '../firestore/errors.ts';
 import { at, timestampAt, toVersion } from '../firestore/timestamps.ts';
 import { documentTurns } from '../firestore/turns.ts';
+import { dataOf } from '../firestore/values.ts';
 
 /** Format of the documents. */
 const VERSION = 1;
@@ -42,7 +43,7 @@ export function firestoreDocuments(collection: CollectionReference, clock: Clock
     async read(key) {
       try {
         const snapshot = await turns.get(key);
-        const [data, { updateTime, readTime }] = [snapshot.data(), snapshot];
+        const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
         if (data === undefined || updateTime === undefined) return { kind: 'absent' };
         return parse(data, toVersion(updateTime), readTime.toMillis());
       } catch (error) {

@@ -12,6 +12,8 @@ import { sameFirestore } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';
 import { pageOf } from '../firestore/pages.ts';
 import { at, timestampAt, toVersion } from '../firestore/timestamps.ts';
+import { selectFields } from '../firestore/select.ts';
+import { countMatches, fieldOf } from '../firestore/values.ts';
 import {
   type Collection,
   INDEXES,
@@ -51,12 +53,11 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
       const { index, limit, after, isDescending = false } = query;
       const sorted = within(collection, query).orderBy(index, isDescending ? 'desc' : 'asc');
       const page = (after === undefined ? sorted : sorted.startAfter(after)).limit(limit);
-      const { docs } = await call(`query of ${collection}`, () => page.select('v', 'json', index).get());
+      const { docs } = await call(`query of ${collection}`, () => selectFields(page, 'v', 'json').get());
       return pageOf(docs, index, limit, docs.map(storedOf<Value>));
     },
     async count(collection, range, most) {
-      const counting = within(collection, range).limit(most).count();
-      return (await call(`count of ${collection}`, () => counting.get())).data().count;
+      return call(`count of ${collection}`, () => countMatches(within(collection, range).limit(most)));
     },
     async commit(writes) {
       const batch = firestore.batch();
@@ -88,7 +89,7 @@ export const fieldsOf = ({ value, bytes, keys, expiresAtMs }: Write) => ({
 function storedOf<Value>(snapshot: DocumentSnapshot): Stored<Value> {
   const { id, updateTime } = snapshot;
   const json: unknown = snapshot.get('json');
-  if (snapshot.get('v') !== FORMAT || typeof json !== 'string' || updateTime === undefined) {
+  if (fieldOf(snapshot, 'v') !== FORMAT || typeof json !== 'string' || updateTime === undefined) {
     const text = `${snapshot.ref.path} is no record of the desk; accepted: format ${FORMAT}`;
     throw new TransientError('UNREADABLE_STATE', text);
   }

@@ -17,6 +17,8 @@ import { hashOf } from '../hash.ts';
 import { cacheCheck, type MigrationCheck, notMigrated } from '../unmigrated.ts';
 import type { Calls } from './calls.ts';
 import { inRange } from './pages.ts';
+import { selectFields } from './select.ts';
+import { fieldOf } from './values.ts';
 
 const CALL = 'check for unmigrated data';
 /** How many documents are read from a collection that may also contain documents of another kind. */
@@ -36,7 +38,7 @@ export function oldStreams(order: CollectionReference, calls: Calls): OldStreams
   const keysOf = (consumer: string): CollectionReference =>
     parentOf(consumer).collection(`${order.path}-keys`);
   const check = cachedQuery(calls, async (consumer) => {
-    if ((await keysOf(consumer).select().limit(1).get()).empty) return undefined;
+    if ((await selectFields(keysOf(consumer)).limit(1).get()).empty) return undefined;
     // The upgrade keeps the old documents, and sets this flag after it has moved all of them.
     if ((await parentOf(consumer).get()).get('upgraded') === true) return undefined;
     return notMigrated(`ordered streams of the consumer "${consumer}" in ${order.path}`);
@@ -70,7 +72,7 @@ type OldOutbox = Readonly<{
 export function oldOutbox(rows: CollectionReference, streams: CollectionReference, calls: Calls): OldOutbox {
   // The old inbox kept its rows in PREFIX-outbox, next to the outbox's PREFIX-outbox-rows.
   const inboxPath = /^(.*[^/])-rows$/.exec(rows.path)?.[1] ?? 'pubsub-guarantees-outbox';
-  const inboxRows = rows.firestore.collection(inboxPath).select('v', 'key');
+  const inboxRows = selectFields(rows.firestore.collection(inboxPath), 'v', 'key');
   const checkInbox = cachedQuery(calls, async () =>
     (await inboxRows.limit(SAMPLE).get()).docs.some(isOldInboxRow)
       ? notMigrated(`unpublished inbox messages in ${inboxPath}`)
@@ -78,10 +80,12 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
   );
   const checkOutbox = cachedQuery(calls, async () => {
     // An old pending row has a timestamp in `pendingAt`. A current row has a map, which this range excludes.
-    const pending = await rows.where('pendingAt', '>=', new Timestamp(0, 0)).select().limit(1).get();
+    const pending = await selectFields(rows.where('pendingAt', '>=', new Timestamp(0, 0)))
+      .limit(1)
+      .get();
     if (!pending.empty) return notMigrated(`unpublished outbox rows in ${rows.path}`);
-    const { docs } = await streams.select('v').limit(SAMPLE).get();
-    const hasOldStream = docs.some((document) => document.id !== 'bound' && document.get('v') === 1);
+    const { docs } = await selectFields(streams, 'v').limit(SAMPLE).get();
+    const hasOldStream = docs.some((document) => document.id !== 'bound' && fieldOf(document, 'v') === 1);
     return hasOldStream ? notMigrated(`outbox streams in ${streams.path}`) : undefined;
   });
   return {
@@ -96,14 +100,14 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
 }
 
 function isOldInboxRow(document: DocumentSnapshot): boolean {
-  return document.get('v') === 1 && document.id.startsWith(`${String(document.get('key'))}.`);
+  return fieldOf(document, 'v') === 1 && document.id.startsWith(`${String(document.get('key'))}.`);
 }
 
 export function oldSchedules(entries: CollectionReference, calls: Calls): MigrationCheck {
   return cachedQuery(calls, async (consumer) => {
     // After the consumer's hash, an old `sweep` has a 16-digit time. A current one has a 3-digit shard and a slash.
     const range = { field: 'sweep', from: `${hashOf(consumer)}/0000`, to: `${hashOf(consumer)}/000:` };
-    if ((await inRange(entries, range, 1).select().get()).empty) return undefined;
+    if ((await selectFields(inRange(entries, range, 1)).get()).empty) return undefined;
     return notMigrated(`pending schedules of the consumer "${consumer}" in ${entries.path}`);
   });
 }

@@ -14,6 +14,7 @@ import {
 } from '@google-cloud/firestore';
 import { TransientError } from '../errors.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
+import { dataOf } from '../firestore/values.ts';
 import { STREAM_FORMAT, type StreamPatch, type StreamState } from './stream-state.ts';
 import type { HeldMessage, ListedStream, StreamRef } from './stream-store.ts';
 
@@ -33,6 +34,7 @@ export function streamFields(patch: StreamPatch, shard: string): DocumentData {
     blocked,
     skipped,
     recentHashes,
+    uncounted,
     ...plain
   } = patch;
   return {
@@ -43,6 +45,7 @@ export function streamFields(patch: StreamPatch, shard: string): DocumentData {
       leaseTo: lease?.to ?? 0,
       leasedAt: lease === null ? null : FieldValue.serverTimestamp(),
     }),
+    ...(uncounted !== undefined && { uncounted: { number: uncounted.number, failures: uncounted.failures } }),
     ...(nextTryAt !== undefined && { nextTryAt: timestamp(nextTryAt) }),
     ...(repairedAt !== undefined && { repairedAt: timestamp(repairedAt) }),
     ...(waitingSince !== undefined && { waitingSince: sortable(shard, waitingSince) }),
@@ -89,6 +92,9 @@ export function streamState(snapshot: StoredDocument): StreamState {
             to: data.leaseTo as number,
           },
     attempts: data.attempts as number,
+    ...(data.uncounted !== undefined && {
+      uncounted: { number: data.uncounted.number, failures: data.uncounted.failures },
+    }),
     suspectsTo: data.suspectsTo as number,
     nextTryAt: millis(data.nextTryAt) ?? 0,
     waitingSince: sortedMillis(data.waitingSince),
@@ -189,7 +195,7 @@ type Check = (value: unknown) => boolean;
 type Fields = Readonly<Record<string, Check>>;
 
 function checked(snapshot: StoredDocument, fields: Fields): DocumentData {
-  const data = snapshot.data() ?? {};
+  const data = dataOf(snapshot) ?? {};
   if (data.v !== STREAM_FORMAT) {
     const found = JSON.stringify(data.v);
     throw unreadable(snapshot, `it has format version ${found}; accepted: ${STREAM_FORMAT}`);
@@ -231,6 +237,7 @@ const STREAM_FIELDS: Fields = {
   leaseMs: isWhole,
   leaseTo: isWhole,
   attempts: isWhole,
+  uncounted: (value) => value === undefined || has({ number: isWhole, failures: isWhole })(value),
   suspectsTo: isWhole,
   nextTryAt: orNull(isTime),
   waitingSince: orNull(isSortable),

@@ -13,6 +13,8 @@ import {
   type QueryDocumentSnapshot,
 } from '@google-cloud/firestore';
 import { refused } from '../errors.ts';
+import { selectFields } from '../firestore/select.ts';
+import { countMatches } from '../firestore/values.ts';
 import { millisOf, sortable, sortedTime } from './firestore-documents.ts';
 import type { ListedState, StreamQuery } from './stream-store.ts';
 
@@ -41,7 +43,9 @@ export const shardOf = (id: string, shards: number): string =>
 const shardName = (index: number): string => `${String(index).padStart(2, '0')} `;
 
 const firstFrom = (streams: CollectionReference, state: TimedState, shard: string) =>
-  streams.where(FIELD[state], '>=', shard).orderBy(FIELD[state]).select().limit(1).get();
+  selectFields(streams.where(FIELD[state], '>=', shard).orderBy(FIELD[state]))
+    .limit(1)
+    .get();
 
 /** All that there can be where a writer with more shards has left an entry: an operator's command has the default. */
 async function shardsOf(
@@ -131,7 +135,7 @@ export async function countOf(
     state === 'any'
       ? [streams]
       : (await shardsOf(streams, state, shards)).map((shard) => within(streams, state, shard, nowMs));
-  const counts = await Promise.all(queries.map(async (query) => (await query.count().get()).data().count));
+  const counts = await Promise.all(queries.map(countMatches));
   return counts.reduce((sum, count) => sum + count, 0);
 }
 

@@ -22,6 +22,7 @@ import { isRefused } from '../firestore/errors.ts';
 import { checkOptions, text, whole } from '../options.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { oldStreams } from '../firestore/unmigrated.ts';
+import { countMatches, dataOf } from '../firestore/values.ts';
 import { hashOf } from '../hash.ts';
 import { withMigrationCheck } from '../unmigrated.ts';
 import { counterDocuments, counterOf, type FirestoreCountersOptions } from '../sequence/firestore.ts';
@@ -205,7 +206,7 @@ export function firestoreStreams(
 
     countHeld: (ref) =>
       calls.call('count of held messages', async () => {
-        return (await heldOf(documentOf(ref)).count().get()).data().count;
+        return countMatches(heldOf(documentOf(ref)));
       }),
   });
 }
@@ -230,7 +231,7 @@ export function firestoreCounterStart(
     read: (key) =>
       calls.call('read of a counter', async () => {
         const snapshot = await documentOf(key).get();
-        const counter = counterOf(snapshot.data(), snapshot.ref.path);
+        const counter = counterOf(dataOf(snapshot), snapshot.ref.path);
         return counter && { next: counter.next, epoch: counter.epoch };
       }),
   };

@@ -1,6 +1,8 @@
 /** The streams that are blocked in Firestore, and the rows without order that failed for good. */
 import { type CollectionReference, FieldValue, type Firestore, Timestamp } from '@google-cloud/firestore';
 import type { Calls } from '../firestore/calls.ts';
+import { selectFields } from '../firestore/select.ts';
+import { fieldOf } from '../firestore/values.ts';
 import { reopenedFields } from './firestore-rows.ts';
 import type { RowFailure, RelayStore } from './outbox-store.ts';
 
@@ -19,12 +21,12 @@ export function firestoreFailures(
             .where('blockedAt', '>', new Timestamp(0, 0))
             .limit(limit)
             .get(),
-          rows.orderBy('failedAt', 'desc').limit(limit).select('failure').get(),
+          selectFields(rows.orderBy('failedAt', 'desc').limit(limit), 'failure').get(),
         ]);
         return {
           streams: blocked.docs.map((document) => ({
             ref: { key: String(document.get('key')), epoch: String(document.get('epoch')) },
-            blocked: document.get('blocked') as RowFailure,
+            blocked: fieldOf(document, 'blocked') as RowFailure,
             sent: Number(document.get('sent')),
           })),
           rows: failed.docs.map((document) => ({

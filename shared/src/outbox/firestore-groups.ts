@@ -6,6 +6,8 @@ import { type CollectionReference, FieldPath, FieldValue, type Firestore } from 
 import type { Calls } from '../firestore/calls.ts';
 import { freeMsOf, leaseFields, movedFields, rowOfFields } from './firestore-rows.ts';
 import { at, refusable, timestampAt } from '../firestore/timestamps.ts';
+import { selectFields } from '../firestore/select.ts';
+import { dataOf } from '../firestore/values.ts';
 import type { RelayStore } from './outbox-store.ts';
 
 /** Deletes in one commit; far below the 10 MiB of a request. */
@@ -53,19 +55,25 @@ export function firestoreGroups(
     first: (prefix) =>
       call('look for the rows of a delivery', async () => {
         const named = byName.startAt(prefix).endAt(`${prefix}~`);
-        const { docs, readTime } = await named
-          .select('state', 'owner', 'leasedAt', 'leaseMs', 'nextTryAt')
+        const { docs, readTime } = await selectFields(
+          named,
+          'state',
+          'owner',
+          'leasedAt',
+          'leaseMs',
+          'nextTryAt',
+        )
           .limit(1)
           .get();
         const [row] = docs;
         if (row === undefined) return undefined;
         const isFailed = row.get('state') === 'failed';
-        return { id: row.id, isFailed, freeMs: freeMsOf(row.data()), nowMs: readTime.toMillis() };
+        return { id: row.id, isFailed, freeMs: freeMsOf(dataOf(row)), nowMs: readTime.toMillis() };
       }),
     behind: (group, id, limit) =>
       call('query of the rows of a delivery', async () => {
         const { docs } = await byName.startAfter(id).endAt(`${group}.~`).limit(limit).get();
-        return docs.map((document) => rowOfFields(document.id, document.data()));
+        return docs.map((document) => rowOfFields(document.id, dataOf(document)));
       }),
     async defer({ id, version }, untilMs) {
       await unlessRefused('write of a row', () =>

@@ -9,6 +9,8 @@ import {
 } from '@google-cloud/firestore';
 import type { Calls } from '../firestore/calls.ts';
 import { at, refusable, timestampAt, toTime, toVersion } from '../firestore/timestamps.ts';
+import { selectFields } from '../firestore/select.ts';
+import { countMatches, dataOf } from '../firestore/values.ts';
 import { counterOf } from '../sequence/firestore.ts';
 import {
   createdMsOf,
@@ -69,7 +71,7 @@ export function firestoreRelay(
     readStream: (ref) =>
       call('read of a stream', async () => {
         const snapshot = await streams.doc(streamId(ref)).get();
-        const [data, { updateTime, readTime }] = [snapshot.data(), snapshot];
+        const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
         return {
           state: data === undefined ? undefined : streamStateOf(snapshot.id, data),
           version: updateTime === undefined ? undefined : toVersion(updateTime),
@@ -102,7 +104,7 @@ export function firestoreRelay(
     streamOf: (key) =>
       call('read of a counter', async () => {
         const snapshot = await counterAt(key).get();
-        const counter = counterOf(snapshot.data(), snapshot.ref.path);
+        const counter = counterOf(dataOf(snapshot), snapshot.ref.path);
         return counter === undefined ? undefined : { key, epoch: counter.epoch };
       }),
     bound: () =>
@@ -131,10 +133,9 @@ export function firestoreRelay(
           .where(path, '<=', timestampAt(Math.max(fromMs, sentMs + skewMs + DUE_MARGIN_MS)))
           .orderBy(path)
           .orderBy(FieldPath.documentId())
-          .select(...PENDING_FIELDS)
           .limit(limit);
         const query = after === undefined ? due : due.startAfter(...cursorOf(after));
-        const { docs, readTime } = await query.get();
+        const { docs, readTime } = await selectFields(query, ...PENDING_FIELDS).get();
         const last = docs.at(-1);
         return {
           rows: docs.map((document) => pendingRowOf(document, shard)),
@@ -145,18 +146,18 @@ export function firestoreRelay(
     countBlocked: () =>
       call('count of blocked streams', async () => {
         const blocked = streams.orderBy('blockedAt', 'desc').where('blockedAt', '>', new Timestamp(0, 0));
-        return (await blocked.count().get()).data().count;
+        return countMatches(blocked);
       }),
     look: (id) =>
       call('look at a row', async () => {
         const [row] = await firestore.getAll(rows.doc(id), { fieldMask: [...LOOKED_FIELDS] });
-        const data = row?.data();
+        const data = row && dataOf(row);
         if (row === undefined || data?.['state'] !== 'pending') return undefined;
         return { createdMs: createdMsOf(row), ...lookedOf(id, data, row.readTime.toMillis()) };
       }),
     async claim(id, owner, leaseMs, { fromWriter = false } = {}) {
       const snapshot = await call('read of a row', () => rows.doc(id).get());
-      const [data, { updateTime, readTime }] = [snapshot.data(), snapshot];
+      const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
       if (data === undefined || updateTime === undefined || data['state'] !== 'pending') return undefined;
       const nowMs = readTime.toMillis();
       const lease = leaseOf(data);

@@ -17,6 +17,7 @@ import { isFullTopicName } from '../publish/topic-name.ts';
 import type { LookedRow, PendingRow, StreamRow, StreamState, StreamWrite } from './outbox-store.ts';
 import type { Place, Row, StreamRef } from './rows.ts';
 import { timestampAt, toVersion } from '../firestore/timestamps.ts';
+import { dataOf } from '../firestore/values.ts';
 import { shardOf } from '../shards.ts';
 import { describeVersion } from '../unmigrated.ts';
 
@@ -149,7 +150,7 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
     ...(document.get('skipped') === true && { isSkipped: true as const }),
   };
   try {
-    const row = rowOfFields(id, document.data());
+    const row = rowOfFields(id, dataOf(document));
     if (row.place === undefined) throw unreadable(id, 'no place in a stream');
     return { ...row, place: row.place, ...rest };
   } catch (error) {
@@ -184,7 +185,7 @@ export const PENDING_FIELDS = [
 
 export function pendingRowOf(document: QueryDocumentSnapshot, shard: number): PendingRow {
   const { id } = document;
-  const data = document.data();
+  const data = dataOf(document);
   const dueMs = (document.get(shardPath(shard)) as Timestamp).toMillis();
   const version = toVersion(document.updateTime);
   const base = { id, version, createdMs: createdMsOf(document), dueMs, freeMs: freeMsOf(data) };

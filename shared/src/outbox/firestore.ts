@@ -21,6 +21,7 @@ import { counterDocuments, counterOf } from '../sequence/firestore.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { projectOf } from '../firestore/project.ts';
 import { oldOutbox } from '../firestore/unmigrated.ts';
+import { dataOf, fieldOf } from '../firestore/values.ts';
 import { withMigrationCheck } from '../unmigrated.ts';
 import { firestoreRelay } from './firestore-relay.ts';
 import { newRowFields, rowOfFields } from './firestore-rows.ts';
@@ -116,9 +117,9 @@ export function firestoreOutbox(
       const [row, counter] = await (key === undefined
         ? transaction.getAll(document)
         : transaction.getAll(document, counterAt(key)));
-      const data = row?.data();
-      const head = counter && counterOf(counter.data(), counter.ref.path);
-      const outboxed: unknown = counter?.get('outboxed') ?? 0;
+      const data = row && dataOf(row);
+      const head = counter && counterOf(dataOf(counter), counter.ref.path);
+      const outboxed: unknown = (counter && fieldOf(counter, 'outboxed')) ?? 0;
       const committed = data && {
         count: Number(data['count']),
         ...placeIn(rowOfFields(firstRow, data)),

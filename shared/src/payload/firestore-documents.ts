@@ -7,6 +7,7 @@
  */
 import { type DocumentData, type DocumentSnapshot, FieldValue, Timestamp } from '@google-cloud/firestore';
 import { timestampAt } from '../firestore/timestamps.ts';
+import { dataOf } from '../firestore/values.ts';
 import { PermanentError, TransientError } from '../errors.ts';
 import type { PayloadRef } from './payload-store.ts';
 
@@ -53,7 +54,7 @@ export const chunkFields = (ref: PayloadRef, index: number, data: Uint8Array, ex
 
 /** Throws TransientError `UNREADABLE_STATE` for a later format: it waits for a reader that knows it. */
 export function manifestIn(snapshot: DocumentSnapshot): Found {
-  const data = snapshot.data();
+  const data = dataOf(snapshot);
   if (data === undefined || snapshot.updateTime === undefined) return { kind: 'absent' };
   knownVersion(snapshot, data);
   const { updateTime } = snapshot;
@@ -77,7 +78,7 @@ export function chunkIn(
   index: number,
   bytes: number,
 ): Uint8Array {
-  const data = snapshot.data();
+  const data = dataOf(snapshot);
   if (data === undefined) throw damaged(ref, `chunk ${index} is missing`);
   knownVersion(snapshot, data);
   const isOurs = data['payload'] === ref.id && data['index'] === index;

@@ -11,6 +11,7 @@ import { type Calls } from '../firestore/calls.ts';
 import { isRefused } from '../firestore/errors.ts';
 import { forEachAtMost } from '../async/pool.ts';
 import { timestampAt } from '../firestore/timestamps.ts';
+import { selectFields } from '../firestore/select.ts';
 import type { Tally } from '../sweep.ts';
 import { manifestIn } from './firestore-documents.ts';
 import { GRACE_MS, type PayloadSweep, UNFINISHED_MS } from './payload-store.ts';
@@ -54,7 +55,7 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
     };
 
     const due = (of: CollectionReference, field: string, untilMs: number): Query =>
-      of.where(field, '<=', timestampAt(untilMs)).orderBy(field).select(field, 'payload');
+      selectFields(of.where(field, '<=', timestampAt(untilMs)).orderBy(field), 'payload');
     const steps: readonly (readonly [Query, (document: QueryDocumentSnapshot) => Promise<void>])[] = [
       [due(chunks, 'expiresAt', now), remove],
       [due(chunks, 'unfinishedAt', now - UNFINISHED_MS), settle],

@@ -6,6 +6,7 @@
  */
 import { type DocumentData, type DocumentSnapshot, FieldValue, Timestamp } from '@google-cloud/firestore';
 import { TransientError } from '../errors.ts';
+import { dataOf } from '../firestore/values.ts';
 import { type Instance, isEnded, type SagaState, type StepState, type StepStatus } from './instance.ts';
 import type { SagaTimes } from './saga-store.ts';
 import { sortKeys } from './sort-keys.ts';
@@ -97,7 +98,7 @@ function stepFields({
 
 /** Throws TransientError `UNREADABLE_SAGA`: what is not exactly ours is neither moved nor overwritten. */
 export function instanceOf(snapshot: DocumentSnapshot): Instance | undefined {
-  const data = snapshot.data();
+  const data = dataOf(snapshot);
   if (data === undefined) return undefined;
   refuseWrong(snapshot, 'UNREADABLE_SAGA', data, INSTANCE);
   const steps = data['steps'] as Readonly<Record<string, DocumentData>>;
@@ -152,7 +153,7 @@ export function recordFields(record: StepRecord, nowMs: number): DocumentData {
 
 /** Throws TransientError `UNREADABLE_STEP`. */
 export function recordOf(snapshot: DocumentSnapshot): StepRecord | undefined {
-  const data = snapshot.data();
+  const data = dataOf(snapshot);
   if (data === undefined) return undefined;
   refuseWrong(snapshot, 'UNREADABLE_STEP', data, RECORD);
   return {

@@ -14,6 +14,8 @@ import {
 } from '@google-cloud/firestore';
 import { ConfigError } from '../errors.ts';
 import { toVersion } from '../firestore/timestamps.ts';
+import { boundedCalls } from '../firestore/calls.ts';
+import { selectFields } from '../firestore/select.ts';
 import { checkOptions, port, text } from '../options.ts';
 import type { SagaStep } from './participant.ts';
 
@@ -98,7 +100,8 @@ export function firestoreLocks(
     async heldBy(saga, id) {
       text('saga', saga);
       text('id', id);
-      const { docs } = await collection.where(field, '==', nameOf({ saga, id })).select().get();
+      const locked = selectFields(collection.where(field, '==', nameOf({ saga, id })));
+      const { docs } = await boundedCalls({}).call('query of locks', () => locked.get());
       return docs.map(({ ref }) => ref);
     },
   };

@@ -18,6 +18,7 @@ import { TransientError } from '../errors.ts';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../firestore/calls.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { toTime, toVersion } from '../firestore/timestamps.ts';
+import { dataOf } from '../firestore/values.ts';
 import { checkOptions, text } from '../options.ts';
 import {
   correlationName,
@@ -113,7 +114,7 @@ const millisOf = (value: unknown): number | undefined =>
   value instanceof Timestamp ? value.toMillis() : undefined;
 
 function headOf(snapshot: DocumentSnapshot): TraceHead | undefined {
-  const data = snapshot.data();
+  const data = dataOf(snapshot);
   if (data === undefined) return undefined;
   const { v, correlationId, end, beganAt, endedAt } = data;
   const [beganAtMs, endedAtMs] = [millisOf(beganAt), millisOf(endedAt)];
@@ -129,7 +130,7 @@ function headOf(snapshot: DocumentSnapshot): TraceHead | undefined {
 }
 
 function rowOf(snapshot: DocumentSnapshot): TraceRow {
-  const { v, correlationId, consumer, dedupId, causationId, outcome, sent, at } = snapshot.data() ?? {};
+  const { v, correlationId, consumer, dedupId, causationId, outcome, sent, at } = dataOf(snapshot) ?? {};
   const atMs = millisOf(at);
   const isWhole =
     [correlationId, consumer, dedupId, outcome].every((field) => typeof field === 'string') &&

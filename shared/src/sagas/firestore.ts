@@ -14,6 +14,7 @@ import { boundedCalls, CALL_SHAPE, type CallOptions } from '../firestore/calls.t
 import { sameFirestore } from '../firestore/copy.ts';
 import { inRange, pageOf } from '../firestore/pages.ts';
 import { givenProjectOf } from '../firestore/project.ts';
+import { selectFields } from '../firestore/select.ts';
 import { checkOptions, text } from '../options.ts';
 import { dueMsOf, SHARDS, someShards } from '../shards.ts';
 import { instanceFields, instanceOf, recordFields, recordOf } from './firestore-documents.ts';
@@ -88,9 +89,8 @@ export function firestoreSagas(
     due: (consumer, shard, graceMs, limit, after) =>
       calls.call('query of sagas to wake', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs - graceMs);
-        const { docs, readTime } = await inRange(instances, range, limit, after)
-          .select('saga', 'id', range.field)
-          .get();
+        const page = inRange(instances, range, limit, after);
+        const { docs, readTime } = await selectFields(page, 'saga', 'id').get();
         skewMs = readTime.toMillis() - calls.clock.now();
         const items = docs.map((document) => ({
           ref: { consumer, saga: String(document.get('saga')), id: String(document.get('id')) },

@@ -7,6 +7,7 @@
  */
 import { type DocumentData, type DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { timestampAt } from '../firestore/timestamps.ts';
+import { dataOf } from '../firestore/values.ts';
 import { decodeDelayed, encodeDelayed } from '../tasks/task-body.ts';
 import { textOf, TransientError } from '../errors.ts';
 import {
@@ -66,7 +67,7 @@ export function fieldsOf(id: string, entry: Entry, times: LedgerTimes, shards: n
 
 /** Throws TransientError `UNREADABLE_ENTRY`: what is not exactly ours is neither fired nor overwritten. */
 export function entryOf(snapshot: StoredDocument): Entry | undefined {
-  const data = snapshot.data();
+  const data = dataOf(snapshot);
   if (data === undefined) return undefined;
   const wrong = wrongField(data);
   if (wrong !== undefined) throw unreadable(snapshot, wrong);

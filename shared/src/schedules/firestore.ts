@@ -17,6 +17,8 @@ import { sameFirestore } from '../firestore/copy.ts';
 import { inRange, pageOf } from '../firestore/pages.ts';
 import { at, toVersion } from '../firestore/timestamps.ts';
 import { oldSchedules } from '../firestore/unmigrated.ts';
+import { selectFields } from '../firestore/select.ts';
+import { countMatches } from '../firestore/values.ts';
 import { withMigrationCheck } from '../unmigrated.ts';
 import { dueMsOf, dueText, SHARDS, someShards } from '../shards.ts';
 import { entryOf, fieldsOf, millisOf } from './firestore-entries.ts';
@@ -114,7 +116,10 @@ export function firestoreLedger(
     due: (consumer, shard, limit, after) =>
       calls.call('query of schedules to look at', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs);
-        const { docs, readTime } = await inRange(entries, range, limit, after).select(range.field).get();
+        const { docs, readTime } = await selectFields(
+          inRange(entries, range, limit, after),
+          range.field,
+        ).get();
         skewMs = millisOf(readTime) - calls.clock.now();
         const items = docs.map((document) => ({
           id: document.id,
@@ -135,8 +140,7 @@ export function firestoreLedger(
     pending: (consumer) =>
       calls.call('count of schedules', async () => {
         const { field, from, to } = pendingRange(consumer);
-        const found = await entries.where(field, '>=', from).where(field, '<', to).count().get();
-        return found.data().count;
+        return countMatches(entries.where(field, '>=', from).where(field, '<', to));
       }),
     list: (query) =>
       calls.call('query of schedules', async () => {

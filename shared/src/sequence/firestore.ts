@@ -25,6 +25,7 @@ import {
 } from './counter-store.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../firestore/calls.ts';
 import { isContention, isRefused } from '../firestore/errors.ts';
+import { dataOf } from '../firestore/values.ts';
 import { checkOptions, text } from '../options.ts';
 
 export type FirestoreCountersOptions = CallOptions &
@@ -80,7 +81,7 @@ export function firestoreCounters(
     alive: () => void,
   ): Promise<NumberRange | undefined> => {
     const snapshot = await document.get();
-    const { range, counter } = taken(counterOf(snapshot.data(), document.path), request);
+    const { range, counter } = taken(counterOf(dataOf(snapshot), document.path), request);
     if (counter === undefined) return range;
     const { updateTime } = snapshot;
     const batch = firestore.batch();
@@ -122,7 +123,7 @@ export function firestoreCounters(
               runs += 1;
               unseen = sent;
               const snapshot = await transaction.get(document);
-              const { range, counter } = taken(counterOf(snapshot.data(), document.path), request);
+              const { range, counter } = taken(counterOf(dataOf(snapshot), document.path), request);
               unseen = false;
               if (counter === undefined) mine = range;
               else sent = true;

@@ -24,6 +24,8 @@ import { heldFields, millisOf, newStreamFields } from '../order/firestore-docume
 import { shardOf } from '../order/firestore-lists.ts';
 import type { StreamState } from '../order/stream-state.ts';
 import type { StreamRef } from '../order/stream-store.ts';
+import { selectFields } from '../firestore/select.ts';
+import { countMatches, dataOf, fieldOf } from '../firestore/values.ts';
 import { decodeOldHeld, decodeOldStream } from './firestore-order-documents.ts';
 import { CONCURRENCY, type Outcome, type Run } from './firestore-run.ts';
 import { UpgradeProblem } from './report.ts';
@@ -76,14 +78,14 @@ async function moveStream(
     // The last commit of a killed run may have been applied after this run read the page.
     const latest = await mover.read('read of a stream', () => old.ref.get());
     if (latest.get('v') === 'moved') return finishMove(mover, latest as QueryDocumentSnapshot);
-    throw restarted(key, state.last, existing.get('last'), stream);
+    throw restarted(key, state.last, fieldOf(existing, 'last'), stream);
   }
 
   const copies = await validateHeld(mover, old.ref, source);
   if (copies > 0) await copyHeld(mover, old.ref, stream);
   // Includes the messages of a restarted stream whose document the operator has deleted.
-  const waiting = heldOf(mover, stream).where('number', '>', state.last).count();
-  const held = (await mover.read('count of held messages', () => waiting.get())).data().count;
+  const waiting = heldOf(mover, stream).where('number', '>', state.last);
+  const held = await mover.read('count of held messages', () => countMatches(waiting));
   const needsVisit = held > copies && state.blocked === null;
   const readyAt = state.readyAt ?? (needsVisit ? millisOf(old.readTime) : null);
 
@@ -104,7 +106,11 @@ function streamDocument(
   old: QueryDocumentSnapshot,
   shard: string,
 ): DocumentData {
-  const lease = state.lease && { owner: state.lease.owner, lengthMs: old.get('leaseMs'), to: state.lease.to };
+  const lease = state.lease && {
+    owner: state.lease.owner,
+    lengthMs: Number(old.get('leaseMs')),
+    to: state.lease.to,
+  };
   return {
     ...newStreamFields(ref, state, { commit: state.commit, lease }, shard),
     // The lease keeps its original end instead of starting again at this commit.
@@ -113,7 +119,7 @@ function streamDocument(
 }
 
 async function finishMove(mover: Mover, old: QueryDocumentSnapshot): Promise<Outcome> {
-  const { consumer, source, hasHeld } = old.data();
+  const { consumer, source, hasHeld } = dataOf(old);
   const given = mover.sources.get(consumer);
   if (given !== undefined && given !== source) {
     throw new UpgradeProblem(
@@ -149,7 +155,7 @@ const copyHeld = (mover: Mover, old: DocumentReference, stream: DocumentReferenc
   });
 
 async function deleteOldHeld(mover: Mover, old: DocumentReference): Promise<void> {
-  await forEachAtMost(HELD_CONCURRENCY, mover.scan(heldOf(mover, old).select()), ({ ref }) =>
+  await forEachAtMost(HELD_CONCURRENCY, mover.scan(selectFields(heldOf(mover, old))), ({ ref }) =>
     mover.commit((batch) => batch.delete(ref)),
   );
   await mover.commit((batch) => batch.update(old, { hasHeld: FieldValue.delete() }));

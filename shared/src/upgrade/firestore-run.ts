@@ -18,6 +18,7 @@ import { textOf } from '../errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';
+import { dataOf, fieldOf } from '../firestore/values.ts';
 import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';
 
 /** A document can be 1 MiB, so the page size bounds memory. */
@@ -106,7 +107,7 @@ export function convert<Result>(
   conversion: (data: DocumentData) => Result,
 ): Result {
   try {
-    const data = document.data();
+    const data = dataOf(document);
     if (!versions.includes(data['v'])) {
       throw new Error(
         `its format version is ${JSON.stringify(data['v'])}; expected ${versions.join(' or ')}`,
@@ -132,7 +133,7 @@ export function upgradeInPlace(
   return forEachAtMost(CONCURRENCY, run.scan(step.collection), async (document) => {
     if (document.id === step.skip) return;
     await run.attempt(step.kind, document.ref.path, async () => {
-      const version: unknown = document.get('v');
+      const version: unknown = fieldOf(document, 'v');
       if (typeof version === 'number' && version > Math.max(...step.oldVersions)) return 'current';
       const fields = convert(document, step.oldVersions, (data) => step.update(data, document));
       await run.commit((batch) =>

@@ -1,0 +1,28 @@
+/**
+ * Reads stored values. Adapters use these functions instead of `snapshot.data()` and `snapshot.get()`, because a client
+ * with `useBigInt: true` decodes every integer as a bigint. They return what a client with default settings returns.
+ */
+import type { DocumentData, DocumentSnapshot, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
+
+/** Returns undefined if the document does not exist. */
+export function dataOf(snapshot: QueryDocumentSnapshot): DocumentData;
+export function dataOf(snapshot: Pick<DocumentSnapshot, 'data'>): DocumentData | undefined;
+export function dataOf(snapshot: Pick<DocumentSnapshot, 'data'>): DocumentData | undefined {
+  return withoutBigInts(snapshot.data()) as DocumentData | undefined;
+}
+
+export const fieldOf = (snapshot: DocumentSnapshot, path: string): unknown =>
+  withoutBigInts(snapshot.get(path));
+
+export const countMatches = async (query: Query): Promise<number> =>
+  Number((await query.count().get()).data().count as number | bigint);
+
+/** An integer beyond 2^53 becomes an unsafe number, which each adapter's own validation rejects. */
+function withoutBigInts(value: unknown): unknown {
+  if (typeof value === 'bigint') return Number(value);
+  if (Array.isArray(value)) return value.map(withoutBigInts);
+  // Timestamps, bytes and references are class instances and stay as they are.
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype)
+    return value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, withoutBigInts(field)]));
+}
