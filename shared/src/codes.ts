@@ -47,7 +47,7 @@ export const MESSAGE_CODES = {
   PUBLISH_REFUSED: 'the topic refused the message for its content',
   RESERVED_ATTRIBUTE: 'an attribute has a name that Google keeps for itself',
   RETRIES_EXHAUSTED: 'the handler has failed as often as retryLater allows',
-  SAGA_ID_CONFLICT: 'the saga was started before, with other data',
+  SAGA_ID_CONFLICT: 'the saga was started before, with other data or more than 32 days ago',
   SAGA_REPLY_TOPIC_REFUSED: 'a command wants its reply at a topic that the participant does not answer to',
   SAGA_UNKNOWN: 'a reply is to a saga that was never started, or has been forgotten',
   SCHEDULE_KEY_UNSUPPORTED: 'the message has a scheduleKey, and no ledger is kept here',
