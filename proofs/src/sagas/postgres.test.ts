@@ -95,13 +95,13 @@ if (first !== undefined) {
       records.writeIn(transaction, record);
     });
     assert.equal(await store.tidy(), 0);
-    await pass(33 * 86_400_000);
+    await pass(91 * 86_400_000);
+    assert.equal(await store.tidy(), 1);
+    assert.equal(await records.change(record.ref, (found) => ({ answer: found })), undefined);
+    await pass(10 * 86_400_000);
     assert.equal(await store.tidy(), 1);
     assert.equal((await store.read(ended.ref)).instance, undefined);
     assert.deepEqual((await store.read(open.ref)).instance, open);
-    await pass(60 * 86_400_000);
-    assert.equal(await store.tidy(), 1);
-    assert.equal(await records.change(record.ref, (found) => ({ answer: found })), undefined);
   });
 
   test('a store without its tables says so, and touches nothing', async (t) => {

@@ -3,7 +3,7 @@
  */
 import { PermanentError } from '../errors.ts';
 import type { CallAnswer, Sagas } from '../sagas/sagas.ts';
-import type { SagaStepView, SagaView } from '../sagas/view.ts';
+import { type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
 import type { SagasCommand } from './sagas-command.ts';
 import { columns, type Printed, shown } from './usage.ts';
 
@@ -87,7 +87,10 @@ function detailLines(view: SagaView): readonly string[] {
   return [
     ...fields.flatMap(([name, value]) => (value === undefined ? [] : [`${name.padEnd(10)}${value}`])),
     '',
-    ...columns([['STEP', 'KIND', 'STATUS', 'ATTEMPT', 'SENT', ''], ...view.steps.map(stepRow)]),
+    ...columns([
+      ['STEP', 'KIND', 'STATUS', 'ATTEMPT', 'SENT', ''],
+      ...view.steps.map((step) => stepRow(step, step.problem ?? stepNote(view, step) ?? '')),
+    ]),
     '',
     ...history.map(({ atMs, event, answer }) =>
       [new Date(atMs).toISOString(), shown(event), answer].filter((text) => text !== undefined).join('  '),
@@ -95,11 +98,11 @@ function detailLines(view: SagaView): readonly string[] {
   ];
 }
 
-const stepRow = ({ name, kind, status, attempt, sentAt, problem }: SagaStepView): readonly string[] => [
+const stepRow = ({ name, kind, status, attempt, sentAt }: SagaStepView, note: string): readonly string[] => [
   name,
   kind,
   status,
   String(attempt),
   sentAt?.toISOString() ?? '',
-  shown(problem ?? ''),
+  shown(note),
 ];

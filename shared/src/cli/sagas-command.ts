@@ -2,6 +2,8 @@
  * The commands of `sagas`. Pure.
  */
 import { type Duration, toMilliseconds } from '../duration.ts';
+import { textOf } from '../errors.ts';
+import { decodeJson } from '../input/json.ts';
 import type { SagaState } from '../sagas/instance.ts';
 import type { SettledOutcome } from '../sagas/operations.ts';
 import type { SagaListOptions } from '../sagas/sagas.ts';
@@ -118,9 +120,12 @@ const callOf = ({ call }: Values): Readonly<{ call?: string }> => (call === unde
 
 function jsonIn(text: string): unknown {
   try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    throw new CommandLineError(`--reply is ${JSON.stringify(text)}; accepted: JSON`);
+    return decodeJson(text, '--reply');
+  } catch (error) {
+    const isSyntax = error instanceof Error && error.cause instanceof SyntaxError;
+    throw new CommandLineError(
+      isSyntax ? `--reply is ${JSON.stringify(text)}; accepted: JSON` : textOf(error),
+    );
   }
 }
 

@@ -375,10 +375,12 @@ test('an event that throws is lost like a message: the step stays in doubt and i
 });
 
 test('an instance that no document would take is parked, and not written', () => {
-  const saga = defineSaga<Order>('s', { version: 1 }).compensable('a', {
-    ...own('a'),
-    replied: (order, reply: { notes: string }) => ({ ...order, notes: reply.notes }),
-  });
+  const saga = defineSaga<Order>('s', { version: 1 })
+    .compensable('a', {
+      ...own('a'),
+      replied: (order, reply: { notes: string }) => ({ ...order, notes: reply.notes }),
+    })
+    .compensable('b', own('b'));
   const play = driver(saga);
   play.start();
   const large = play.reply('a', 'done', 'do', JSON.stringify({ notes: 'x'.repeat(500_000) }));

@@ -5,9 +5,9 @@
  * A definition's function that throws parks the instance and changes nothing else: the event is lost, as a message may
  * be, and the timer asks again.
  */
+import { cutText } from '../dead-letter/cut-text.ts';
 import { textOf } from '../errors.ts';
 import { hashOf } from '../hash.ts';
-import { byteLength } from '../message.ts';
 import { isObject, listOf } from '../options.ts';
 import { propertyOf } from '../shown-value.ts';
 import type { Outcome } from './attributes.ts';
@@ -19,8 +19,6 @@ import {
   type Instance,
   isDecided,
   isEnded,
-  MAX_DATA_BYTES,
-  MAX_INSTANCE_BYTES,
   openAction,
   type SagaRef,
   stepOf,
@@ -28,7 +26,8 @@ import {
 import type { Sending } from './messages.ts';
 import { cancel, type OperatorAnswer, type OperatorEvent, retryNow, settle } from './operations.ts';
 import { advance, abort, stepRefused, stepSucceeded } from './progress.ts';
-import { withTimer } from './timer.ts';
+import { checkState, fitInstance, MAX_SETTLED_STATE_BYTES, MAX_STATE_BYTES, MAX_TEXT_BYTES } from './size.ts';
+import { nextDueMs, withTimer } from './timer.ts';
 
 /** What an orchestrator decides on. */
 export type SagaEvent = Readonly<{
@@ -59,7 +58,7 @@ export type SagaAnswer =
   | 'stale'
   /** There is no such instance. */
   | 'unknown'
-  /** Another start of this ID had other data. */
+  /** Another start of this ID had other data, or its saga ended more than 32 days ago. */
   | 'conflict'
   /** A function of the definition threw. */
   | 'failed'
@@ -116,6 +115,17 @@ function checkArguments(definition: unknown, found: unknown, event: unknown): vo
 
 const nothing = (answer: SagaAnswer): Decision => ({ answer, commands: [] });
 
+/**
+ * After this time, a start with the same data cannot be a redelivery. Pub/Sub keeps a message for at most 31 days
+ * (https://cloud.google.com/pubsub/quotas#resource_limits), and one day is a margin for clocks.
+ */
+const REDELIVERY_MS = 32 * 86_400_000;
+
+function startedAgain(found: Instance, body: string, nowMs: number): Decision {
+  const isReused = isEnded(found) && nowMs - found.atMs > REDELIVERY_MS;
+  return nothing(found.startHash === hashOf(body) && !isReused ? 'stale' : 'conflict');
+}
+
 function started(
   definition: SagaDefinition,
   found: Instance | undefined,
@@ -123,15 +133,14 @@ function started(
   nowMs: number,
 ): Decision {
   const { ref, body } = event;
-  const startHash = hashOf(body);
-  if (found !== undefined) return nothing(found.startHash === startHash ? 'stale' : 'conflict');
+  if (found !== undefined) return startedAgain(found, body, nowMs);
   const { plan, version, deadlineMs } = definition;
   // What the starting transaction has done is done, whichever group it is in.
   const begun = plan.filter(({ kind }) => kind === 'begun').map(({ name }) => name);
   const fresh: Instance = {
     ref,
     version,
-    startHash,
+    startHash: hashOf(body),
     state: 'running',
     plan,
     steps: Object.fromEntries(begun.map((name) => [name, { status: 'done', attempt: 0 }])),
@@ -161,17 +170,40 @@ function isAwaited({ state, steps }: Instance, { step, action }: { step: string;
 }
 
 function applied(definition: SagaDefinition, found: Instance, event: SagaEvent, nowMs: number): Decision {
-  const draft = draftOf(definition, found, nowMs);
+  const draft = draftOf(definition, found, nowMs, event.kind === 'cancel' || event.kind === 'settle');
   try {
     const answer = apply(draft, found, event);
     advance(draft);
     const next = withTimer(remembered(merged(found, draft), event, answer, nowMs), event.kind, nowMs);
-    checkSize(next.instance);
-    return { answer, commands: draft.commands, ...next };
+    // Neither a cancel nor compensation adds data, so both work at any size.
+    const isForward = event.kind !== 'cancel' && (draft.state === 'running' || draft.state === 'completed');
+    if (isForward)
+      checkState(next.instance, event.kind === 'settle' ? MAX_SETTLED_STATE_BYTES : MAX_STATE_BYTES);
+    return { answer, commands: draft.commands, ...next, instance: fitInstance(next.instance) };
   } catch (error) {
     const failed = remembered({ ...withFailure(found, event, error), atMs: nowMs }, event, 'failed', nowMs);
-    return { answer: 'failed', commands: [], ...withTimer(failed, event.kind, nowMs) };
+    const next = withTimer(failed, event.kind, nowMs);
+    return { answer: 'failed', commands: [], ...next, instance: fitInstance(next.instance) };
   }
+}
+
+/**
+ * Decides an event in a process that lacks the instance's definition. Returns undefined if the event must wait for
+ * another process. The sweep's tick never waits, because every sweep sends a new one: it parks the instance with `problem`
+ * and postpones the next sweep tick. The instance's own timer stays valid.
+ */
+export function decideWithoutDefinition(
+  found: Instance,
+  event: SagaEvent,
+  nowMs: number,
+  problem: Error,
+): Decision | undefined {
+  if (event.kind === 'start') return startedAgain(found, event.body, nowMs);
+  if (isStale(found, event, nowMs)) return nothing('stale');
+  if (event.kind !== 'sweep') return undefined;
+  const parked = withFailure(found, event, problem);
+  const instance = fitInstance({ ...parked, wakeAtMs: nextDueMs(parked, nowMs), atMs: nowMs });
+  return { answer: 'failed', commands: [], instance };
 }
 
 /**
@@ -179,7 +211,7 @@ function applied(definition: SagaDefinition, found: Instance, event: SagaEvent, 
  * next event that does not fail, and that would be the next tick.
  */
 function withFailure(found: Instance, event: SagaEvent, error: unknown): Instance {
-  const text = textOf(error).slice(0, 500);
+  const text = cutText(textOf(error), MAX_TEXT_BYTES);
   if (event.kind !== 'reply') return { ...found, failure: { text, times: (found.failure?.times ?? 0) + 1 } };
   return {
     ...found,
@@ -268,12 +300,4 @@ function named(event: SagaEvent): string {
   if (event.kind === 'reply') return `${event.step} ${event.action} ${event.outcome}`;
   if (event.kind === 'settle') return `settle ${event.step} ${event.outcome}: ${event.reason}`;
   return event.kind === 'tick' ? `tick ${event.arm}` : event.kind;
-}
-
-/** Throws, so that the event fails before it makes a commit that no store takes. */
-function checkSize(instance: Instance): void {
-  const bytes = byteLength(JSON.stringify(instance));
-  const dataBytes = byteLength(instance.data);
-  if (bytes > MAX_INSTANCE_BYTES || dataBytes > MAX_DATA_BYTES)
-    throw new Error(`the instance would take ${bytes} bytes, ${dataBytes} of them data`);
 }

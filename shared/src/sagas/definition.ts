@@ -6,13 +6,13 @@
  * JavaScript it is a ConfigError. Nothing here does I/O, and a definition is never changed: each call makes another one.
  */
 import { type Duration, toMilliseconds } from '../duration.ts';
-import { PermanentError, refused, refusedAs } from '../errors.ts';
-import { byteLength, type OutgoingMessage } from '../message.ts';
+import { refused, refusedAs } from '../errors.ts';
+import type { OutgoingMessage } from '../message.ts';
 import { callable, checkOptions, durationFrom, isObject, required, text, whole } from '../options.ts';
 import type { StepKind, StepPlan } from './instance.ts';
-import { MAX_DATA_BYTES } from './instance.ts';
 import { jsonOf } from './json.ts';
 import { startMessage } from './messages.ts';
+import { checkStartData } from './size.ts';
 
 /** `Data` is the saga's data when the step is reached. Every function is pure, and may be called again. */
 export type CompensableStep<Data, Next = Data> = Readonly<{
@@ -163,10 +163,7 @@ function stage<Start, Data>(definition: SagaDefinition): CompensableStage<Start,
     start: (id, data, options) => {
       checkOptions<StartOptions>(options, { topic: required(text) });
       const body = jsonOf('data', data);
-      if (byteLength(body) > MAX_DATA_BYTES) {
-        const text = `the saga's data takes ${byteLength(body)} bytes; accepted: at most ${MAX_DATA_BYTES}`;
-        throw new PermanentError('LIMIT_EXCEEDED', text);
-      }
+      checkStartData(body);
       return startMessage(options.topic, { saga: definition.name, id, version: definition.version, body });
     },
   };

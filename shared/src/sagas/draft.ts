@@ -2,6 +2,9 @@
  * An instance while one event is applied to it: what its steps become, and which commands that asks for. What is never
  * finished is thrown away, so an event that fails in the middle leaves nothing of itself.
  */
+import { cutText } from '../dead-letter/cut-text.ts';
+import { textOf } from '../errors.ts';
+import { byteLength } from '../message.ts';
 import type { SagaDefinition } from './definition.ts';
 import {
   type Action,
@@ -14,6 +17,7 @@ import {
 } from './instance.ts';
 import { jsonOf, valueOf } from './json.ts';
 import type { Sending } from './messages.ts';
+import { BODY_NOT_STORED, checkBytes, MAX_COMMAND_BYTES, MAX_COMMIT_BYTES, MAX_TEXT_BYTES } from './size.ts';
 
 export type Draft = {
   readonly definition: SagaDefinition;
@@ -25,12 +29,19 @@ export type Draft = {
   data: string;
   reason?: string;
   readonly commands: Sending[];
+  /** An operator is ending the saga. A `do` or `undo` function that throws parks its step instead of failing the event. */
+  readonly isForced: boolean;
 };
 
-export function draftOf(definition: SagaDefinition, instance: Instance, nowMs: number): Draft {
+export function draftOf(
+  definition: SagaDefinition,
+  instance: Instance,
+  nowMs: number,
+  isForced: boolean,
+): Draft {
   const { plan, steps, state, data, reason } = instance;
   const kept = { plan, state, data, ...(reason !== undefined && { reason }) };
-  return { definition, nowMs, ...kept, steps: { ...steps }, commands: [] };
+  return { definition, nowMs, ...kept, steps: { ...steps }, commands: [], isForced };
 }
 
 export const statusOf = ({ steps }: Pick<Draft, 'steps'>, name: string): StepStatus =>
@@ -61,12 +72,17 @@ export function call(
   return answer;
 }
 
+const bodyOf = (draft: Draft, name: string, action: Action): string =>
+  action === 'withdraw'
+    ? ''
+    : jsonOf(`${action} of ${name}`, call(draft, name, action, stepOf(draft.steps, name).reply));
+
 /** The first command of an action. Its body is kept, so that a repeat is the same whatever becomes of the data. */
 export function send(draft: Draft, plan: StepPlan, action: Action): void {
   const { name, timeoutMs } = plan;
   const { status, reply } = stepOf(draft.steps, name);
   const isKnown = status === 'done';
-  const body = action === 'withdraw' ? '' : jsonOf(`${action} of ${name}`, call(draft, name, action, reply));
+  const body = draft.isForced ? BODY_NOT_STORED : bodyOf(draft, name, action);
   const statusAfter = { do: 'doing', undo: 'undoing', withdraw: 'withdrawing' } as const;
   draft.steps[name] = {
     status: statusAfter[action],
@@ -105,9 +121,35 @@ export function resend(draft: Draft, plan: StepPlan): void {
   command(draft, plan, action);
 }
 
+const NOT_SENT = 'NOT_SENT';
+
+/** A command that cannot be sent parks its step. The step stays open, so an operator can cancel the saga or settle it. */
 function command(draft: Draft, { name, topic, kind }: StepPlan, action: Action): void {
-  const { attempt, known, body = '' } = stepOf(draft.steps, name);
-  draft.commands.push({ step: name, topic, action, attempt, kind, isKnown: known === true, body });
+  const { problem, ...step } = stepOf(draft.steps, name);
+  let { body = '' } = step;
+  try {
+    if (body === BODY_NOT_STORED) body = bodyOf(draft, name, action);
+    checkRoom(draft, body);
+  } catch (error) {
+    noteProblem(draft, name, cutText(`${NOT_SENT} ${textOf(error)}`, MAX_TEXT_BYTES));
+    return;
+  }
+  const remains = problem !== undefined && !problem.startsWith(NOT_SENT);
+  draft.steps[name] = { ...step, body, ...(remains && { problem }) };
+  draft.commands.push({
+    step: name,
+    topic,
+    action,
+    attempt: step.attempt,
+    kind,
+    isKnown: step.known === true,
+    body,
+  });
+}
+
+function checkRoom({ commands }: Draft, body: string): void {
+  const used = commands.reduce((sum, other) => sum + byteLength(other.body), 0);
+  checkBytes('the command', body, Math.min(MAX_COMMAND_BYTES, MAX_COMMIT_BYTES - used));
 }
 
 /** Nothing waits for it any more. */

@@ -39,6 +39,7 @@ export type Action = 'do' | 'undo' | 'withdraw';
 
 /** Where a step stands. */
 export type StepStatus =
+  /** Not started. It stays so if the saga is compensated before the step is reached. */
   | 'idle'
   /** `when` said no. It is never undone. */
   | 'skipped'
@@ -50,7 +51,7 @@ export type StepStatus =
   /** It has no effect, and never will: refused, or withdrawn. */
   | 'refused'
   | 'undoing'
-  /** It has no effect any more, or never had one. */
+  /** Its participant confirmed the undo: the step has no effect any more, or its `do` never arrived. */
   | 'undone';
 
 /** How far one step of an instance has come. */
@@ -58,7 +59,7 @@ export type StepState = Readonly<{
   status: StepStatus;
   /** Of the present action, from 1; 0 before the first. */
   attempt: number;
-  /** The present action's body as it was first sent. */
+  /** The present action's body as it was first sent, or `BODY_NOT_STORED`. */
   body?: string;
   /** Time of the commit that sent it last, milliseconds since the epoch. `commit`: the commit that writes this. */
   sentAtMs?: number | 'commit';
@@ -173,7 +174,3 @@ export const isParked = (instance: Instance): boolean => problemsOf(instance).le
 /** Of a step that was sent by the commit that writes it, the time of the read stands for the commit's. */
 export const dueMs = ({ sentAtMs, waitMs = 0 }: StepState, nowMs: number): number =>
   (typeof sentAtMs === 'number' ? sentAtMs : nowMs) + waitMs;
-
-/** What is stored of it: a document of 1 MiB has other fields too. */
-export const MAX_INSTANCE_BYTES = 900_000;
-export const MAX_DATA_BYTES = 500_000;

@@ -1,34 +1,27 @@
 /** Bodies of commands and replies: JSON in UTF-8, or nothing at all. */
 import { PermanentError } from '../errors.ts';
+import { decodeJson, encodeJson, JsonError } from '../input/json.ts';
 import type { Message } from '../message.ts';
 
-/** Throws PermanentError `INVALID_DATA` for what JSON has no text for: undefined, a function, a bigint, a circle. */
-export function jsonOf(what: string, value: unknown): string {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value) as string | undefined;
-  } catch (cause) {
-    throw invalid(`${what} is no JSON`, cause);
-  }
-  if (text === undefined) throw invalid(`${what} is of type ${typeof value}`);
-  return text;
-}
+/** Throws PermanentError `INVALID_DATA` for a value that JSON would change, such as a Map or NaN, or that nests too deeply. */
+export const jsonOf = (what: string, value: unknown): string => orInvalid(() => encodeJson(value, what));
 
-/** The text of a message's data, once it is known to be JSON; empty where it has none. Throws PermanentError `INVALID_DATA`. */
-export function jsonText({ data }: Pick<Message, 'data'>): string {
+/** Returns a message's data as JSON text, or '' if there is none. Throws PermanentError `INVALID_DATA`. */
+export function jsonText({ data }: Pick<Message, 'data'>, what = 'the data'): string {
   if (data.length === 0) return '';
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(data);
-    JSON.parse(text);
-    return text;
-  } catch (cause) {
-    throw invalid('the data is no JSON in UTF-8', cause);
-  }
+  orInvalid(() => decodeJson(data, what));
+  return new TextDecoder().decode(data);
 }
 
 /** Undefined for an empty text. */
 export const valueOf = (text: string | undefined): unknown =>
   text === undefined || text === '' ? undefined : JSON.parse(text);
 
-const invalid = (what: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_DATA', `${what}; accepted: a value that is JSON`, { cause });
+function orInvalid<Result>(convert: () => Result): Result {
+  try {
+    return convert();
+  } catch (cause) {
+    if (!(cause instanceof JsonError)) throw cause;
+    throw new PermanentError('INVALID_DATA', `${cause.message}; accepted: a value that is JSON`, { cause });
+  }
+}

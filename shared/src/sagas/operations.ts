@@ -2,7 +2,9 @@
 import { PermanentError } from '../errors.ts';
 import { type Draft, resend, closeStep } from './draft.ts';
 import { type Instance, isParked, openAction, type StepKind, type StepStatus, stepOf } from './instance.ts';
+import { jsonText } from './json.ts';
 import { type AbortAnswer, abort, stepRefused, stepSucceeded } from './progress.ts';
+import { checkBytes, MAX_STATE_BYTES } from './size.ts';
 
 export type SettledOutcome = 'done' | 'refused' | 'undone';
 
@@ -61,10 +63,14 @@ export function isOpenFor(
   return outcome === 'done' || (outcome === 'refused' && step.kind !== 'retriable');
 }
 
+export const checkSettleSize = (body: string): void =>
+  checkBytes('settle, with its reason and reply,', body, MAX_STATE_BYTES);
+
 const OUTCOMES: readonly unknown[] = ['done', 'refused', 'undone'] satisfies readonly SettledOutcome[];
 
-/** The body of an operator's message. Throws PermanentError `INVALID_DATA`. */
+/** The body of an operator's message. Throws PermanentError `INVALID_DATA` or `LIMIT_EXCEEDED`. */
 export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: 'settle' }>, 'kind'> {
+  checkSettleSize(text);
   const body: unknown = text === '' ? undefined : JSON.parse(text);
   const { step, outcome, reason, reply } = (body ?? {}) as Readonly<Record<string, unknown>>;
   const isWhole =
@@ -74,5 +80,6 @@ export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: '
     (reply === undefined || typeof reply === 'string');
   if (!isWhole)
     throw new PermanentError('INVALID_DATA', 'settle without step, outcome or reason; accepted: all three');
+  jsonText({ data: Buffer.from(reply ?? '') }, 'the reply');
   return { step, outcome: outcome as SettledOutcome, reason, ...(reply !== undefined && { reply }) };
 }

@@ -7,13 +7,15 @@
  */
 import type { InboxContext, InboxHandler } from '../dedup/inbox-run.ts';
 import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { PermanentError, TransientError, refused } from '../errors.ts';
+import { backoffByAge } from '../delay/age-backoff.ts';
+import { codeOf, PermanentError, textOf, TransientError, refused } from '../errors.ts';
+import type { Context } from '../handler.ts';
 import { identifierHash } from '../hash.ts';
 import type { Message, OutgoingMessage } from '../message.ts';
 import { checkOptions, listOf, port, required, text } from '../options.ts';
 import { ack, type Outcome, retry } from '../outcome.ts';
 import { parseForOrchestrator, SWEEP_ARM, type ToOrchestrator } from './attributes.ts';
-import { type Decision, decide, type SagaEvent } from './decide.ts';
+import { type Decision, decide, decideWithoutDefinition, type SagaEvent } from './decide.ts';
 import type { SagaDefinition } from './definition.ts';
 import type { SagaRef } from './instance.ts';
 import { jsonText } from './json.ts';
@@ -22,6 +24,7 @@ import { parseSettle } from './operations.ts';
 import { ownTopic } from './own-topics.ts';
 import { observe, reportCommitted } from './report.ts';
 import type { SagaStore } from './saga-store.ts';
+import { checkStartData } from './size.ts';
 
 export type OrchestratorOptions = Readonly<{
   /** Its own topic: where replies and ticks come to, and what participants have on their list. */
@@ -37,7 +40,7 @@ export type OrchestratorOptions = Readonly<{
  *
  * Outcomes beside those of the inbox: retry `SAGA_VERSION_UNKNOWN` (another deployment has started it; nothing is
  * written) and `SAGA_TIMER_EARLY` (the delay stage is missing);
- * dead letters `INVALID_ATTRIBUTE`, `INVALID_DATA`, `SAGA_ID_CONFLICT` (another start of this ID had other data),
+ * dead letters `INVALID_ATTRIBUTE`, `INVALID_DATA`, `LIMIT_EXCEEDED`, `SAGA_ID_CONFLICT` (the ID was used before),
  * `SAGA_UNKNOWN` (a reply to an instance that there is not). What changes nothing is acknowledged as `stale`.
  *
  * Cost of an event beside the inbox's: a read, a write, and a row for each message that leaves.
@@ -80,13 +83,16 @@ export function orchestratorBy<Tx>(
     const event = eventOf(to, ref, message);
     const { instance: found, nowMs } = await store.readIn(context.transaction, ref);
     if (found === undefined && to.action !== 'start') return unknown(to);
+    if (found === undefined && event.kind === 'start') checkStartData(event.body);
     const version = found?.version ?? (to.action === 'start' ? to.version : undefined);
     const definition = definitionOf(to.saga, version);
-    if (definition === undefined) return unknownVersion(to.saga, version);
-
-    const decision = rules(definition, found, event, nowMs);
+    const decision =
+      definition === undefined
+        ? found && decideWithoutDefinition(found, event, nowMs, unknownVersion(to.saga, version))
+        : rules(definition, found, event, nowMs);
+    if (decision === undefined) return retry(unknownVersion(to.saga, version), backoffByAge(message, nowMs));
     if (decision.answer === 'conflict') {
-      const text = `${to.saga} ${identifierHash(to.id)} was started before, with other data`;
+      const text = `${to.saga} ${identifierHash(to.id)} was started before, with other data or more than 32 days ago`;
       throw new PermanentError('SAGA_ID_CONFLICT', `${text}; accepted: another sagaId`);
     }
     if (decision.instance === undefined) return ack('stale');
@@ -103,7 +109,9 @@ export function orchestratorBy<Tx>(
     const isKnown = definitionOf(to.saga, undefined) !== undefined;
     const name = `saga ${isKnown ? to.saga : 'unknown'} ${isReply ? 'reply' : to.action}`;
     const seen = { consumer: context.consumer, saga: to.saga, id: to.id };
-    return observe(name, { ...seen, ...(isReply && { step: to.step }) }, () => handle(message, context, to));
+    return observe(name, { ...seen, ...(isReply && { step: to.step }) }, () =>
+      handle(message, context, to).catch((error: unknown) => dropSweepTick(to, context, error)),
+    );
   };
 }
 
@@ -170,13 +178,23 @@ function earlyTimer(): Outcome {
   return retry(new TransientError('SAGA_TIMER_EARLY', text));
 }
 
-/** For `retryLater`: about as long as a deployment takes to reach the next process. */
-const UNKNOWN_PAUSE = '30s';
+/** Every sweep sends a new tick, so retrying the ticks of an unreadable instance would multiply them. Rethrows other errors. */
+function dropSweepTick(to: ToOrchestrator, { log }: Pick<Context, 'log'>, error: unknown): Outcome {
+  if (to.action !== 'tick' || to.arm !== SWEEP_ARM || codeOf(error) !== 'UNREADABLE_SAGA') throw error;
+  const fields = {
+    saga: to.saga,
+    instance: identifierHash(to.id),
+    code: codeOf(error),
+    error: textOf(error),
+  };
+  log.error('a saga cannot be read; the next sweep tries again', fields);
+  return ack('stale');
+}
 
-function unknownVersion(saga: string, version: number | undefined): Outcome {
+function unknownVersion(saga: string, version: number | undefined): TransientError {
   const which = version === undefined ? '' : `version ${version} of `;
   const text = `this process does not know ${which}the saga ${JSON.stringify(saga)}`;
-  return retry(new TransientError('SAGA_VERSION_UNKNOWN', text), UNKNOWN_PAUSE);
+  return new TransientError('SAGA_VERSION_UNKNOWN', text);
 }
 
 function messagesOf(

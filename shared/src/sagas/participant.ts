@@ -15,6 +15,7 @@ import { jsonOf, jsonText, valueOf } from './json.ts';
 import { replyMessage } from './messages.ts';
 import { fullIn, ownTopic } from './own-topics.ts';
 import { observe } from './report.ts';
+import { checkBytes, MAX_STATE_BYTES } from './size.ts';
 import type { StepRecord, StepRecords, StepRef } from './step-records.ts';
 import { type Answer, judge } from './step-rules.ts';
 
@@ -36,12 +37,17 @@ export type Refused = Readonly<{ kind: 'refused'; code: string }>;
 export type Undone = Readonly<{ kind: 'undone'; reply: string }>;
 
 /**
- * The step has its effect. `reply` becomes JSON, and is what `replied` of the saga gets.
+ * The step has its effect. `reply` becomes JSON, and is what `replied` of the saga gets. Throws PermanentError
+ * `INVALID_DATA` for a value that JSON cannot represent, and `LIMIT_EXCEEDED` above 900,000 bytes.
  *
  * @example
  * const answer = done({ charge: 'ch-17' });
  */
-export const done = (reply?: unknown): Done => ({ kind: 'done', reply: textOf(reply) });
+export function done(reply?: unknown): Done {
+  const json = textOf(reply);
+  checkBytes('the reply', json, MAX_STATE_BYTES);
+  return { kind: 'done', reply: json };
+}
 
 /**
  * The step has no effect, and the handler's writes are dropped. `code` is a word for the saga's history, 1 to 100 bytes.

@@ -33,17 +33,15 @@ function begin(draft: Draft, plan: StepPlan): void {
 function backward(draft: Draft): void {
   for (const group of groupsOf(draft.plan).toReversed()) {
     for (const plan of group) undo(draft, plan);
-    if (group.some(({ name }) => statusOf(draft, name) !== 'undone')) return;
+    if (group.some(({ name }) => statusOf(draft, name) === 'undoing')) return;
   }
   draft.state = 'compensated';
 }
 
 function undo(draft: Draft, plan: StepPlan): void {
   const status = statusOf(draft, plan.name);
-  if (status === 'undoing' || status === 'undone') return;
-  // In doubt is undone like done: the participant's record knows which it was.
+  // In doubt is undone like done: the participant's record knows which it was. Other steps keep their status.
   if (status === 'done' || status === 'doing') send(draft, plan, 'undo');
-  else closeStep(draft, plan.name, 'undone');
 }
 
 function compensate(draft: Draft, reason: string): void {

@@ -5,6 +5,7 @@
  * so a crash leaves all of it or nothing.
  */
 import type { Instance, SagaRef, SagaState } from './instance.ts';
+import { STEP_RETENTION_MS } from './step-records.ts';
 
 /** An instance, if there is one, and the time of the read. */
 export type FoundInstance = Readonly<{
@@ -61,14 +62,14 @@ export type SagaStore<Tx> = Readonly<{
 }>;
 
 export type SagaTimes = Readonly<{
-  /** How long the record of an end is kept: longer than a copy of its start may come again. */
+  /** How long the record of an end is kept: longer than its participants' step records. */
   endedRetentionMs: number;
 }>;
 
 const DAY_MS = 86_400_000;
 
 /**
- * 31 days is the longest retention of a topic or subscription, seek included
- * (https://cloud.google.com/pubsub/quotas#resource_limits); a day is the margin for clocks.
+ * While a step record exists, its participant replies from it without running the step. The instance must outlive the
+ * record, or a reused ID would complete without any effect. The margin covers late commands and late TTL deletion.
  */
-export const SAGA_TIMES: SagaTimes = { endedRetentionMs: 32 * DAY_MS };
+export const SAGA_TIMES: SagaTimes = { endedRetentionMs: STEP_RETENTION_MS + 10 * DAY_MS };

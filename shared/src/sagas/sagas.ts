@@ -27,7 +27,7 @@ import type { OperatorAction } from './attributes.ts';
 import { type Instance, isEnded, type SagaState } from './instance.ts';
 import { jsonOf } from './json.ts';
 import { operatorMessage } from './messages.ts';
-import type { OperatorAnswer, SettledOutcome } from './operations.ts';
+import { checkSettleSize, type OperatorAnswer, type SettledOutcome } from './operations.ts';
 import type { SagaStore } from './saga-store.ts';
 import { type SagaView, viewOf } from './view.ts';
 
@@ -111,7 +111,10 @@ export type Sagas = Readonly<{
   cancel(saga: string, id: string, options?: CallOptions): Promise<CallAnswer>;
   /** Sends every open command again, now. */
   retry(saga: string, id: string, options?: CallOptions): Promise<CallAnswer>;
-  /** Writes the outcome of an open step of a parked instance, which no participant will tell any more. */
+  /**
+   * Writes the outcome of an open step of a parked instance, which no participant will tell any more. Rejects with
+   * `LIMIT_EXCEEDED` if the reason and the reply together exceed 900,000 bytes.
+   */
   settle(saga: string, id: string, step: string, options: SettleOptions): Promise<CallAnswer>;
 }>;
 
@@ -229,7 +232,9 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
       });
       const { outcome, reason, reply } = given;
       const said = reply === undefined ? {} : { reply: jsonOf('reply', reply) };
-      return asked(saga, id, 'settle', jsonOf('settle', { step, outcome, reason, ...said }), given);
+      const body = jsonOf('settle', { step, outcome, reason, ...said });
+      checkSettleSize(body);
+      return asked(saga, id, 'settle', body, given);
     },
   };
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sleep } from '../clock.ts';
 import { contextFor } from '../context.ts';
 import { memoryInbox } from '../dedup/inbox-memory.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
@@ -34,6 +35,19 @@ test('every instance whose timer is late gets a tick of its own, of whatever arm
     assert.equal(topic, 'saga');
     assert.deepEqual([attributes['sagaAction'], attributes['sagaArm']], ['tick', 'sweep']);
   }
+});
+
+test('a store with one shard gets eight ticks at once', async () => {
+  const { clock, context } = await late(0);
+  const items = Array.from({ length: 80 }, (_, id) => ({
+    ref: { consumer: 'c', saga: 's', id: `${id}` },
+    wakeAtMs: 0,
+  }));
+  const store = { shards: 1, due: async () => ({ items }), list: async () => ({ items: [] }) };
+  const publisher = { publish: () => sleep(clock, 40).then(() => 'id') };
+  const began = clock.now();
+  const { done } = await clock.until(sweepSagas(store, publisher, { topic: 'saga', clock })(context));
+  assert.deepEqual([done, clock.now() - began], [80, 400]);
 });
 
 test('S7: each sweep sends another message, for the last one may be lost', async () => {

@@ -77,17 +77,26 @@ export function sweepSagas(
       }
     };
     const shards = Array.from({ length: store.shards }, (_, shard) => shard).values();
+    const shardWorkers = Math.min(CONCURRENCY, store.shards);
+    // A store with few shards (Postgres has one) gets the same concurrency within each page.
+    const wakeAll = async (items: readonly DueInstance[]): Promise<void> => {
+      const remaining = items.values();
+      const wakeRemaining = async (): Promise<void> => {
+        for (const item of remaining) if (!isOver()) await wake(item);
+      };
+      await Promise.all(Array.from({ length: Math.floor(CONCURRENCY / shardWorkers) }, wakeRemaining));
+    };
     const work = async (): Promise<void> => {
       for (const shard of shards) {
         for (let after: string | undefined; !isOver(); ) {
           const page = await store.due(consumer, shard, SWEEP_GRACE_MS, PAGE, after);
-          for (const item of page.items) if (!isOver()) await wake(item);
+          await wakeAll(page.items);
           after = page.next;
           if (after === undefined) break;
         }
       }
     };
-    await Promise.all(Array.from({ length: Math.min(CONCURRENCY, store.shards) }, work));
+    await Promise.all(Array.from({ length: shardWorkers }, work));
     total.isWhole = !isOver();
     if (total.isWhole) await reportOpen(store, context, clock.now());
     return total;

@@ -30,7 +30,7 @@ export function withTimer(instance: Instance, kind: string, nowMs: number): Time
   return { instance: { ...rest, arm, armedAtMs: atMs, wakeAtMs: dueAtMs }, tick: { arm, atMs } };
 }
 
-function nextDueMs(instance: Instance, nowMs: number): number {
+export function nextDueMs(instance: Instance, nowMs: number): number {
   const { failure, plan, steps, state, deadlineAtMs } = instance;
   if (failure !== undefined) return nowMs + pauseAfter(failure.times, PAUSES);
   const open = plan.map(({ name }) => stepOf(steps, name)).filter((step) => openAction(step) !== undefined);

@@ -18,6 +18,7 @@ export type SagaStepView = Readonly<{
   /** Steps of one group run side by side. */
   group: number;
   topic: string;
+  /** `idle`: not started. `refused`: rejected by its participant, or withdrawn. Neither is undone. */
   status: StepStatus;
   attempt: number;
   sentAt?: Date;
@@ -51,6 +52,21 @@ export type SagaView = Readonly<{
   history: readonly HistoryEntry[];
 }>;
 
+/** Format version 2 processes store every step of a compensated saga as `undone`, including steps that had no effect. */
+function statusOf({ steps, reason = '' }: Instance, name: string): StepStatus {
+  const { status, attempt } = stepOf(steps, name);
+  if (status !== 'undone') return status;
+  if (attempt === 0) return 'idle';
+  return reason.startsWith(`${name}: `) && reason !== `${name}: TIMED_OUT` ? 'refused' : status;
+}
+
+/** Explains a status that is easy to misread, for the command line and Desk. */
+export function stepNote({ reason }: SagaView, { name, status }: SagaStepView): string | undefined {
+  if (status === 'idle') return 'not started';
+  if (status !== 'refused') return undefined;
+  return reason === `${name}: withdrawn` ? 'withdrawn' : 'rejected';
+}
+
 export function viewOf(instance: Instance): SagaView {
   const { ref, version, state, late, reason, data, plan, steps, history } = instance;
   const { startedAtMs, atMs, deadlineAtMs, wakeAtMs } = instance;
@@ -67,13 +83,13 @@ export function viewOf(instance: Instance): SagaView {
     ...(reason !== undefined && { reason }),
     data: valueOf(data),
     steps: plan.map(({ name, kind, group, topic }) => {
-      const { status, attempt, sentAtMs, reply, problem } = stepOf(steps, name);
+      const { attempt, sentAtMs, reply, problem } = stepOf(steps, name);
       return {
         name,
         kind,
         group,
         topic,
-        status,
+        status: statusOf(instance, name),
         attempt,
         ...(typeof sentAtMs === 'number' && { sentAt: new Date(sentAtMs) }),
         ...(reply !== undefined && reply !== '' && { reply: valueOf(reply) }),

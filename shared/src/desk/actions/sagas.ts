@@ -4,10 +4,11 @@
  */
 import { codeOf, refusedAs } from '../../errors.ts';
 import { hashOf } from '../../hash.ts';
-import { jsonText, valueOf } from '../../sagas/json.ts';
+import { decodeText, InputError, parseJsonDocument } from '../../input/index.ts';
+import { MAX_STATE_BYTES } from '../../sagas/size.ts';
 import { isOpenFor } from '../../sagas/operations.ts';
 import { type CallAnswer, type CallOptions, type Sagas, sagas } from '../../sagas/sagas.ts';
-import type { SagaView } from '../../sagas/view.ts';
+import { type SagaView, stepNote } from '../../sagas/view.ts';
 import { type Action, action, type Watch } from '../core/action.ts';
 import { CONSUMER, consumersAmong, otherConsumerLinks } from '../core/consumers.ts';
 import type { DescribedFunction, Orchestrator } from '../core/description.ts';
@@ -59,6 +60,7 @@ const list = action({
       state: one.state,
       startedAt: one.startedAt,
       problems: one.problems,
+      steps: one.steps.map((step) => `${step.name}: ${stepNote(one, step) ?? step.status}`),
     }));
     return { ...whose, instances, nextPageToken: page.nextPageToken };
   },
@@ -68,12 +70,13 @@ const list = action({
     {
       kind: 'table',
       title: `Parked at ${consumer}`,
-      columns: ['Instance', 'State', 'Started', 'Problems'],
-      rows: instances.map(({ name, state, startedAt, problems }) => [
+      columns: ['Instance', 'State', 'Started', 'Problems', 'Steps'],
+      rows: instances.map(({ name, state, startedAt, problems, steps }) => [
         name,
         state,
         startedAt,
         problems.join('; '),
+        steps.join(', '),
       ]),
       empty: `No instance${onThisPage(input.pageToken, nextPageToken)} is parked.`,
       select: {
@@ -168,10 +171,18 @@ function outcomeOf(answer: string) {
 function parseReply({ reply, outcome }: Readonly<{ reply: Buffer | undefined; outcome: string }>): unknown {
   if (reply === undefined) return undefined;
   if (outcome !== 'done') throw refusedAs('reply', `given with ${outcome}`, 'a reply only with done');
+  if (reply.length > MAX_STATE_BYTES)
+    throw refusedAs('reply', `${reply.length} bytes long`, `at most ${MAX_STATE_BYTES} bytes`);
   try {
-    return valueOf(jsonText({ data: reply }));
-  } catch {
-    throw refusedAs('reply', 'no JSON', 'JSON in UTF-8');
+    return parseJsonDocument(decodeText(reply, 'reply'), 'reply').value;
+  } catch (error) {
+    if (!(error instanceof InputError)) throw error;
+    const problem = error.problem.replace(/^duplicate key ".*"/, 'duplicate key');
+    throw refusedAs(
+      'reply',
+      `no JSON that can be read (line ${error.line}: ${problem})`,
+      'JSON in UTF-8 or UTF-16',
+    );
   }
 }
 

@@ -1,0 +1,109 @@
+/** Instances that outlive their definition, and IDs that outlive their instance. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { contextFor } from '../context.ts';
+import { inbox } from '../dedup/inbox.ts';
+import { memoryInbox } from '../dedup/inbox-memory.ts';
+import { codeOf, TransientError } from '../errors.ts';
+import type { OutgoingMessage } from '../message.ts';
+import { memoryPublisher } from '../testing/memory-publisher.ts';
+import { virtualClock } from '../testing/virtual-clock.ts';
+import { defineSaga } from './definition.ts';
+import { problemsOf } from './instance.ts';
+import { memorySagas } from './memory.ts';
+import { replyMessage, startMessage, sweepMessage } from './messages.ts';
+import { parseCommand } from './attributes.ts';
+import { orchestrator } from './orchestrator.ts';
+import { STEP_RETENTION_MS } from './step-records.ts';
+import { sweepSagas } from './sweep.ts';
+
+const topic = 'projects/shop/topics/saga';
+const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000];
+const trip = (version: number) =>
+  defineSaga('trip', { version }).pivot('flight', { topic: 'flights', do: () => ({}) });
+
+function setUp() {
+  const clock = virtualClock();
+  const [claims, publisher] = [memoryInbox({ clock }), memoryPublisher()];
+  const store = memorySagas(claims, { clock });
+  const context = () => contextFor(clock, { consumer: 'trips' });
+  const deliver = ({ data, attributes }: OutgoingMessage, version = 2, sagas = store) => {
+    const handler = inbox(claims, { publisher, clock })(orchestrator(sagas, [trip(version)], { topic }));
+    const message = { id: '1', data: Buffer.from(data), attributes, publishTime: new Date(clock.now()) };
+    return clock.until(handler(message, context()));
+  };
+  const result = async (...args: Parameters<typeof deliver>): Promise<string> => {
+    const outcome = await deliver(...args);
+    return `${outcome.kind} ${outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error)}`;
+  };
+  const start = (data: unknown) => result(trip(2).start('t', data, { topic }));
+  const complete = () =>
+    result(replyMessage(parseCommand(publisher.published[0]!), { outcome: 'done', reply: '' }, undefined));
+  return { clock, store, publisher, context, deliver, result, start, complete };
+}
+
+test('a reused ID is a conflict for as long as step records exist, even with the same data', async () => {
+  const { clock, start, complete } = setUp();
+  await start(1);
+  await complete();
+  await clock.advance(31 * DAY_MS);
+  assert.equal(await start(1), 'ack stale');
+  await clock.advance(STEP_RETENTION_MS - 30 * DAY_MS);
+  assert.equal(await start(1), 'deadLetter SAGA_ID_CONFLICT');
+  assert.equal(await start(2), 'deadLetter SAGA_ID_CONFLICT');
+});
+
+test('an oversized start from another publisher is a dead letter and stores nothing', async () => {
+  const { store, result } = setUp();
+  const body = JSON.stringify('x'.repeat(500_000));
+  assert.equal(
+    await result(startMessage(topic, { saga: 'trip', id: 't', version: 2, body })),
+    'deadLetter LIMIT_EXCEEDED',
+  );
+  assert.deepEqual(store.instances(), []);
+});
+
+test('after a rollback, the sweep parks the instance and its ticks become rare', async () => {
+  const { clock, store, context, result, start, complete } = setUp();
+  await start(1);
+  const ticks = memoryPublisher();
+  const sweep = sweepSagas(store, ticks, { topic, clock });
+  for (let minute = 0; minute < 120; minute += 1) {
+    await clock.advance(MINUTE_MS);
+    const { done } = await sweep(context());
+    if (done > 0) assert.equal(await result(ticks.published.at(-1)!, 1), 'ack handled');
+  }
+  assert.ok(ticks.published.length < 20, `${ticks.published.length} ticks`);
+  assert.match(problemsOf(store.instances()[0]!).join(), /does not know version 2/);
+  await complete();
+  assert.equal(store.instances()[0]?.state, 'completed');
+});
+
+test('a timer waits for its version with growing pauses, but not once its saga has ended', async () => {
+  const { clock, publisher, deliver, result, start, complete } = setUp();
+  await start(1);
+  const { attributes, ...timer } = publisher.published[1]!;
+  const tick = {
+    ...timer,
+    attributes: { ...attributes, originPublishTime: new Date(clock.now()).toISOString() },
+  };
+  const pauses = [];
+  for (const minutes of [1, 19, 100]) {
+    await clock.advance(minutes * MINUTE_MS);
+    const outcome = await deliver(tick, 1);
+    pauses.push(outcome.kind === 'retry' && outcome.after);
+  }
+  assert.deepEqual(pauses, ['30000ms', '300000ms', '600000ms']);
+  await complete();
+  assert.equal(await result(tick, 1), 'ack stale');
+});
+
+test('a sweep tick for an unreadable instance is not retried', async () => {
+  const { store, result } = setUp();
+  const unreadable = {
+    ...store,
+    readIn: () => Promise.reject(new TransientError('UNREADABLE_SAGA', 'damaged')),
+  };
+  const tick = sweepMessage({ consumer: 'trips', saga: 'trip', id: 't' }, topic, 'call');
+  assert.equal(await result(tick, 2, unreadable), 'ack stale');
+});
