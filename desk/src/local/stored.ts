@@ -15,6 +15,7 @@ export type StreamShown = Readonly<{
   heldCount: number;
   blocked?: string;
   isRunning: boolean;
+  /** Failures of the next number, whether or not they count as attempts. */
   attempts: number;
   updatedMs: number;
 }>;
@@ -77,8 +78,10 @@ function heldIn(firestore: FirestoreLook, database: string, streams: string, id:
 }
 
 function streamOf({ fields, updatedMs }: DocumentLook, held: readonly number[]): readonly StreamShown[] {
-  const { consumer, source, key, last, blocked, owner, attempts, held: count } = fields;
+  const { consumer, source, key, last, blocked, owner, attempts, uncounted, held: count } = fields;
   if (typeof key !== 'string' || typeof last !== 'number') return [];
+  const failures =
+    isObject(uncounted) && uncounted['number'] === last + 1 ? Number(uncounted['failures']) : 0;
   return [
     {
       consumer: textIn(consumer),
@@ -89,7 +92,7 @@ function streamOf({ fields, updatedMs }: DocumentLook, held: readonly number[]):
       heldCount: typeof count === 'number' ? count : held.length,
       ...(isObject(blocked) && { blocked: `${textIn(blocked['code'])}: ${textIn(blocked['text'])}` }),
       isRunning: typeof owner === 'string',
-      attempts: typeof attempts === 'number' ? attempts : 0,
+      attempts: (typeof attempts === 'number' ? attempts : 0) + failures,
       updatedMs,
     },
   ];

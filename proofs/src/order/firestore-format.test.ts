@@ -49,6 +49,14 @@ for (const [name, open] of firestoreServers('off')) {
       };
     }
 
+    test('uncounted failures are stored in an optional field of the same format version', async () => {
+      const { store, create, document } = made();
+      const [ref, uncounted] = [newStream('failing'), { number: 1, failures: 4 }];
+      await create(ref, { uncounted });
+      assert.deepEqual((await store.read(ref)).state?.uncounted, uncounted);
+      assert.equal((await (await document('streams')).get()).get('v'), 3);
+    });
+
     test('a stream in an older or newer format is answered with its error, and does not hide the others', async () => {
       for (const v of [1, 2, 99, '3', null]) {
         const { store, create, document } = made();

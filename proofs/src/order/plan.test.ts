@@ -82,6 +82,7 @@ function planned({
     entries,
     host: undefined,
     attempts: 0,
+    uncounted: 0,
     isExhausted: false,
   };
   const progress = ran === undefined ? undefined : newProgress(batch);

@@ -113,6 +113,7 @@ function detailLines(stream: StreamDetails, state: string): readonly string[] {
       poison && `${poison.number}: ${poison.code}: ${shown(poison.text)} (${poison.at.toISOString()})`,
     ],
     ['attempts', String(stream.attempts)],
+    ['uncounted', stream.uncountedFailures?.toString()],
     ['next try', nextTryAt?.toISOString()],
     ['lease', leaseOwner && `${leaseOwner} until ${leasedUntil?.toISOString() ?? ''}`],
     ['epoch', stream.epoch],

@@ -8,7 +8,7 @@
  * message: what arrives later is refused.
  */
 import type { Clock, Moment } from '../clock.ts';
-import { leaseLost, textOf, TransientError } from '../errors.ts';
+import { countsAsAttempt, leaseLost, textOf, TransientError } from '../errors.ts';
 import { type Context, noOutcome } from '../handler.ts';
 import type { Message } from '../message.ts';
 import { ack, isOutcome, type Outcome, outcomeOf, retry } from '../outcome.ts';
@@ -24,7 +24,7 @@ import { holdLease, type Lease } from './lease.ts';
 import { rowCollector } from './outbox-rows.ts';
 import { reasonNotToStart } from './run-claimed.ts';
 import type { DedupSettings } from './settings.ts';
-import { unlessAborted } from '../async/time-limit.ts';
+import { inTime, unlessAborted } from '../async/time-limit.ts';
 import { withSilenceLimit } from './silence-limit.ts';
 
 /** The context of a handler in the inbox, with the transaction that also records its message as done. */
@@ -77,6 +77,7 @@ export function runInTransaction<Tx>(
     { message, context }: Received,
     { held, fencingToken }: Claimed,
     lease: Lease,
+    onCall: (call: Promise<unknown>) => void,
   ): Promise<Readonly<{ outcome: Outcome; rows: readonly Row[]; wanted: readonly (() => void)[] }>> => {
     const { transactionMs, maxMessageBytes } = store;
     const project = options.project ?? store.outbox.project();
@@ -96,7 +97,11 @@ export function runInTransaction<Tx>(
     const began = clock.monotonic();
     let outcome: Outcome | undefined;
     try {
-      outcome = await unlessAborted(signal, () => work(message, inner));
+      outcome = await unlessAborted(signal, () => {
+        const call = work(message, inner);
+        onCall(call);
+        return call;
+      });
       signal.throwIfAborted();
       return { outcome, rows: collector.rows, wanted };
     } catch (error) {
@@ -126,6 +131,9 @@ export function runInTransaction<Tx>(
     // Of the latest call of the handler: of several, only its writes can have been committed.
     let wanted: readonly (() => void)[] = [];
 
+    let latestCall: Promise<unknown> = Promise.resolve();
+    const onCall = (call: Promise<unknown>): void => void (latestCall = call);
+
     const confirmed = async (): Promise<HeldClaim> => {
       const status = await store.look(held);
       if (status.kind === 'held') return status.held;
@@ -141,7 +149,7 @@ export function runInTransaction<Tx>(
         held = await confirmed();
         lease.resume();
       }
-      ({ outcome: said, rows, wanted } = await run(transaction, received, claimed, lease));
+      ({ outcome: said, rows, wanted } = await run(transaction, received, claimed, lease, onCall));
       if (said.kind !== 'ack') throw new RolledBack();
       const paused = await lease.pause();
       held = paused.certain ? paused.held : await confirmed();
@@ -166,8 +174,29 @@ export function runInTransaction<Tx>(
       return { kind: 'committed', outcome: ack() };
     }
     const outcome = outcomeAfter({ end, said, failure, isLost: lease.isLost() });
+    if (outcome.kind === 'retry' && !countsAsAttempt(outcome.error)) {
+      await awaitAbandoned(clock, latestCall, context, store.transactionMs);
+    }
     return { kind: 'rolledBack', outcome };
   };
+}
+
+/** Longer than the second that in-order delivery gives a handler after aborting it. */
+const HANG_MS = 2_000;
+
+/**
+ * In-order delivery counts a start as an attempt if the handler outlives its lease. The inbox abandons such a handler and
+ * rolls back, which would hide the hang. Inside an outer lease, it therefore waits for the handler after the rollback.
+ */
+async function awaitAbandoned(
+  clock: Clock,
+  call: Promise<unknown>,
+  { fencingToken, deadline }: Context,
+  transactionMs: number,
+): Promise<void> {
+  if (fencingToken === undefined) return;
+  const leftMs = Math.min(Math.max(deadline - clock.monotonic(), 0), transactionMs);
+  await inTime(clock, leftMs + HANG_MS, new AbortController().signal, Promise.allSettled([call]));
 }
 
 function callEach(wanted: readonly (() => void)[], { log }: Context): void {

@@ -21,6 +21,7 @@ import {
   skippingTo,
   type StreamFields,
   type StreamState,
+  uncountedFailures,
 } from './stream-state.ts';
 import type { HeldMessage, ListedState, StreamRef } from './stream-store.ts';
 import type { Gap } from './gaps.ts';
@@ -167,7 +168,8 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
 }
 
 /** What goes on with a stream that waits for an operator. */
-const goingOn = (nowMs: number): StreamFields => ({
+const goingOn = ({ uncounted }: StreamState, nowMs: number): StreamFields => ({
+  ...(uncounted !== undefined && { uncounted: { ...uncounted, failures: 0 } }),
   blocked: null,
   attempts: 0,
   nextTryAt: 0,
@@ -176,7 +178,7 @@ const goingOn = (nowMs: number): StreamFields => ({
 
 /** Lets a blocked stream go on with the number that it is blocked at. */
 const resuming = ({ state, nowMs }: Looked): Decided<boolean> =>
-  state.blocked === null ? { result: false } : { result: true, fields: goingOn(nowMs) };
+  state.blocked === null ? { result: false } : { result: true, fields: goingOn(state, nowMs) };
 
 type Skipped =
   | Readonly<{ kind: 'skipped' }>
@@ -203,7 +205,7 @@ function skipping(number: number, maxAhead: number, deadLettered: HeldMessage | 
     if (state.lease !== null) return { result: { kind: 'busy' } };
     const result = { kind: 'skipped' } as const;
     // A suspect that comes next keeps the attempt that its start in the batch was.
-    const fields = { ...goingOn(nowMs), ...skippingTo(state, number), ...NO_GAP };
+    const fields = { ...goingOn(state, nowMs), ...skippingTo(state, number), ...NO_GAP };
     if (first === undefined || first.number > number) return { result, fields };
     const isPoison = first.number === number && number === state.last + 1;
     if (!isPoison || state.blocked === null) return { result: { kind: 'held', number: first.number } };
@@ -259,6 +261,8 @@ export type StreamView = Readonly<{
   held: number;
   /** Failures and died processes of `next`. */
   attempts: number;
+  /** Failures of `next` that do not count as attempts, such as an outage of its target. Absent if there are none. */
+  uncountedFailures?: number;
   /** When a `next` that failed is tried again. */
   nextTryAt?: Date;
   /** Since when messages wait for a number that has not come. */
@@ -295,6 +299,7 @@ function streamView({ key, source }: StreamRef, state: StreamState, nowMs: numbe
     next: last + 1,
     held,
     attempts,
+    ...(uncountedFailures(state) > 0 && { uncountedFailures: uncountedFailures(state) }),
     ...(nextTryAt > 0 && { nextTryAt: new Date(nextTryAt) }),
     ...(waitingSince !== null && { waitingSince: new Date(waitingSince) }),
     ...(blocked !== null && {

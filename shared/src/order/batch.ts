@@ -42,6 +42,8 @@ export type Batch = Readonly<{
   host: Delivery | Visit | undefined;
   /** Attempts of the first number before this start. */
   attempts: number;
+  /** Its earlier failures that did not count as attempts. */
+  uncounted: number;
   /** Its processes have died so often that it is not started again: the policy for poison applies. */
   isExhausted: boolean;
 }>;
@@ -92,7 +94,7 @@ export async function runBatch(
     const host = entry.delivery ?? batch.host;
     if (isLate || signals.stop.aborted || signals.lost.aborted || host === undefined || host.isOver()) return;
     if (entry.held !== undefined && now >= host.startUntil) return;
-    const attempts = isFirst ? batch.attempts : 0;
+    const before = isFirst ? batch : { attempts: 0, uncounted: 0 };
     const ran =
       isFirst && batch.isExhausted ? undefined : await runEntry(ports, lease, signals.lost, entry, host);
     if (ran?.kind === 'hung') {
@@ -104,8 +106,8 @@ export async function runBatch(
       onDone();
       continue;
     }
-    const failure = ran === undefined ? exhausted(attempts) : failureOf(ran.outcome, ran.aborted);
-    const verdict = judgeFailure(ports, attempts, failure);
+    const failure = ran === undefined ? exhausted(before.attempts) : failureOf(ran.outcome, ran.aborted);
+    const verdict = judgeFailure(ports, before, failure);
     progress.end = await ended(ports, ref, lease, signals.lost, entry, host, verdict);
     return;
   }

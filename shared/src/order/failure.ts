@@ -34,6 +34,8 @@ export type Verdict = Readonly<{
   failure: Failure;
   /** Counted attempts, with this one where it counts. */
   attempts: number;
+  /** Failures that did not count, including this one if it does not. */
+  uncounted: number;
   /** Until the next try. */
   pauseMs: number;
   /** The number is not tried again. */
@@ -45,15 +47,17 @@ const LONGEST_PAUSE_MS = 315_360_000_000;
 
 export function judgeFailure(
   policy: Pick<StreamPolicy, 'retryMinMs' | 'retryMaxMs' | 'maxAttempts'>,
-  attemptsBefore: number,
+  before: Pick<Verdict, 'attempts' | 'uncounted'>,
   failure: Failure,
 ): Verdict {
   const { retryMinMs, retryMaxMs, maxAttempts } = policy;
-  const attempts = attemptsBefore + (failure.counts ? 1 : 0);
-  const pauseMs = pauseAfter(attempts, { minMs: retryMinMs, maxMs: retryMaxMs });
+  const attempts = before.attempts + (failure.counts ? 1 : 0);
+  const uncounted = before.uncounted + (failure.counts ? 0 : 1);
+  const pauseMs = pauseAfter(attempts + uncounted, { minMs: retryMinMs, maxMs: retryMaxMs });
   return {
     failure,
     attempts,
+    uncounted,
     pauseMs: Math.min(Math.max(pauseMs, failure.afterMs), LONGEST_PAUSE_MS),
     isPoison: failure.permanent || (failure.counts && attempts >= maxAttempts),
   };

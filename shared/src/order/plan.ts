@@ -37,6 +37,7 @@ import {
   startedRun,
   type StreamFields,
   type StreamState,
+  uncountedFailures,
 } from './stream-state.ts';
 import type { HeldMessage } from './stream-store.ts';
 
@@ -247,6 +248,7 @@ function complete(situation: Situation, draft: Draft, choice: Choice): Plan {
           entries,
           host,
           attempts: draft.state.attempts,
+          uncounted: uncountedFailures(draft.state),
           isExhausted: isSuspect(draft.state) && draft.state.attempts >= policy.maxAttempts,
         }
       : undefined,

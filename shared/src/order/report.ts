@@ -5,6 +5,7 @@ import { codeOf, stackOf, textOf } from '../errors.ts';
 import type { Context } from '../handler.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';
+import type { Verdict } from './failure.ts';
 import type { StreamPolicy } from './options.ts';
 import type { Complete } from './plan.ts';
 import type { StreamRef } from './stream-store.ts';
@@ -34,23 +35,20 @@ export function reportEvents(
   if (ended.kind === 'skipped') reportPoison('skip', logging, ref, number, attempts, failure.error);
   else if (isPoison && onPoison === 'block')
     reportPoison('block', logging, ref, number, attempts, failure.error);
-  else reportFailure(logging, ref, number, attempts, failure.error);
+  else reportFailure(logging, ref, number, ended.verdict);
 }
 
 /** A next message that fails is an error each time: everything behind it waits. */
-function reportFailure(
-  { log }: Logging,
-  ref: StreamRef,
-  sequence: number,
-  attempts: number,
-  error: unknown,
-): void {
+function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdict: Verdict): void {
+  const { attempts, uncounted, pauseMs, failure } = verdict;
+  const { error } = failure;
   count('nextFailures', { [ATTR.consumer]: ref.consumer, [ATTR.reason]: errorType(error) });
   const stack = stackOf(error);
   log.error('in order: a stream waits for its next message, which failed', {
     ...logFieldsOf(ref),
     sequence,
     attempts,
+    ...(uncounted > 0 && { uncountedFailures: uncounted, pauseMs }),
     code: codeOf(error),
     error: textOf(error),
     ...(stack !== undefined && { stack_trace: stack }),

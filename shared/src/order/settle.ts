@@ -92,7 +92,7 @@ function holdOrBlock(
   { entry, verdict }: Extract<BatchEnd, { kind: 'failed' }>,
   isHeld: boolean,
 ): Need | undefined {
-  const { attempts, failure, isPoison, pauseMs } = verdict;
+  const { attempts, uncounted, failure, isPoison, pauseMs } = verdict;
   const form = entry.delivery?.form();
   if (!isHeld && entry.delivery !== undefined) {
     if (form === undefined) return { kind: 'encode', deliveries: [entry.delivery] };
@@ -106,6 +106,7 @@ function holdOrBlock(
     {
       lease: null,
       attempts,
+      ...(!failure.counts && !isPoison && { uncounted: { number: entry.number, failures: uncounted } }),
       // What could not be held is tried again by its redelivery, whenever that comes.
       nextTryAt: isBlocked || !isKept ? 0 : nowMs + pauseMs,
       ...(isBlocked && { blocked: blockedBy(failure.error, nowMs), ...NO_GAP }),

@@ -28,6 +28,11 @@ export type StreamState = Readonly<{
   /** Failures of the next number, and takeovers of an expired lease, since the last progress. */
   attempts: number;
   /**
+   * Failures of `number` that did not count as attempts, such as an outage of the target. They lengthen the backoff. Older
+   * releases leave this field in place when the stream moves on, so it applies only while `number` is the next one.
+   */
+  uncounted?: Readonly<{ number: number; failures: number }>;
+  /**
    * Up to here numbers may have been running in a process that died, or lost its lease; 0 for none. While `last` is
    * below, each next number is a suspect: it is started alone, by a visit, and its start in that batch is counted.
    */
@@ -199,6 +204,9 @@ export function gapFields(state: StreamState, firstHeld: number | undefined, now
 /** The document itself says that the number after `last` is not held: every hold of it would have made the stream due. */
 export const showsGap = (state: StreamState): boolean =>
   state.lease === null && state.readyAt === null && state.waitingSince !== null && state.gapAt === state.last;
+
+export const uncountedFailures = ({ uncounted, last }: StreamState): number =>
+  uncounted?.number === last + 1 ? uncounted.failures : 0;
 
 /** The next number may have been running in a process that died. */
 export const isSuspect = (state: StreamState): boolean => state.last < state.suspectsTo;

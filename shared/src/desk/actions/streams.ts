@@ -23,11 +23,15 @@ export function operationsOf(desk: Desk, described: DescribedFunction): StreamOp
   });
 }
 
-const statusCell = ({ status: text }: StreamView): Cell =>
-  text === 'blocked' || text === 'waiting' ? { text, tone: text === 'blocked' ? 'error' : 'warning' } : text;
+function statusCell({ status: text, uncountedFailures }: StreamView): Cell {
+  if (text === 'blocked') return { text, tone: 'error' };
+  return text === 'waiting' || uncountedFailures !== undefined ? { text, tone: 'warning' } : text;
+}
 
-function obstacleOf({ poison, waitingSince, next }: StreamView): string | undefined {
+function obstacleOf({ poison, waitingSince, next, uncountedFailures }: StreamView): string | undefined {
   if (poison !== undefined) return `number ${next} is poison: ${poison.code}: ${poison.text}`;
+  if (uncountedFailures !== undefined)
+    return `number ${next} has ${uncountedFailures} failures that do not count as attempts; the log has the cause`;
   return waitingSince && `number ${next} is missing`;
 }
 
