@@ -115,7 +115,7 @@ const trip = defineSaga<{ city: string }>('trip', { version: 1 })
 type Inbox = ReturnType<typeof memoryInbox>;
 
 /** `between`: what the function has in place of its inbox. */
-async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox) {
+async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more: Partial<Ports> = {}) {
   const clock = virtualClock();
   const published: OutgoingMessage[] = [];
   const publisher = {
@@ -142,7 +142,7 @@ async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox) {
     subscriptionWindows: async () => undefined,
     evictionPolicy: Promise.resolve(undefined),
   } satisfies Ports;
-  const { handler, sweeps } = await pipeline(readConfig(ENVIRONMENT, 'saga'), ports);
+  const { handler, sweeps } = await pipeline(readConfig(ENVIRONMENT, 'saga'), { ...ports, ...more });
   const context = () =>
     contextFor(clock, {
       consumer: 'saga',
@@ -211,6 +211,29 @@ test('an instance at which others are at work each time is rescheduled, and uses
   assert.equal(published.length, 0);
   // It comes back under an identity that no claim holds.
   assert.deepEqual(await deliver(start, 'm2'), ack('handled'));
+});
+
+test('a command that cannot be published is left to the relay, and its event is acknowledged', async () => {
+  const publisher = { publish: () => Promise.reject(new TransientError('TOPIC_NOT_FOUND', 'no topic')) };
+  const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
+  const withoutRelay = await running(undefined, { publisher });
+  assert.equal((await withoutRelay.deliver(start, 'm1')).kind, 'retry');
+  // Only the presence of the relay matters here.
+  const withRelay = await running(undefined, { publisher, outbox: {} as Ports['outbox'] });
+  assert.deepEqual(await withRelay.deliver(start, 'm1'), ack());
+});
+
+test('an event of an unreadable instance is rescheduled for a day, and then nacked', async () => {
+  const { tasks, deliver, clock } = await running((inbox) => ({
+    ...inbox,
+    transact: () => Promise.reject(new TransientError('UNREADABLE_SAGA', 'damaged')),
+  }));
+  const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
+  assert.deepEqual(await deliver(start, 'm1'), ack('scheduled'));
+  const originPublishTime = new Date(clock.now() - 86_400_001).toISOString();
+  const old = { ...start, attributes: { ...start.attributes, originPublishTime } };
+  assert.equal((await deliver(old, 'm2')).kind, 'retry');
+  assert.equal(tasks.created.length, 1);
 });
 
 test('an instance that another deployment knows is rescheduled, and uses up no delivery attempt', async () => {

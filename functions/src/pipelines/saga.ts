@@ -1,5 +1,5 @@
 /** `saga`: the orchestrator behind an inbox, instead of a forward. */
-import { compose } from 'pubsub-guarantees/internal';
+import { ack, compose, type Middleware, TransientError } from 'pubsub-guarantees/internal';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { orchestrator, sweepSagas } from 'pubsub-guarantees/sagas';
@@ -9,6 +9,16 @@ import { attributesChecked } from './forwarding.ts';
 import { later, laterSweeps, retryLaterStage } from './later.ts';
 import { needed } from './needed.ts';
 import type { Pipeline } from './pipeline.ts';
+
+/**
+ * The event is committed and its commands are outbox rows, which the function's own relay publishes. A nack would add
+ * nothing, and one participant's missing topic would slow down the push subscription of all sagas.
+ */
+const leaveToRelay: Middleware = (next) => async (message, context) => {
+  const outcome = await next(message, context);
+  const error = outcome.kind === 'retry' ? outcome.error : undefined;
+  return error instanceof TransientError && error.code === 'OUTBOX_UNPUBLISHED' ? ack() : outcome;
+};
 
 /**
  * `retryLater` is outside of the inbox, so that neither an instance at which other deliveries are at work nor a version
@@ -32,6 +42,7 @@ export function sagaPipeline(config: Config, ports: Ports): Pipeline {
     attributesChecked(config, ports),
     retryLaterStage(config, ports),
     later(config, ports),
+    ...(ports.outbox === undefined ? [] : [leaveToRelay]),
   ];
   return {
     handler: compose(handled, stages),

@@ -32,6 +32,7 @@ import { withTraceContext } from '../telemetry/trace-context.ts';
 import { encodeTask } from '../tasks/claim-check.ts';
 import { messageKey } from '../tasks/compose-delayed.ts';
 import { MAX_TASK_BYTES, taskBytes, checkRoom } from '../tasks/task-options.ts';
+import { ageOf, backoffByAge } from './age-backoff.ts';
 import { attemptOf, rescheduledMessage } from './reschedule.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { scheduleTimeFor } from '../tasks/timing.ts';
@@ -81,8 +82,10 @@ const LONGEST_PAUSE = `${LONGEST_DELAY_SECONDS}s` as const;
 /**
  * Place it inside `deadLettering`, and outside everything that claims, holds or counts the message (`dedup`, `inbox`,
  * in-order delivery): they must see the retry, and have released the message, before it is acknowledged here. A message
- * with a `sequence` is never rescheduled, because it would be a gap. Throws ConfigError for an option that is not
- * valid.
+ * with a `sequence` is not rescheduled, because it would be a gap. Throws ConfigError for an option that is not valid.
+ *
+ * A message whose own record is unreadable or missing (its claim, saga, stream or counter) is rescheduled for up to a day,
+ * even with a `sequence`. A nack would slow down every other key of a push subscription.
  *
  * @example
  * const handler = guarded(book, {
@@ -153,14 +156,16 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       // Before the claim inside: the message comes back with another ID, and must be the same one there.
       const received = withDedupId(message, dedupIdOf(message, context));
       const outcome = await next(received, context);
-      const pauseMs = outcome.kind === 'retry' ? pauseOf(outcome, pauses) : 0;
-      if (outcome.kind !== 'retry' || pauseMs === 0 || hasItsPlace(message)) return outcome;
+      if (outcome.kind !== 'retry') return outcome;
+      const brokenMs = brokenRecordPauseMs(message, outcome.error, clock.now());
+      const pauseMs = brokenMs ?? pauseOf(outcome, pauses);
+      if (pauseMs === 0 || (brokenMs === undefined && hasItsPlace(message))) return outcome;
       // No caller waits for an answer any more: the message is on its way already.
       if (context.signal.aborted) return outcome;
       // An acknowledgement would be taken for the work's end, and the message that comes back for a duplicate.
       if (context.fencingToken !== undefined) return retry(misplaced(outcome.error));
       const before = attemptOf(message);
-      const isOwn = countsAsAttempt(outcome.error);
+      const isOwn = brokenMs === undefined && countsAsAttempt(outcome.error);
       const attempt = isOwn ? before + 1 : before;
       if (isOwn && attempt >= maxAttempts) return deadLetter(exhausted(attempt, outcome.error));
       try {
@@ -169,6 +174,10 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('not rescheduled: it is delivered again as usual', fields);
         return outcome;
+      }
+      if (brokenMs !== undefined) {
+        const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
+        context.log.error('rescheduled until an operator repairs the record that it needs', fields);
       }
       count('rescheduled', { [ATTR.consumer]: context.consumer, [ATTR.reason]: codeOf(outcome.error) });
       return ack('scheduled');
@@ -196,6 +205,27 @@ function askedBy(error: unknown, { inProgressMs, contentionMs }: Pauses): number
   if (askedMs > LONGEST_DELAY_SECONDS * 1_000)
     throw refused('retryAfterMs', askedMs, `at most ${LONGEST_PAUSE}`);
   return Math.max(askedMs, 0);
+}
+
+/** Failures of one key that last until an operator repairs its record. */
+const BROKEN_RECORD: ReadonlySet<string> = new Set([
+  'COUNTER_MISSING',
+  'UNREADABLE_SAGA',
+  'UNREADABLE_STATE',
+  'UNREADABLE_STEP',
+  'UNRECOGNISED_CLAIM',
+]);
+/** Older messages are nacked, so that the subscription's dead-letter policy applies in the end. */
+const MAX_BROKEN_AGE_MS = 86_400_000;
+/** Below the default `gap.timeout`: after the repair, all messages of a stream return before a gap can be skipped. */
+const MAX_BROKEN_PAUSE_MS = 120_000;
+
+/** Returns undefined for other failures. A stream in this state has no progress to fall behind, so no gap opens. */
+function brokenRecordPauseMs(message: Message, error: unknown, nowMs: number): number | undefined {
+  const isScheduled = message.attributes[ATTRIBUTE.scheduleKey] !== undefined;
+  if (!BROKEN_RECORD.has(codeOf(error)) || isScheduled || ageOf(message, nowMs) > MAX_BROKEN_AGE_MS)
+    return undefined;
+  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_PAUSE_MS), 'pause');
 }
 
 /** In a stream, or in the record of schedules: taken out of there and sent again, it would be another message. */
