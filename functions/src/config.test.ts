@@ -243,6 +243,8 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
   const read = (variables: Readonly<Record<string, string>> = {}) =>
     readConfig({ ...given, ...variables }, 'dedup').dedup?.postgres;
   assert.deepEqual(read(), { url: given.POSTGRES_URL, schema: 'claims', byIam: false, connections: 10 });
+  const socket = 'postgresql://worker%40shop.iam@/shop?host=/cloudsql/shop:europe-west1:main';
+  assert.equal(read({ POSTGRES_URL: socket, POSTGRES_IAM: 'on' })?.url, socket);
   assert.deepEqual(read({ POSTGRES_SCHEMA: 'once', POSTGRES_IAM: 'on', POSTGRES_CONNECTIONS: '3' }), {
     url: given.POSTGRES_URL,
     schema: 'once',
@@ -252,7 +254,8 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
   const refused: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
     [{ POSTGRES_URL: '' }, /^POSTGRES_URL is not set; accepted: postgresql:/],
     [{ POSTGRES_URL: 'secret@host' }, /^POSTGRES_URL is not a URL of Postgres/],
-    [{ POSTGRES_SCHEMA: 'a-b' }, /^POSTGRES_SCHEMA is "a-b"/],
+    [{ POSTGRES_SCHEMA: 'a;b' }, /^POSTGRES_SCHEMA is "a;b"/],
+    [{ POSTGRES_IAM: 'on', POSTGRES_URL: 'postgresql://u:secret@/d?host=/s' }, /is a URL with a password/],
     [{ POSTGRES_IAM: 'yes' }, /^POSTGRES_IAM is "yes"; accepted: off or on$/],
     [
       { POSTGRES_IAM: 'on', POSTGRES_URL: 'postgresql://u:secret@h/d' },

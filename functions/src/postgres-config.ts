@@ -4,7 +4,11 @@ import {
   badSecret,
   choice,
   type Environment,
+  IDENTIFIER_RULE,
+  isIdentifier,
   optional,
+  parsePostgresUrl,
+  POSTGRES_URL_FORMS,
   required,
 } from 'pubsub-guarantees/internal/environment';
 
@@ -19,21 +23,19 @@ export type PostgresConfig = Readonly<{
 }>;
 
 const VARIABLES = ['POSTGRES_URL', 'POSTGRES_SCHEMA', 'POSTGRES_IAM', 'POSTGRES_CONNECTIONS'] as const;
-const A_URL = 'postgresql://user@host:5432/database';
 const MOST_CONNECTIONS = 100;
 
 /** Throws ConfigError. */
 export function postgresConfig(environment: Environment): PostgresConfig {
-  const url = required(environment, 'POSTGRES_URL', A_URL);
+  const url = required(environment, 'POSTGRES_URL', POSTGRES_URL_FORMS);
+  const parsed = parsePostgresUrl(url);
   // The value may hold a password: it is not repeated.
-  if (!/^postgres(?:ql)?:\/\/\S+$/.test(url) || !URL.canParse(url))
-    throw badSecret('POSTGRES_URL', 'not a URL of Postgres', A_URL);
+  if (parsed === undefined) throw badSecret('POSTGRES_URL', 'not a URL of Postgres', POSTGRES_URL_FORMS);
   const byIam = choice(environment, 'POSTGRES_IAM', ['off', 'on']) === 'on';
-  if (byIam && new URL(url).password !== '')
+  if (byIam && (parsed.password !== '' || parsed.searchParams.has('password')))
     throw badSecret('POSTGRES_URL', 'a URL with a password', 'one without, because of POSTGRES_IAM=on');
   const schema = optional(environment, 'POSTGRES_SCHEMA') ?? 'claims';
-  if (!/^[A-Za-z_][A-Za-z0-9_]{0,62}$/.test(schema))
-    throw bad('POSTGRES_SCHEMA', schema, 'letters, digits and "_", at most 63');
+  if (!isIdentifier(schema)) throw bad('POSTGRES_SCHEMA', schema, IDENTIFIER_RULE);
   const text = optional(environment, 'POSTGRES_CONNECTIONS') ?? '10';
   const connections = /^\d{1,3}$/.test(text) ? Number(text) : 0;
   if (connections < 1 || connections > MOST_CONNECTIONS)

@@ -171,7 +171,8 @@ async function claimsIn(
   url: string | undefined,
   log: (line: string) => void = () => undefined,
 ): Promise<ClaimsInPostgres> {
-  if (url === undefined || !/^postgres(?:ql)?:\/\/\S+$/.test(url) || !URL.canParse(url))
+  // `claims migrate` checks the rest of the URL.
+  if (url === undefined || !/^postgres(?:ql)?:\/\/\S/.test(url))
     throw new Error('--postgres-url is no URL of Postgres; accepted: postgresql://user@host:5432/database');
   const schema = `claims_${randomUUID().slice(0, 8)}`;
   await migrated('claims', url, schema);

@@ -96,7 +96,9 @@ function parse(args: readonly string[]) {
   }
 }
 
-const isPostgresUrl = (text: string): boolean => /^postgres(?:ql)?:\/\/\S+$/.test(text) && URL.canParse(text);
+/** A socket URL has a user but no host, which only `pg` can parse. */
+const isPostgresUrl = (text: string): boolean =>
+  /^postgres(?:ql)?:\/\/\S+$/.test(text) && URL.canParse(text.replace('@/', '@socket/'));
 
 function isRedisUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;

@@ -108,8 +108,8 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
 
   test('a call behind a statement that a handler left running ends at its limit', async () => {
     const clock = virtualClock();
-    const { own, query } = await connectionsOf(admin, clock, LIMIT_MS).take();
-    const left = assert.rejects(own.query('select pg_sleep(600)'));
+    const { ownWithin, query } = await connectionsOf(admin, clock, LIMIT_MS).take();
+    const left = assert.rejects(ownWithin(2 * LIMIT_MS).query('select pg_sleep(600)'));
     await assert.rejects(clock.until(query('a completion', 'select 1')), { code: 'STORE_UNAVAILABLE' });
     await left;
   });

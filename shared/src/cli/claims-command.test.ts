@@ -39,7 +39,10 @@ test('what is wrong with a command of claims is said in one line, without the pa
     [['work'], /^claims "work" is no command/],
     [['tidy', 'all'], /^the operands do not fit; accepted: claims tidy$/],
     [['tidy', '--grant', 'desk'], /^--grant is no option of claims tidy/],
-    [['migrate', '--grant', 'desk"; drop'], /^--grant is .+; accepted: an account of the database$/],
+    [
+      ['migrate', '--grant', 'desk"; drop'],
+      /^--grant is .+; accepted: an account of the database, a name of letters/,
+    ],
     [['migrate', '--role', 'x'], /^--role is no option of claims/],
     [['tidy', '--url', 'mysql://app:secret@db/shop'], /^--url is no URL of Postgres/],
   ];

@@ -2,13 +2,14 @@
  * The commands of `claims`: the table of `once` in Postgres. What they do and print stands here too, over ports.
  */
 import type { Environment } from '../environment.ts';
+import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { type Database, databaseOf } from './database-options.ts';
 import { CommandLineError, checkOperands, noCommand, type Printed } from './usage.ts';
 
 export const CLAIMS_HELP = `Claims in Postgres:
 
   claims migrate                  makes the table of once, or brings it to this version
-  claims tidy                     deletes what has expired, at most 20,000 rows; claims do so by themselves
+  claims tidy                     deletes all expired rows; claims also do this by themselves
 
   --url URL, --schema NAME        as for jobs (default claims)
   --grant ACCOUNT                 of migrate, for each account that owns nothing and is to claim`;
@@ -58,8 +59,10 @@ function claimsCommand(name: string, operands: readonly string[], { grant }: Val
 }
 
 function accountOf(text: string): string {
-  if (/^[A-Za-z_][A-Za-z0-9_.@-]{0,62}$/.test(text)) return text;
-  throw new CommandLineError(`--grant is ${JSON.stringify(text)}; accepted: an account of the database`);
+  if (isIdentifier(text)) return text;
+  throw new CommandLineError(
+    `--grant is ${JSON.stringify(text)}; accepted: an account of the database, ${IDENTIFIER_RULE}`,
+  );
 }
 
 /** Nothing is printed before the store has answered. */

@@ -2,6 +2,8 @@
  * Where the tables of a command are: options, or the environment. Pure.
  */
 import { type Environment, optional } from '../environment.ts';
+import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
+import { parsePostgresUrl, POSTGRES_URL_FORMS } from '../postgres/url.ts';
 import { CommandLineError } from './usage.ts';
 
 export type Database = Readonly<{
@@ -23,8 +25,8 @@ export function databaseOf(
   checkUrl = urlOf,
 ): Database {
   const { schema = standard } = values;
-  if (!/^[A-Za-z_][A-Za-z0-9_]{0,62}$/.test(schema))
-    throw new CommandLineError(`--schema is ${JSON.stringify(schema)}; accepted: letters, digits and "_"`);
+  if (!isIdentifier(schema))
+    throw new CommandLineError(`--schema is ${JSON.stringify(schema)}; accepted: ${IDENTIFIER_RULE}`);
   const url = values.url ?? optional(environment, 'DATABASE_URL');
   if (url === undefined && optional(environment, 'PGHOST') === undefined)
     throw new CommandLineError(`--url is not given; accepted: ${A_URL}, or DATABASE_URL`);
@@ -33,6 +35,6 @@ export function databaseOf(
 
 /** What is refused is not shown: it has a password. */
 export function urlOf(option: string, text: string): string {
-  if (/^postgres(?:ql)?:\/\/\S+$/.test(text) && URL.canParse(text)) return text;
-  throw new CommandLineError(`${option} is no URL of Postgres; accepted: ${A_URL}`);
+  if (parsePostgresUrl(text) !== undefined) return text;
+  throw new CommandLineError(`${option} is no URL of Postgres; accepted: ${POSTGRES_URL_FORMS}`);
 }

@@ -44,13 +44,13 @@ export async function openJobs(line: JobsLine): Promise<JobsPorts & Readonly<{ c
     views: postgresJobViews(pool, schema),
     async migrate(grants, also) {
       await migrate(pool, { schema, grants });
-      for (const name of also) await MIGRATIONS[name](pool);
+      for (const name of also) await MIGRATIONS[name](pool, { grants: Object.keys(grants) });
     },
     close,
   };
 }
 
-const MIGRATIONS: Readonly<Record<AlsoMigrated, (pool: PostgresPool) => Promise<void>>> = {
+const MIGRATIONS: Readonly<Record<AlsoMigrated, typeof migrateOutbox>> = {
   outbox: migrateOutbox,
   inbox: migrateInbox,
   sagas: migrateSagas,

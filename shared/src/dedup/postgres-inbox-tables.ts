@@ -5,6 +5,7 @@
  * no other column that those change stands in an index: they leave no dead entries behind (heap-only tuples). What has
  * expired is deleted by `tidy` only where it does not count any more.
  */
+import { READ_WRITE, type StoreTables } from '../postgres/migrations.ts';
 import { quote } from '../postgres/names.ts';
 
 export const INBOX_VERSION = 1;
@@ -12,7 +13,7 @@ export const INBOX_VERSION = 1;
 /** Beyond the retention, which counts from the completion: no delivery renews its claim for so long. */
 export const EXPIRY_MARGIN_MS = 3_600_000;
 
-export function inboxTables(name: string): readonly string[] {
+function inboxTables(name: string): readonly string[] {
   const s = quote(name);
   return [
     // Revisions, which are fencing tokens too, are greater than those that a store with times in microseconds gave.
@@ -36,3 +37,10 @@ export function inboxTables(name: string): readonly string[] {
     `create index inbox_expiry on ${s}.inbox_message (expires_ms)`,
   ];
 }
+
+export const INBOX_TABLES: StoreTables = {
+  defaultSchema: 'inbox',
+  table: 'inbox_version',
+  migrations: (schema) => [{ version: INBOX_VERSION, statements: inboxTables(schema) }],
+  privileges: { tables: { inbox_message: READ_WRITE }, sequences: ['inbox_revision'] },
+};

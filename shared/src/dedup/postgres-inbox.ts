@@ -22,16 +22,20 @@ import {
   whole,
 } from '../options.ts';
 import type { PostgresOutbox } from '../outbox/postgres.ts';
-import { connectionsOf, jsonOf, type PostgresPool, type Statement } from '../postgres/connection.ts';
+import { expiryCleanup } from '../postgres/cleanup.ts';
+import type { PostgresPool, Statement } from '../postgres/connection.ts';
 import { isCausedBy, isSerializationFailure, mayRunAgain, translate } from '../postgres/errors.ts';
 import { lendTransaction } from '../postgres/lent-transaction.ts';
-import { checkVersion, migrateBy } from '../postgres/migrations.ts';
+import { migrateStore, type MigrateStoreOptions } from '../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../postgres/names.ts';
+import { checkPool } from '../postgres/pool.ts';
+import { openSchema } from '../postgres/schema.ts';
+import { asQueries } from '../postgres/statements.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
 import { documentInbox } from './document-inbox.ts';
 import type { Completion, InboxStore } from './inbox-store.ts';
 import { completionStatement, postgresDocuments, tidyStatement } from './postgres-inbox-documents.ts';
-import { INBOX_VERSION, inboxTables } from './postgres-inbox-tables.ts';
+import { INBOX_TABLES, INBOX_VERSION } from './postgres-inbox-tables.ts';
 
 export { inTransaction, type PostgresTransaction } from '../postgres/transaction.ts';
 
@@ -62,21 +66,15 @@ export type PostgresInboxOptions = Readonly<{
 export type PostgresInbox = InboxStore<PostgresTransaction> &
   Readonly<{
     /**
-     * Deletes records that count no more, at most 20,000, and answers how many. Claims do the same by themselves, a batch
-     * with each 500th: for a table that has more than that to lose. Any number of processes at once.
+     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
+     * only to clear a large backlog. Any number of processes may call it at once.
      */
     tidy(): Promise<number>;
   }>;
 
-const SCHEMA = 'inbox';
-const MIGRATION_LIMIT_MS = 600_000;
 const PAUSES: Growth = { minMs: 50, maxMs: 2_000 };
 /** A single statement runs at the database's default isolation, where a lost race fails it: it is sent so often at most. */
 const SENDS = 3;
-const BATCH = 1_000;
-const BATCHES = 20;
-/** A process deletes a batch with each of so many claims: twice as many records as it makes. */
-const CLAIMS_PER_BATCH = 500;
 /** Of the transaction alone: it is gone with it. */
 const MARK = 'pubsub_guarantees.inbox';
 
@@ -85,24 +83,11 @@ const MARK = 'pubsub_guarantees.inbox';
  * STORE_UNAVAILABLE.
  *
  * @example
- * await migrateInbox(new Pool(), { schema: 'inbox' });
+ * await migrateInbox(new Pool(), { schema: 'inbox', grants: ['worker'] });
  */
-export async function migrateInbox(
-  pool: PostgresPool,
-  options: Readonly<{ schema?: string; clock?: Clock }> = {},
-): Promise<void> {
-  checkPool(pool);
-  checkOptions<typeof options>(options, { schema: checkIdentifier, clock: aClock });
-  const { schema = SCHEMA, clock = systemClock() } = options;
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_LIMIT_MS), clock, {
-    schema,
-    table: 'inbox_version',
-    migrations: [{ version: INBOX_VERSION, statements: inboxTables(schema) }],
-  });
+export async function migrateInbox(pool: PostgresPool, options: MigrateStoreOptions = {}): Promise<void> {
+  await migrateStore(pool, options, INBOX_TABLES);
 }
-
-const checkPool = (pool: unknown): void =>
-  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
 
 /** The transaction may be begun again, for as long as attempts are left. */
 class Again extends Error {
@@ -144,31 +129,23 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
     clock: aClock,
     log: aLog,
   });
-  const { outbox, schema = SCHEMA, maxAttempts = 5, clock = systemClock(), log = consoleLog() } = options;
+  const { defaultSchema, table } = INBOX_TABLES;
+  const {
+    outbox,
+    schema = defaultSchema,
+    maxAttempts = 5,
+    clock = systemClock(),
+    log = consoleLog(),
+  } = options;
   const { callTimeout = '5s', attemptTimeout = '60s' } = options;
   const limitMs = toMilliseconds(callTimeout, 'callTimeout');
   const transactionMs = toMilliseconds(attemptTimeout, 'attemptTimeout');
   const s = quote(schema);
-  const connections = connectionsOf(pool, clock, limitMs);
-  const complete = completionStatement(s, MARK);
+  const connections = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: INBOX_VERSION });
 
-  let checked: Promise<void> | undefined;
-  const ready = (): Promise<void> => {
-    checked ??= check();
-    checked.catch(() => (checked = undefined));
-    return checked;
-  };
-  const check = async (): Promise<void> => {
-    const [row = {}] = await connections.query(
-      'the version',
-      `select max(v)::text as v from ${s}.inbox_version`,
-    );
-    checkVersion(`schema ${schema}`, Number(row['v'] ?? 0), INBOX_VERSION);
-  };
   const guarded =
     (statement: Statement): Statement =>
     async (what, text, values) => {
-      await ready();
       for (let number = 1; ; number += 1) {
         try {
           return await statement(what, text, values);
@@ -180,18 +157,12 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
   const query = guarded(connections.query);
   const documents = postgresDocuments({ schema: s, query, kept: guarded(connections.kept) });
 
-  /**
-   * A process that dies, or is cut off, leaves its transaction open on the server: that ends it after these times, and with
-   * it the wait of others for its rows.
-   */
-  const longestMs = Math.ceil(transactionMs + limitMs);
-  const begin = (mark: string): string =>
-    `begin isolation level read committed; set local statement_timeout = ${longestMs};
-      set local idle_in_transaction_session_timeout = ${longestMs}; set local ${MARK} = '${mark}'`;
-
   const once = async (attempt: (transaction: PostgresTransaction) => Promise<Completion>): Promise<void> => {
-    const connection = await connections.take().catch(orAgain);
-    const inner = lendTransaction(connection.own);
+    const mark = randomUUID();
+    const transaction = await connections
+      .begin({ timeoutMs: transactionMs + limitMs, setup: `set local ${MARK} = '${mark}'` })
+      .catch(orAgain);
+    const inner = lendTransaction(transaction.own);
     const ended = (error: unknown): Error => {
       const known = translate('a commit', error);
       if (known instanceof ConfigError || isRefusal(known)) return known;
@@ -201,51 +172,38 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
       return new TransientError('TRANSACTION_REFUSED', textOf(cause), { cause });
     };
     try {
-      const mark = randomUUID();
-      await connection.query('begin', begin(mark)).catch(orAgain);
       const { held, rows } = await attempted(() => attempt(inner.tx), inner.failure);
       inner.close();
       inner.assertNoneRefused();
       try {
         const { key, owner, leaseMs } = held.request;
-        const done = await connection.query('a completion', complete, [key, held.revision, owner, mark]);
+        const complete = `${completionStatement(s, MARK)}, ${transaction.shortenIdleSql}`;
+        const done = await transaction.query('a completion', complete, [key, held.revision, owner, mark]);
         if (done.length === 0) throw refusal();
         if (rows.length > 0) {
-          const tx: PostgresTransaction = { query: connection.own.query };
+          const tx = asQueries(transaction.query, 'rows');
           outbox.writeSlot(tx, { rows, lease: { owner, leaseMs } });
           await outbox.written(tx);
         }
-        await connection.query('commit', 'commit');
+        await transaction.commit();
       } catch (error) {
         throw ended(error);
       }
-    } catch (error) {
-      inner.close();
-      // A handler that does not listen may still wait for a statement, and nothing is to wait for that.
-      if (connection.isBusy()) connection.release(true);
-      else await connection.query('rollback', 'rollback').catch(() => connection.release(true));
-      throw error;
     } finally {
-      connection.release();
+      inner.close();
+      await transaction.rollback();
     }
   };
 
-  const tidyOnce = async (): Promise<number> => {
-    const [row] = await query('a deletion of what has expired', tidyStatement(s), [BATCH]);
-    return jsonOf<number>(row, 'answer');
-  };
-  // Processes that live for less than that many claims delete as often, all together.
-  let claimsLeft = Math.ceil(Math.random() * CLAIMS_PER_BATCH);
-  const tidyNowAndThen = (): void => {
-    claimsLeft -= 1;
-    if (claimsLeft > 0) return;
-    claimsLeft = CLAIMS_PER_BATCH;
-    tidyOnce().catch((error: unknown) => {
-      log.warn('expired records could not be deleted', { event: 'inbox_tidy_failed', error: textOf(error) });
-    });
-  };
+  const cleanup = expiryCleanup({
+    query,
+    clock,
+    log,
+    event: 'inbox_tidy_failed',
+    statements: [tidyStatement(s)],
+  });
   const transact: PostgresInbox['transact'] = async (attempt) => {
-    await ready();
+    await connections.version();
     for (let number = 1; ; number += 1) {
       try {
         return await once(attempt);
@@ -267,18 +225,10 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
     ...store,
     claim(request) {
       const answer = store.claim(request);
-      tidyNowAndThen();
+      cleanup.wrote();
       return answer;
     },
-    async tidy() {
-      let sum = 0;
-      for (let left = BATCHES; left > 0; left -= 1) {
-        const count = await tidyOnce();
-        sum += count;
-        if (count < BATCH) break;
-      }
-      return sum;
-    },
+    tidy: cleanup.tidy,
   };
 }
 

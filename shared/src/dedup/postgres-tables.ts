@@ -9,13 +9,14 @@
  * https://www.postgresql.org/docs/current/storage-hot.html), and no index grows by it. The room for it is what `fillfactor`
  * leaves.
  */
+import { READ_WRITE, type StoreTables } from '../postgres/migrations.ts';
 import { quote } from '../postgres/names.ts';
 import { claimFunctions } from './postgres-rows.ts';
 import { ROW_VERSION } from './row-claims.ts';
 
 export const CLAIMS_VERSION = 1;
 
-export function claimTables(name: string): readonly string[] {
+function claimTables(name: string): readonly string[] {
   const s = quote(name);
   return [
     `create table ${s}.claim (
@@ -35,15 +36,9 @@ export function claimTables(name: string): readonly string[] {
   ];
 }
 
-/** For accounts that own nothing. Their names are checked: what IAM gives has dots and an `@`. */
-export function claimGrants(name: string, accounts: readonly string[]): readonly string[] {
-  if (accounts.length === 0) return [];
-  const s = quote(name);
-  const names = accounts.map(quote).join(', ');
-  return [
-    `grant usage on schema ${s} to ${names}`,
-    `grant select, insert, update, delete on ${s}.claim to ${names}`,
-    `grant execute on function ${s}.take_claim, ${s}.finish_claim to ${names}`,
-    `grant select on ${s}.claim_version to ${names}`,
-  ];
-}
+export const CLAIM_TABLES: StoreTables = {
+  defaultSchema: 'claims',
+  table: 'claim_version',
+  migrations: (schema) => [{ version: CLAIMS_VERSION, statements: claimTables(schema) }],
+  privileges: { tables: { claim: READ_WRITE }, functions: ['take_claim', 'finish_claim'] },
+};

@@ -5,18 +5,19 @@
  * Cost: a fresh message is two statements and two commits, a duplicate one statement that writes nothing. Statements are
  * unnamed and without session state, so all of it works through PgBouncer in transaction mode.
  */
-import { loadOnce } from '../async/load-once.ts';
 import { type Clock, systemClock } from '../clock.ts';
 import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused, textOf } from '../errors.ts';
 import { consoleLog, type Log } from '../log.ts';
-import { checkOptions, clock as aClock, durationFrom, log as aLog, port } from '../options.ts';
-import { connectionsOf, jsonOf, type PostgresPool, type Statement } from '../postgres/connection.ts';
-import { checkVersion, migrateBy } from '../postgres/migrations.ts';
+import { checkOptions, clock as aClock, durationFrom, log as aLog } from '../options.ts';
+import { expiryCleanup } from '../postgres/cleanup.ts';
+import type { PostgresPool } from '../postgres/connection.ts';
+import { migrateStore } from '../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../postgres/names.ts';
+import { checkPool } from '../postgres/pool.ts';
+import { openSchema } from '../postgres/schema.ts';
 import type { ClaimStore } from './claim-store.ts';
 import { postgresRows, sweepStatement } from './postgres-rows.ts';
-import { claimGrants, CLAIMS_VERSION, claimTables } from './postgres-tables.ts';
+import { CLAIM_TABLES, CLAIMS_VERSION } from './postgres-tables.ts';
 import { rowClaims } from './row-claims.ts';
 
 export type PostgresClaimsOptions = Readonly<{
@@ -43,23 +44,11 @@ export type MigrateClaimsOptions = Readonly<{
 export type PostgresClaims = ClaimStore &
   Readonly<{
     /**
-     * Deletes rows whose time is over, at most 20,000, and answers how many. Claims do the same by themselves, a batch with
-     * each 500th: for a table that has more than that to lose. Any number of processes at once.
+     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
+     * only to clear a large backlog. Any number of processes may call it at once.
      */
     tidy(): Promise<number>;
   }>;
-
-const SCHEMA = 'claims';
-/** Of one statement of a migration. */
-const MIGRATION_LIMIT_MS = 600_000;
-/** Rows of one deletion: short enough that no other statement waits long. */
-const BATCH = 1_000;
-const BATCHES = 20;
-/** A process deletes a batch with each of so many claims: twice as many rows as it makes. */
-const CLAIMS_PER_BATCH = 500;
-
-/** Of an account: IAM's have the form `name@project.iam` (https://cloud.google.com/sql/docs/postgres/iam-authentication). */
-const ACCOUNT = /^[A-Za-z_][A-Za-z0-9_.@-]{0,62}$/;
 
 /**
  * Makes the table, or brings it to this version, as the account that is to own it. Any number of processes at once. Rejects
@@ -69,24 +58,8 @@ const ACCOUNT = /^[A-Za-z_][A-Za-z0-9_.@-]{0,62}$/;
  * await migrateClaims(new Pool(), { schema: 'claims', grants: ['worker'] });
  */
 export async function migrateClaims(pool: PostgresPool, options: MigrateClaimsOptions = {}): Promise<void> {
-  checkPool(pool);
-  checkOptions<MigrateClaimsOptions>(options, { schema: checkIdentifier, grants: accounts, clock: aClock });
-  const { schema = SCHEMA, grants = [], clock = systemClock() } = options;
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_LIMIT_MS), clock, {
-    schema,
-    table: 'claim_version',
-    migrations: [{ version: CLAIMS_VERSION, statements: claimTables(schema) }],
-    always: claimGrants(schema, grants),
-  });
+  await migrateStore(pool, options, CLAIM_TABLES);
 }
-
-const checkPool = (pool: unknown): void =>
-  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
-
-const accounts = (path: string, value: unknown): void => {
-  const isList = Array.isArray(value) && value.every((one) => typeof one === 'string' && ACCOUNT.test(one));
-  if (!isList) throw refused(path, value, 'a list of names of accounts');
-};
 
 /**
  * The caller makes the pool and ends it. Throws ConfigError for an option that is not valid. A table of another version is
@@ -106,55 +79,27 @@ export function postgresClaims(pool: PostgresPool, options: PostgresClaimsOption
     clock: aClock,
     log: aLog,
   });
-  const { schema = SCHEMA, callTimeout = '5s', clock = systemClock(), log = consoleLog() } = options;
+  const { defaultSchema, table } = CLAIM_TABLES;
+  const { schema = defaultSchema, callTimeout = '5s', clock = systemClock(), log = consoleLog() } = options;
   const limitMs = toMilliseconds(callTimeout, 'callTimeout');
   const s = quote(schema);
-  const connections = connectionsOf(pool, clock, limitMs);
-
-  const ready = loadOnce(async () => {
-    const text = `select max(v)::text as v from ${s}.claim_version`;
-    const [row = {}] = await connections.query('the version', text);
-    checkVersion(`schema ${schema}`, Number(row['v'] ?? 0), CLAIMS_VERSION);
+  const { query } = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: CLAIMS_VERSION });
+  const cleanup = expiryCleanup({
+    query,
+    clock,
+    log,
+    event: 'dedup_sweep_failed',
+    statements: [sweepStatement(s)],
   });
-  const query: Statement = async (what, text, values) => {
-    await ready();
-    return connections.query(what, text, values);
-  };
-
-  const sweep = async (): Promise<number> => {
-    const [row] = await query('a deletion of what has expired', sweepStatement(s), [BATCH]);
-    return jsonOf<number>(row, 'answer');
-  };
-  // Processes that live for less than that many claims delete as often, all together.
-  let claimsLeft = Math.ceil(Math.random() * CLAIMS_PER_BATCH);
-  const sweepNowAndThen = (): void => {
-    claimsLeft -= 1;
-    if (claimsLeft > 0) return;
-    claimsLeft = CLAIMS_PER_BATCH;
-    sweep().catch((error: unknown) => {
-      log.warn('expired claims could not be deleted', {
-        event: 'dedup_sweep_failed',
-        error: textOf(error),
-      });
-    });
-  };
   const store = rowClaims(postgresRows(s, query), clock, limitMs);
 
   return {
     ...store,
     claim(request) {
       const answer = store.claim(request);
-      sweepNowAndThen();
+      cleanup.wrote();
       return answer;
     },
-    async tidy() {
-      let sum = 0;
-      for (let left = BATCHES; left > 0; left -= 1) {
-        const count = await sweep();
-        sum += count;
-        if (count < BATCH) break;
-      }
-      return sum;
-    },
+    tidy: cleanup.tidy,
   };
 }

@@ -4,7 +4,8 @@
  * Postgres has no longest transaction, so no time below which everything was seen: a pass reads the index of what is
  * pending from its first entry each time, and only what is pending is in it. The bound is kept, and not asked.
  */
-import { jsonOf, type Statement } from '../postgres/connection.ts';
+import { jsonOf } from '../postgres/connection.ts';
+import type { Schema } from '../postgres/schema.ts';
 import type {
   ClaimedRow,
   LookedRow,
@@ -48,7 +49,9 @@ const rowFrom = ({ id, topic, message, key, epoch, number, after, payload, group
 /** Sent, and found by no pass any more. */
 const SENT = `state = 1, owner = null, due_ms = null, sent_ms = ${NOW}`;
 
-export function postgresRelay(s: string, query: Statement, shards: number): RelayStore {
+export function postgresRelay(s: string, { query, storable }: Schema, shards: number): RelayStore {
+  const failureJson = async (code: string, text: string, number?: number): Promise<string> =>
+    JSON.stringify({ number, code: await storable(code), text: await storable(text) });
   const version = `nextval('${s}.outbox_write')`;
   const one = async <Value>(
     what: string,
@@ -118,7 +121,7 @@ export function postgresRelay(s: string, query: Statement, shards: number): Rela
         write.attempts,
         Math.round(nextTryMs),
         Math.round(write.leaseMs),
-        blocked === undefined ? null : JSON.stringify(blocked),
+        blocked === undefined ? null : await failureJson(blocked.code, blocked.text, blocked.number),
         parkedMs === undefined ? null : Math.round(parkedMs),
         sent,
         parked,
@@ -249,7 +252,7 @@ export function postgresRelay(s: string, query: Statement, shards: number): Rela
         seen ?? null,
         group.next,
         group.removed,
-        failed ? JSON.stringify({ code: how.code, text: how.text }) : null,
+        failed ? await failureJson(how.code, how.text) : null,
         failed ? null : how.attempts,
         failed ? null : Math.round(how.nextTryMs),
       ]);
@@ -259,12 +262,12 @@ export function postgresRelay(s: string, query: Statement, shards: number): Rela
         'a row',
         `select json_build_object('id', r.id, 'isFailed', r.state = 2, 'nowMs', ${NOW},
             'freeMs', greatest(case when r.owner is null then 0 else r.until_ms end, r.next_try_ms))::text as answer
-          from ${s}.outbox_row r where r.id >= $1 and r.id < $1 || chr(1114111) order by r.id limit 1`,
+          from ${s}.outbox_row r where r.id >= $1 and r.id < $1 || '~' order by r.id limit 1`,
         [prefix],
       ),
     async behind(group, id, limit) {
       const text = `select coalesce(json_agg(x.found), '[]')::text as answer from (select ${ROW} as found
-        from ${s}.outbox_row r where r.id > $2 and r.id >= $1 and r.id < $1 || chr(1114111) order by r.id limit $3) x`;
+        from ${s}.outbox_row r where r.id > $2 and r.id >= $1 and r.id < $1 || '~' order by r.id limit $3) x`;
       const found = await one<readonly FoundRow[]>('rows', text, [`${group}.`, id, limit]);
       return (found ?? []).map(rowFrom);
     },

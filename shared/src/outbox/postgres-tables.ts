@@ -5,6 +5,7 @@
  * each shard has; a row that is sent, parked or failed is in none. `owner` begins with `writer/` for as long as the lease
  * is the one that came with the commit.
  */
+import { READ_WRITE, type StoreTables } from '../postgres/migrations.ts';
 import { quote } from '../postgres/names.ts';
 
 export const OUTBOX_VERSION = 1;
@@ -12,7 +13,7 @@ export const OUTBOX_VERSION = 1;
 /** How the name of a lease begins that came with the commit. */
 export const WRITERS = 'writer/';
 
-export function outboxTables(name: string): readonly string[] {
+function outboxTables(name: string): readonly string[] {
   const s = quote(name);
   return [
     `create sequence ${s}.outbox_write as bigint`,
@@ -63,3 +64,18 @@ export function outboxTables(name: string): readonly string[] {
     `create table ${s}.outbox_bound (one boolean primary key default true check (one), bound_ms bigint not null)`,
   ];
 }
+
+export const OUTBOX_TABLES: StoreTables = {
+  defaultSchema: 'outbox',
+  table: 'outbox_version',
+  migrations: (schema) => [{ version: OUTBOX_VERSION, statements: outboxTables(schema) }],
+  privileges: {
+    tables: {
+      outbox_row: READ_WRITE,
+      outbox_counter: READ_WRITE,
+      outbox_stream: READ_WRITE,
+      outbox_bound: READ_WRITE,
+    },
+    sequences: ['outbox_write'],
+  },
+};

@@ -7,16 +7,20 @@
  */
 import { type Clock, systemClock } from '../clock.ts';
 import { type Duration, toMilliseconds } from '../duration.ts';
-import { checkOptions, clock as aClock, duration, port, required, text } from '../options.ts';
-import { connectionsOf, jsonOf, type PostgresPool, type Statement } from '../postgres/connection.ts';
-import { translate } from '../postgres/errors.ts';
-import { checkVersion, migrateBy } from '../postgres/migrations.ts';
+import { consoleLog, type Log } from '../log.ts';
+import { checkOptions, clock as aClock, duration, log as aLog, required, text } from '../options.ts';
+import { expiryCleanup } from '../postgres/cleanup.ts';
+import { jsonOf, type PostgresPool } from '../postgres/connection.ts';
+import { migrateStore, type MigrateStoreOptions } from '../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../postgres/names.ts';
+import { checkPool } from '../postgres/pool.ts';
+import { openSchema } from '../postgres/schema.ts';
+import { statementIn } from '../postgres/statements.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
 import { shardOf, SHARDS, someShards } from '../shards.ts';
 import type { CounterHead, OutboxStore, Written } from './outbox-store.ts';
 import { NOW, postgresRelay } from './postgres-relay.ts';
-import { OUTBOX_VERSION, outboxTables, WRITERS } from './postgres-tables.ts';
+import { OUTBOX_TABLES, OUTBOX_VERSION, WRITERS } from './postgres-tables.ts';
 import type { Row } from './rows.ts';
 
 export { inTransaction, type PostgresTransaction } from '../postgres/transaction.ts';
@@ -30,12 +34,17 @@ export type PostgresOutboxOptions = Readonly<{
    * How many ranges of the index hold pending rows (default 16, from 1 to 256). The same for all that write and relay.
    */
   shards?: number;
-  /** How long a row is kept after its publish, for consumers' gaps (default `7d`, at least `0ms`). */
+  /**
+   * How long a row is kept after it is published, so that consumers can repair gaps (default `8d`, at least `0ms`). Use the
+   * same value in every writer and relay, because each deletes expired rows.
+   */
   retention?: Duration;
   /** Bound on one call (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
   /** Default: the machine's. */
   clock?: Clock;
+  /** Default: warnings and errors as JSON lines on standard error. */
+  log?: Log;
 }>;
 
 /** The store that `postgresOutbox` makes for an outbox and its relay. */
@@ -43,40 +52,26 @@ export type PostgresOutbox = OutboxStore<PostgresTransaction> &
   Readonly<{
     /** Resolves when the rows of this transaction are written; rejects with the first error. Before the commit. */
     written(tx: PostgresTransaction): Promise<void>;
-    /** Deletes rows whose retention is over, at most 20,000, and answers how many. */
+    /**
+     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
+     * only to clear a large backlog. Any number of processes may call it at once.
+     */
     tidy(): Promise<number>;
   }>;
 
-const SCHEMA = 'outbox';
 const LIMIT_MS = 5_000;
-const MIGRATION_LIMIT_MS = 600_000;
 /** As of the other stores, so that a message that fits one fits all. */
 const MAX_MESSAGE_BYTES = 1_040_000;
-const BATCH = 1_000;
-const BATCHES = 20;
 
 /**
  * Makes the tables of the outbox. Any number of processes at once. Rejects with STORE_UNAVAILABLE.
  *
  * @example
- * await migrateOutbox(new Pool(), { schema: 'outbox' });
+ * await migrateOutbox(new Pool(), { schema: 'outbox', grants: ['worker'] });
  */
-export async function migrateOutbox(
-  pool: PostgresPool,
-  options: Readonly<{ schema?: string; clock?: Clock }> = {},
-): Promise<void> {
-  checkPool(pool);
-  checkOptions<typeof options>(options, { schema: checkIdentifier, clock: aClock });
-  const { schema = SCHEMA, clock = systemClock() } = options;
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_LIMIT_MS), clock, {
-    schema,
-    table: 'outbox_version',
-    migrations: [{ version: OUTBOX_VERSION, statements: outboxTables(schema) }],
-  });
+export async function migrateOutbox(pool: PostgresPool, options: MigrateStoreOptions = {}): Promise<void> {
+  await migrateStore(pool, options, OUTBOX_TABLES);
 }
-
-const checkPool = (pool: unknown): void =>
-  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
 
 /**
  * A store for `outbox` and `relay`. Throws ConfigError for an option that is not valid.
@@ -97,45 +92,41 @@ export function postgresOutbox(pool: PostgresPool, options: PostgresOutboxOption
     retention: duration,
     callTimeout: duration,
     clock: aClock,
+    log: aLog,
   });
-  const { projectId, schema = SCHEMA, clock = systemClock(), retention = '7d', shards = SHARDS } = options;
+  const { defaultSchema, table } = OUTBOX_TABLES;
+  const { projectId, schema = defaultSchema, retention = '8d', shards = SHARDS } = options;
+  const { clock = systemClock(), log = consoleLog() } = options;
   const retentionMs = toMilliseconds(retention, 'retention');
   const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
   const s = quote(schema);
-  const connections = connectionsOf(pool, clock, limitMs);
+  const tables = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: OUTBOX_VERSION });
   const writes = new WeakMap<PostgresTransaction, Promise<void>>();
-
-  let checked: Promise<void> | undefined;
-  const check = async (): Promise<void> => {
-    const [row = {}] = await connections.query(
-      'the version',
-      `select max(v)::text as v from ${s}.outbox_version`,
-    );
-    checkVersion(`schema ${schema}`, Number(row['v'] ?? 0), OUTBOX_VERSION);
-  };
-  const query: Statement = async (what, text, values) => {
-    checked ??= check();
-    checked.catch(() => (checked = undefined));
-    await checked;
-    return connections.query(what, text, values);
-  };
-  const inTx = async (tx: PostgresTransaction, what: string, text: string, values: unknown[]) => {
-    try {
-      return (await tx.query(text, values)).rows;
-    } catch (error) {
-      throw translate(what, error);
-    }
-  };
+  const relayStore = postgresRelay(s, tables, shards);
+  const deleteExpired = `with x as (delete from ${s}.outbox_row where id = any (array(select id from ${s}.outbox_row
+      where sent_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint - ${Math.ceil(retentionMs)}
+      order by sent_ms limit $1 for update skip locked)) returning 1) select count(*)::text as answer from x`;
+  const cleanup = expiryCleanup({
+    query: tables.query,
+    clock,
+    log,
+    event: 'outbox_tidy_failed',
+    statements: [deleteExpired],
+  });
 
   return {
-    ...postgresRelay(s, query, shards),
+    ...relayStore,
+    async pending(shard, fromMs, after, limit) {
+      if (shard === 0 && after === undefined) await cleanup.ifDue();
+      return relayStore.pending(shard, fromMs, after, limit);
+    },
     maxMessageBytes: MAX_MESSAGE_BYTES,
     neverReruns: true,
     project: () => projectId,
     async readSlot(tx, firstRow, key) {
       // What another one writes under this key, or under this ID, is committed before this reads.
       for (const name of key === undefined ? [firstRow] : [key, firstRow]) {
-        await inTx(tx, 'a lock', `select pg_advisory_xact_lock(hashtextextended($1, 1))`, [
+        await statementIn(tx, 'a lock', `select pg_advisory_xact_lock(hashtextextended($1, 1))`, [
           `${schema} ${name}`,
         ]);
       }
@@ -144,7 +135,7 @@ export function postgresOutbox(pool: PostgresPool, options: PostgresOutboxOption
           from ${s}.outbox_row where id = $1),
         'head', (select json_build_object('epoch', epoch, 'next', next, 'outboxed', outboxed)
           from ${s}.outbox_counter where key = $2))::text as answer`;
-      const [row] = await inTx(tx, 'a slot', look, [firstRow, key ?? null]);
+      const [row] = await statementIn(tx, 'a slot', look, [firstRow, key ?? null]);
       type Found = Readonly<{
         committed: (Omit<Written, 'place'> & Readonly<{ place: Written['place'] | null }>) | null;
         head: CounterHead | null;
@@ -185,11 +176,12 @@ export function postgresOutbox(pool: PostgresPool, options: PostgresOutboxOption
         lease === undefined ? null : `${WRITERS}${lease.owner}`,
         lease?.leaseMs ?? 0,
       ];
-      const written = inTx(tx, 'rows', insert, [...own, key, epoch, next, outboxed]);
+      const written = statementIn(tx, 'rows', insert, [...own, key, epoch, next, outboxed]);
       const all = Promise.all([writes.get(tx), written]).then(() => undefined);
       // An error also fails the transaction's next statement, and with it the commit.
       all.catch(() => undefined);
       writes.set(tx, all);
+      cleanup.wrote(rows.length);
     },
     async written(tx) {
       const pending = writes.get(tx);
@@ -197,18 +189,6 @@ export function postgresOutbox(pool: PostgresPool, options: PostgresOutboxOption
       writes.delete(tx);
       await pending;
     },
-    async tidy() {
-      let sum = 0;
-      const batch = `with x as (delete from ${s}.outbox_row where id = any (array(select id from ${s}.outbox_row
-          where sent_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint - $1::bigint
-          order by sent_ms limit ${BATCH} for update skip locked)) returning 1) select count(*)::text as answer from x`;
-      for (let left = BATCHES; left > 0; left -= 1) {
-        const [row] = await query('tidy', batch, [retentionMs]);
-        const count = jsonOf<number>(row, 'answer');
-        sum += count;
-        if (count < BATCH) break;
-      }
-      return sum;
-    },
+    tidy: cleanup.tidy,
   };
 }

@@ -7,6 +7,8 @@ import type { Connection, PostgresPool, PostgresQueries, Statement } from './con
 export type TransactionLimits = Readonly<{
   /** Limit for each statement, and for each idle period between statements. */
   timeoutMs: number;
+  /** A separate limit for idle periods. Default: `timeoutMs`. */
+  idleTimeoutMs?: number;
   /** Limit for each wait for a lock, which then fails with `TRANSACTION_CONTENTION`. Default: only `timeoutMs` applies. */
   lockTimeoutMs?: number;
   /** More `SET LOCAL` statements to send with BEGIN. */
@@ -59,7 +61,7 @@ export async function beginOn(
   pool: PostgresPool,
   connection: Connection,
   callTimeoutMs: number,
-  { timeoutMs, lockTimeoutMs, setup }: TransactionLimits,
+  { timeoutMs, idleTimeoutMs = timeoutMs, lockTimeoutMs, setup }: TransactionLimits,
 ): Promise<Transaction> {
   const { query, release } = connection;
   let isOver = false;
@@ -76,7 +78,7 @@ export async function beginOn(
   try {
     const session = sessionLimits.get(pool) ?? (await readSessionLimits(pool, query));
     const lower = (ms: number, limit: number): number => Math.min(Math.max(Math.ceil(ms), 1), limit);
-    const idleMs = lower(timeoutMs, session.idle);
+    const idleMs = lower(idleTimeoutMs, session.idle);
     const statements = [
       'begin isolation level read committed',
       `set local statement_timeout = ${lower(timeoutMs, session.statement)}`,

@@ -47,11 +47,9 @@ export type Statement = (
 export type Connection = Readonly<{
   query: Statement;
   /**
-   * A caller's own statements, without a limit in time. Errors stay those of the client, except for what says nothing about
-   * the statement: a connection that broke (`STORE_UNAVAILABLE`), and others in the way (`TRANSACTION_CONTENTION`).
+   * For the user's statements. The connection is destroyed if one takes longer than `limitMs`. Errors are the client's own,
+   * except for a broken connection (`STORE_UNAVAILABLE`) and contention (`TRANSACTION_CONTENTION`).
    */
-  own: PostgresQueries;
-  /** Like `own`, but the connection is destroyed if a statement takes longer than `limitMs`. */
   ownWithin(limitMs: number): PostgresQueries;
   /** A statement waits for its answer. */
   isBusy(): boolean;
@@ -129,7 +127,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
         release(true);
         return timeout(what, ms);
       };
-      return ms === Infinity ? mine : withTimeLimit(clock, ms, () => mine, late);
+      return withTimeLimit(clock, ms, () => mine, late);
     };
     /** A failure that the server has not seen fails the transaction too, or a caller that swallows it would commit the rest. */
     const ownStatement: PostgresQueries['query'] = async (text, values) => {
@@ -154,7 +152,6 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     return {
       release,
       isBusy: () => open > 0,
-      own: ownWithin(Infinity),
       ownWithin,
       async query(what, text, values = []) {
         checkParameters(what, values);

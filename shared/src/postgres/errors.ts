@@ -42,16 +42,30 @@ const VERDICTS: Readonly<Record<string, Verdict>> = {
   '23': 'refused',
 };
 
+function verdictOf(error: unknown): Verdict {
+  const state = sqlState(error);
+  // Without a code it is the client's or the network's: "Connection terminated unexpectedly" has none.
+  if (state === undefined) return 'unknown';
+  if (state === '08P01' && isStatementError(error)) return 'other';
+  return VERDICTS[state] ?? VERDICTS[state.slice(0, 2)] ?? 'other';
+}
+
+/**
+ * Postgres reports a malformed statement, such as one with the wrong number of parameters, as a protocol violation. PgBouncer
+ * uses the same code for its connection failures, but names no source routine. `severity` is translated, so it is compared
+ * only to rule out a fatal error.
+ */
+function isStatementError(error: unknown): boolean {
+  const { routine, severity } = error as Readonly<{ routine?: unknown; severity?: unknown }>;
+  return typeof routine === 'string' && severity !== 'FATAL';
+}
+
 /** Errors of the library itself stay as they are. */
 export function translate(what: string, error: unknown): Error {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
   const text = `Postgres: ${what}: ${textOf(error)}`;
-  const state = sqlState(error);
-  // Without a code it is the client's or the network's: "Connection terminated unexpectedly" has none.
-  const verdict =
-    state === undefined ? 'unknown' : (VERDICTS[state] ?? VERDICTS[state.slice(0, 2)] ?? 'other');
-  switch (verdict) {
+  switch (verdictOf(error)) {
     case 'unknown':
       return storeUnavailable(text, error);
     case 'contention':

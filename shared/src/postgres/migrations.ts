@@ -5,11 +5,13 @@
  * A migration waits at most 2 s for a lock that others hold, so that no statement queues up behind it; then it is rolled
  * back and tried again after a pause.
  */
-import { type Clock, sleep } from '../clock.ts';
+import { type Clock, sleep, systemClock } from '../clock.ts';
 import { ConfigError, TransientError } from '../errors.ts';
+import { checkOptions, clock as aClock } from '../options.ts';
 import { commitAfter, type Transaction } from './begin.ts';
-import type { Connections } from './connection.ts';
-import { quote } from './names.ts';
+import { type Connections, connectionsOf, type PostgresPool } from './connection.ts';
+import { checkAccounts, checkIdentifier, quote } from './names.ts';
+import { checkPool } from './pool.ts';
 
 type Migration = Readonly<{ version: number; statements: readonly string[] }>;
 
@@ -92,6 +94,45 @@ export async function migrateBy(
   return migrations.at(-1)?.version ?? 0;
 }
 
+export type MigrateStoreOptions = Readonly<{
+  /** The schema, which is created if it does not exist. */
+  schema?: string;
+  /** Database accounts that may use the tables without owning them (default: none). */
+  grants?: readonly string[];
+  /** Default: the system clock. */
+  clock?: Clock;
+}>;
+
+export type StoreTables = Readonly<{
+  defaultSchema: string;
+  /** The version table. */
+  table: string;
+  migrations: (schema: string) => readonly Migration[];
+  privileges: Privileges;
+}>;
+
+/** Checks the caller's options, migrates a store's schema and grants its privileges. */
+export async function migrateStore(
+  pool: PostgresPool,
+  options: MigrateStoreOptions,
+  { defaultSchema, table, migrations, privileges }: StoreTables,
+): Promise<void> {
+  checkPool(pool);
+  checkOptions<MigrateStoreOptions>(options, {
+    schema: checkIdentifier,
+    grants: checkAccounts,
+    clock: aClock,
+  });
+  const { schema = defaultSchema, grants = [], clock = systemClock() } = options;
+  const tables = { ...privileges.tables, [table]: 'select' };
+  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, {
+    schema,
+    table,
+    migrations: migrations(schema),
+    always: grantStatements(schema, grants, { ...privileges, tables }),
+  });
+}
+
 /** One transaction, alone among those that migrate this schema. */
 async function tried(
   { begin }: Pick<Connections, 'begin'>,
@@ -99,11 +140,14 @@ async function tried(
   schema: string,
   work: (transaction: Transaction) => Promise<void>,
 ): Promise<void> {
-  const setup = `set local idle_in_transaction_session_timeout = ${IDLE_MS}`;
   for (let left = TRIES; ; left -= 1) {
     try {
       // READ COMMITTED matters: an older snapshot would hide what the lock's last holder has migrated.
-      const begun = await begin({ timeoutMs: MIGRATION_TIMEOUT_MS, lockTimeoutMs: LOCK_MS, setup });
+      const begun = await begin({
+        timeoutMs: MIGRATION_TIMEOUT_MS,
+        idleTimeoutMs: IDLE_MS,
+        lockTimeoutMs: LOCK_MS,
+      });
       return await commitAfter(begun, async ({ query }) => {
         await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [
           `migrate ${schema}`,

@@ -11,7 +11,7 @@ const MAX_BYTES = 63;
 
 export const IDENTIFIER_RULE = `a name of letters, digits, "_" and (after the first character) "-.@+", at most ${MAX_BYTES} bytes`;
 
-export const isIdentifier = (name: unknown): name is string =>
+export const isIdentifier = (name: unknown): boolean =>
   typeof name === 'string' && Buffer.byteLength(name) <= MAX_BYTES && IDENTIFIER.test(name);
 
 /** Throws ConfigError if `name` is not a valid schema or role name. */

@@ -2,7 +2,7 @@
  * Statements of a store in a transaction that is another's: read under a lock that holds until its end, and written in the
  * order in which they are sent.
  */
-import { jsonOf, type PostgresRow } from './connection.ts';
+import { jsonOf, type PostgresRow, type Statement } from './connection.ts';
 import { translate } from './errors.ts';
 import { checkParameters } from './text.ts';
 import type { PostgresTransaction } from './transaction.ts';
@@ -21,6 +21,11 @@ export async function statementIn(
     throw translate(what, error);
   }
 }
+
+/** Lets code that expects a transaction run its statements under the library's call timeout. */
+export const asQueries = (query: Statement, what: string): PostgresTransaction => ({
+  query: async (text, values) => ({ rows: [...(await query(what, text, values))] }),
+});
 
 /** Not waited for: an error fails the transaction's next statement, and so its commit. */
 export function sendIn(tx: PostgresTransaction, text: string, values: readonly unknown[]): void {

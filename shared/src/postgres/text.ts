@@ -28,3 +28,10 @@ export function checkParameters(what: string, values: readonly unknown[]): void 
     }
   }
 }
+
+/** JSON with only ASCII characters, which a `json` column stores exactly in every database encoding. */
+export const asciiJson = (value: object): string =>
+  JSON.stringify(value).replace(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );

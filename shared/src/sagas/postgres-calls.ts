@@ -4,16 +4,16 @@
  */
 import { type Clock, systemClock } from '../clock.ts';
 import { type Duration, toMilliseconds } from '../duration.ts';
-import { checkOptions, clock as aClock, durationFrom, port, text } from '../options.ts';
-import {
-  type Connections,
-  connectionsOf,
-  type PostgresPool,
-  type Statement,
-} from '../postgres/connection.ts';
-import { checkVersion } from '../postgres/migrations.ts';
+import { consoleLog, type Log } from '../log.ts';
+import { checkOptions, clock as aClock, durationFrom, log as aLog, text } from '../options.ts';
+import type { Transaction } from '../postgres/begin.ts';
+import { type Cleanup, expiryCleanup } from '../postgres/cleanup.ts';
+import type { PostgresPool, Statement } from '../postgres/connection.ts';
 import { checkIdentifier, quote } from '../postgres/names.ts';
-import { SAGAS_VERSION } from './postgres-tables.ts';
+import { checkPool } from '../postgres/pool.ts';
+import { openSchema } from '../postgres/schema.ts';
+import { VERSION } from './postgres-instances.ts';
+import { EXPIRING, SAGA_TABLES, SAGAS_VERSION } from './postgres-tables.ts';
 
 export type PostgresSagasOptions = Readonly<{
   /** Where the tables are (default `sagas`). */
@@ -24,6 +24,8 @@ export type PostgresSagasOptions = Readonly<{
   callTimeout?: Duration;
   /** Default: the machine's. */
   clock?: Clock;
+  /** Default: warnings and errors as JSON lines on standard error. */
+  log?: Log;
 }>;
 
 export type SagaCalls = Readonly<{
@@ -33,14 +35,13 @@ export type SagaCalls = Readonly<{
   clock: Clock;
   projectId: string | undefined;
   query: Statement;
-  take: Connections['take'];
+  /** For a short transaction that runs no user code. */
+  begin(): Promise<Transaction>;
+  /** Covers instances, step records and traces. */
+  cleanup: Cleanup;
 }>;
 
-export const SCHEMA = 'sagas';
 const LIMIT_MS = 5_000;
-
-export const checkPool = (pool: unknown): void =>
-  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
 
 /** Throws ConfigError for an option that is not valid. */
 export function sagaCalls(pool: PostgresPool, options: PostgresSagasOptions): SagaCalls {
@@ -50,36 +51,33 @@ export function sagaCalls(pool: PostgresPool, options: PostgresSagasOptions): Sa
     projectId: text,
     callTimeout: durationFrom('1ms'),
     clock: aClock,
+    log: aLog,
   });
-  const { schema = SCHEMA, projectId, clock = systemClock() } = options;
+  const { defaultSchema, table } = SAGA_TABLES;
+  const { schema = defaultSchema, projectId, clock = systemClock(), log = consoleLog() } = options;
   const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
   const s = quote(schema);
-  const connections = connectionsOf(pool, clock, limitMs);
-  let checked: Promise<void> | undefined;
-  const check = async (): Promise<void> => {
-    const [row = {}] = await connections.query(
-      'the version',
-      `select max(v)::text as v from ${s}.saga_version`,
-    );
-    checkVersion(`schema ${schema}`, Number(row['v'] ?? 0), SAGAS_VERSION);
-  };
-  const ready = (): Promise<void> => {
-    checked ??= check();
-    checked.catch(() => (checked = undefined));
-    return checked;
-  };
+  const { query, begin } = openSchema(pool, clock, limitMs, {
+    schema,
+    table,
+    oldest: 1,
+    current: SAGAS_VERSION,
+  });
+  // A row of another format stays, because only that format's code knows when it expires.
+  const statements = EXPIRING.map(
+    (name) => `with x as (delete from ${s}.${name} where id = any (array(select id from ${s}.${name}
+        where expires_ms < (select ${s}.saga_now_ms()) and v = ${VERSION}
+        order by expires_ms limit $1 for update skip locked)) returning 1)
+      select count(*)::text as answer from x`,
+  );
   return {
     schema,
     s,
     clock,
     projectId,
-    async query(what, statement, values) {
-      await ready();
-      return connections.query(what, statement, values);
-    },
-    async take() {
-      await ready();
-      return connections.take();
-    },
+    query,
+    // A lock wait ends before the call timeout, so it is retried as contention.
+    begin: () => begin({ timeoutMs: limitMs, lockTimeoutMs: limitMs / 2 }),
+    cleanup: expiryCleanup({ query, clock, log, event: 'saga_tidy_failed', statements }),
   };
 }

@@ -5,6 +5,7 @@
  * An instance is a JSON text, because no query looks into it: what is due and what is listed stands in columns of its own
  * (sort-keys.ts). A step whose `sentAtMs` is `commit` was sent at `written_ms`.
  */
+import { READ_WRITE, type StoreTables } from '../postgres/migrations.ts';
 import { quote } from '../postgres/names.ts';
 
 export const SAGAS_VERSION = 1;
@@ -12,7 +13,7 @@ export const SAGAS_VERSION = 1;
 const STORAGE = `with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
   autovacuum_vacuum_cost_delay = 0)`;
 
-export function sagaTables(name: string): readonly string[] {
+function sagaTables(name: string): readonly string[] {
   const s = quote(name);
   return [
     `create function ${s}.saga_now_ms() returns bigint language sql volatile as $$
@@ -81,3 +82,13 @@ export function sagaTables(name: string): readonly string[] {
 
 /** Those whose rows expire. */
 export const EXPIRING = ['saga', 'saga_step', 'saga_trace', 'saga_trace_row'] as const;
+
+export const SAGA_TABLES: StoreTables = {
+  defaultSchema: 'sagas',
+  table: 'saga_version',
+  migrations: (schema) => [{ version: SAGAS_VERSION, statements: sagaTables(schema) }],
+  privileges: {
+    tables: Object.fromEntries(EXPIRING.map((table) => [table, READ_WRITE])),
+    functions: ['saga_now_ms'],
+  },
+};

@@ -5,6 +5,7 @@
 import { TransientError } from '../errors.ts';
 import { jsonOf, type PostgresPool } from '../postgres/connection.ts';
 import { lockedIn, sendIn } from '../postgres/statements.ts';
+import { asciiJson } from '../postgres/text.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
 import { type PostgresSagasOptions, sagaCalls } from './postgres-calls.ts';
 import {
@@ -41,7 +42,7 @@ export function postgresTraces(
   pool: PostgresPool,
   options: PostgresSagasOptions = {},
 ): TraceStore<PostgresTransaction> {
-  const { schema, s, query } = sagaCalls(pool, options);
+  const { schema, s, query, cleanup } = sagaCalls(pool, options);
   // As a subquery the server computes it once, so that it can bound the scan of an index.
   const now = `(select ${s}.saga_now_ms())`;
   const expires = `${now} + ${TRACE_RETENTION_MS}`;
@@ -81,8 +82,9 @@ export function postgresTraces(
         dedupId,
         causationId ?? null,
         outcome,
-        JSON.stringify(sent),
+        asciiJson(sent),
       ]);
+      cleanup.wrote();
     },
     async read(correlationId) {
       const text = `select json_build_object(

@@ -6,19 +6,19 @@
  * there is no row yet.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
-import { type Clock, sleep, systemClock } from '../clock.ts';
+import { sleep } from '../clock.ts';
 import { storeUnavailable, TransientError } from '../errors.ts';
-import { checkOptions, clock as aClock } from '../options.ts';
-import { type Connection, connectionsOf, jsonOf, type PostgresPool } from '../postgres/connection.ts';
-import { migrateBy } from '../postgres/migrations.ts';
-import { checkIdentifier } from '../postgres/names.ts';
-import { lockedIn, sendIn, statementIn } from '../postgres/statements.ts';
+import { commitAfter } from '../postgres/begin.ts';
+import { jsonOf, type PostgresPool } from '../postgres/connection.ts';
+import { migrateStore, type MigrateStoreOptions } from '../postgres/migrations.ts';
+import { asQueries, lockedIn, sendIn, statementIn } from '../postgres/statements.ts';
+import { asciiJson } from '../postgres/text.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
 import { dueMsOf, LAST } from '../shards.ts';
 import { instanceId, isEnded } from './instance.ts';
-import { checkPool, type PostgresSagasOptions, SCHEMA, sagaCalls } from './postgres-calls.ts';
+import { type PostgresSagasOptions, sagaCalls } from './postgres-calls.ts';
 import { instanceOf, recordOf, type StoredInstance, type StoredStep, VERSION } from './postgres-instances.ts';
-import { EXPIRING, SAGAS_VERSION, sagaTables } from './postgres-tables.ts';
+import { SAGA_TABLES } from './postgres-tables.ts';
 import { SAGA_TIMES, type SagaStore } from './saga-store.ts';
 import { dueRange, isListed, listRange, sortKeys } from './sort-keys.ts';
 import { STEP_RETENTION_MS, type StepRecord, stepRecordId, type StepRecords } from './step-records.ts';
@@ -30,17 +30,16 @@ export { postgresTraces } from './postgres-traces.ts';
 export type PostgresSagas = SagaStore<PostgresTransaction> &
   Readonly<{
     /**
-     * Deletes what has expired of instances, step records and traces, at most 20,000 of each, and answers how many. Any number
-     * of processes at once.
+     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
+     * only to clear a large backlog. Any number of processes may call it at once.
      */
     tidy(): Promise<number>;
   }>;
 
-const MIGRATION_LIMIT_MS = 600_000;
 /** One range: an index in Postgres has no part that a single server writes. */
 const SHARDS = 1;
-const BATCH = 1_000;
-const BATCHES = 20;
+/** Replaces `LAST`, which only a UTF-8 database can represent. Sort keys contain only ASCII characters below it. */
+const LAST_ASCII = '~';
 const PAUSES: Growth = { minMs: 20, maxMs: 1_000 };
 /** Of a change of a step record. */
 const TRIES = 10;
@@ -50,20 +49,10 @@ const TRIES = 10;
  * Rejects with STORE_UNAVAILABLE.
  *
  * @example
- * await migrateSagas(new Pool(), { schema: 'sagas' });
+ * await migrateSagas(new Pool(), { schema: 'sagas', grants: ['worker'] });
  */
-export async function migrateSagas(
-  pool: PostgresPool,
-  options: Readonly<{ schema?: string; clock?: Clock }> = {},
-): Promise<void> {
-  checkPool(pool);
-  checkOptions<typeof options>(options, { schema: checkIdentifier, clock: aClock });
-  const { schema = SCHEMA, clock = systemClock() } = options;
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_LIMIT_MS), clock, {
-    schema,
-    table: 'saga_version',
-    migrations: [{ version: SAGAS_VERSION, statements: sagaTables(schema) }],
-  });
+export async function migrateSagas(pool: PostgresPool, options: MigrateStoreOptions = {}): Promise<void> {
+  await migrateStore(pool, options, SAGA_TABLES);
 }
 
 const STORED = `json_build_object('id', t.id, 'v', t.v, 'writtenMs', t.written_ms, 'instance', t.instance)`;
@@ -77,7 +66,7 @@ const STORED = `json_build_object('id', t.id, 'v', t.v, 'writtenMs', t.written_m
  * const handle = inbox(postgresInbox(pool, { outbox: rows }), { publisher })(orchestrator(store, [placeOrder], { topic: 'saga' }));
  */
 export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions = {}): PostgresSagas {
-  const { schema, s, projectId, query } = sagaCalls(pool, options);
+  const { schema, s, projectId, query, cleanup } = sagaCalls(pool, options);
   // As a subquery the server computes it once, so that it can bound the scan of an index.
   const now = `(select ${s}.saga_now_ms())`;
 
@@ -112,11 +101,12 @@ export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions 
         state,
         version,
         Math.floor(startedAtMs),
-        JSON.stringify(instance),
+        asciiJson(instance),
         wake,
         byState,
         isEnded(instance) ? Math.ceil(atMs + SAGA_TIMES.endedRetentionMs) : null,
       ]);
+      cleanup.wrote();
     },
     async read(ref) {
       const text = `select json_build_object('nowMs', ${now}, 'stored', case when t.id is not null then ${STORED} end)::text
@@ -129,12 +119,13 @@ export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions 
       return { nowMs, instance: stored === null ? undefined : instanceOf(stored) };
     },
     async due(consumer, shard, graceMs, limit, after) {
+      if (after === undefined) await cleanup.ifDue();
       // The end of the range is the server's time, as sortedMs writes it.
       const { from } = dueRange(consumer, shard, 0);
       const text = `select json_build_object('saga', t.saga, 'id', t.saga_id, 'wake', t.wake)::text as answer
         from ${s}.saga t where t.wake >= $1 and t.wake < $1 || lpad((${now} - $2::bigint)::text, 16, '0') || $3
           and t.wake > $4 order by t.wake limit $5`;
-      const values = [from, Math.ceil(graceMs), LAST, after ?? '', limit];
+      const values = [from, Math.ceil(graceMs), LAST_ASCII, after ?? '', limit];
       type Due = Readonly<{ saga: string; id: string; wake: string }>;
       const found = (await query('sagas to wake', text, values)).map((row) => jsonOf<Due>(row, 'answer'));
       const items = found.map(({ saga, id, wake }) => ({
@@ -148,7 +139,12 @@ export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions 
       const { from, to } = listRange(asked);
       const text = `select json_build_object('key', t.by_state, 'stored', ${STORED})::text as answer from ${s}.saga t
         where t.by_state >= $1 and t.by_state < $2 and t.by_state > $3 order by t.by_state limit $4`;
-      const rows = await query('sagas', text, [from, to, asked.after ?? '', asked.limit]);
+      const rows = await query('sagas', text, [
+        from,
+        to.replace(LAST, LAST_ASCII),
+        asked.after ?? '',
+        asked.limit,
+      ]);
       const found = rows.map((row) =>
         jsonOf<Readonly<{ key: string; stored: StoredInstance }>>(row, 'answer'),
       );
@@ -158,21 +154,7 @@ export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions 
       const next = found.length === asked.limit ? found.at(-1)?.key : undefined;
       return { items, ...(next !== undefined && { next }) };
     },
-    async tidy() {
-      let sum = 0;
-      for (const table of EXPIRING) {
-        const text = `with x as (delete from ${s}.${table} where id = any (array(select id from ${s}.${table}
-            where expires_ms < ${now} order by expires_ms limit ${BATCH} for update skip locked)) returning 1)
-          select count(*)::text as answer from x`;
-        for (let left = BATCHES; left > 0; left -= 1) {
-          const [row] = await query('tidy', text);
-          const count = jsonOf<number>(row, 'answer');
-          sum += count;
-          if (count < BATCH) break;
-        }
-      }
-      return sum;
-    },
+    tidy: cleanup.tidy,
   };
 }
 
@@ -200,7 +182,7 @@ export function postgresStepRecords(
   pool: PostgresPool,
   options: PostgresSagasOptions = {},
 ): StepRecords<PostgresTransaction> {
-  const { schema, s, clock, projectId, take } = sagaCalls(pool, options);
+  const { schema, s, clock, projectId, begin, cleanup } = sagaCalls(pool, options);
   const columns = `'id', t.id, 'v', t.v, 'consumer', t.consumer, 'saga', t.saga, 'sagaId', t.saga_id, 'step', t.step,
     'state', t.state, 'reply', t.reply, 'code', t.code, 'body', t.body`;
   const look = `select json_build_object(${columns})::text as answer from ${s}.saga_step t where t.id = $1`;
@@ -229,7 +211,10 @@ export function postgresStepRecords(
   return {
     ...(projectId !== undefined && { project: () => projectId }),
     readIn: (tx, ref) => read(tx, stepRecordId(ref)),
-    writeIn: (tx, record) => sendIn(tx, write, valuesOf(record)),
+    writeIn(tx, record) {
+      sendIn(tx, write, valuesOf(record));
+      cleanup.wrote();
+    },
     async buffered(tx, work) {
       await statementIn(tx, 'a savepoint', 'savepoint saga_step', []);
       try {
@@ -243,9 +228,11 @@ export function postgresStepRecords(
       }
     },
     async change(ref, rule) {
+      cleanup.wrote();
       for (let number = 1; ; number += 1) {
         try {
-          return await inOwn(take, async (tx) => {
+          return await commitAfter(await begin(), async ({ query }) => {
+            const tx = asQueries(query, what);
             const { answer, record } = rule(await read(tx, stepRecordId(ref)));
             if (record !== undefined) await statementIn(tx, what, write, valuesOf(record));
             return answer;
@@ -263,25 +250,3 @@ export function postgresStepRecords(
 
 const mayTryAgain = (error: unknown): boolean =>
   error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
-
-/** A transaction whose statements each have the limit of a call. */
-async function inOwn<Result>(
-  take: () => Promise<Connection>,
-  work: (tx: PostgresTransaction) => Promise<Result>,
-): Promise<Result> {
-  const { query, release } = await take();
-  const tx: PostgresTransaction = {
-    query: async (text, values) => ({ rows: [...(await query('a step record', text, values))] }),
-  };
-  try {
-    await query('begin', 'begin isolation level read committed');
-    const result = await work(tx);
-    await query('commit', 'commit');
-    return result;
-  } catch (error) {
-    await query('rollback', 'rollback').catch(() => release(true));
-    throw error;
-  } finally {
-    release();
-  }
-}

@@ -3,7 +3,7 @@ import { escapeIdentifier, Pool } from 'pg';
 import type { Clock } from '../../clock.ts';
 import { ROW_VERSION } from '../../dedup/row-claims.ts';
 import { optional } from '../../environment.ts';
-import { connectionsOf } from '../../postgres/connection.ts';
+import { connectionsOf, jsonOf } from '../../postgres/connection.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { CALL_MS, type SeenClaim, unrecognised } from '../core/deployment.ts';
 
@@ -16,14 +16,15 @@ export function openPostgres(connectionString: string, clock: Clock) {
     async claim({ environment }: DescribedFunction, key: string): Promise<SeenClaim | undefined> {
       const schema = escapeIdentifier(optional(environment, 'POSTGRES_SCHEMA') ?? 'claims');
       const statement = `
-        select v, (array['claimed', 'done'])[state] as state, owner, fingerprint, message_id as "messageId",
-          token::text as "fencingToken", extract(epoch from counts_until - clock_timestamp())::float8 * 1000 as "leftMs"
+        select json_build_object('v', v, 'state', (array['claimed', 'done'])[state], 'owner', owner,
+          'fingerprint', fingerprint, 'messageId', message_id, 'fencingToken', token::text,
+          'leftMs', extract(epoch from counts_until - clock_timestamp())::float8 * 1000)::text as answer
         from ${schema}.claim where key = $1 and state <> 0`;
       const [row] = await query('the read of a claim', statement, [key]);
       if (row === undefined) return undefined;
-      const { v, ...claim } = row;
+      const { v, ...claim } = jsonOf<SeenClaim & Readonly<{ v: number }>>(row, 'answer');
       if (v !== ROW_VERSION) throw unrecognised(`format version ${String(v)}`);
-      return claim as SeenClaim;
+      return claim;
     },
     close: (): Promise<void> => pool.end(),
   };

@@ -1,0 +1,64 @@
+/** Deletes expired rows in short batches. Postgres has no TTL, so the stores do this as part of their normal work. */
+import type { Clock } from '../clock.ts';
+import { textOf } from '../errors.ts';
+import type { Log } from '../log.ts';
+import { jsonOf, type Statement } from './connection.ts';
+
+/** Small enough that no other statement waits long. */
+const BATCH = 1_000;
+/** A process deletes up to twice as many rows as it writes. */
+const WRITES_PER_BATCH = 500;
+const INTERVAL_MS = 60_000;
+
+export type CleanupPorts = Readonly<{
+  query: Statement;
+  clock: Clock;
+  log: Log;
+  /** The log event for a failed automatic cleanup. */
+  event: string;
+  /** Each statement deletes at most `$1` rows and returns the count as the text column `answer`. */
+  statements: readonly string[];
+}>;
+
+export type Cleanup = Readonly<{
+  /** Deletes all expired rows and returns their number. */
+  tidy(): Promise<number>;
+  /** Counts written rows, and deletes a batch in the background when enough have been written. */
+  wrote(rows?: number): void;
+  /** For sweeps, which also run when nothing is written. Deletes a batch once a minute, or each time while there is a backlog. Never rejects. */
+  ifDue(): Promise<void>;
+}>;
+
+export function expiryCleanup({ query, clock, log, event, statements }: CleanupPorts): Cleanup {
+  const deleteBatch = async (statement: string): Promise<number> => {
+    const [row] = await query('a deletion of expired rows', statement, [BATCH]);
+    return jsonOf<number>(row, 'answer');
+  };
+  // The random start lets short-lived processes, taken together, delete at the same rate.
+  let writesLeft = Math.ceil(Math.random() * WRITES_PER_BATCH);
+  let dueAtMs = -Infinity;
+  const run = async (): Promise<void> => {
+    dueAtMs = clock.monotonic() + INTERVAL_MS;
+    try {
+      for (const statement of statements) if ((await deleteBatch(statement)) === BATCH) dueAtMs = -Infinity;
+    } catch (error) {
+      log.warn('expired rows could not be deleted', { event, error: textOf(error) });
+    }
+  };
+
+  return {
+    async tidy() {
+      let total = 0;
+      for (const statement of statements) {
+        for (let count = BATCH; count === BATCH; total += count) count = await deleteBatch(statement);
+      }
+      return total;
+    },
+    wrote(rows = 1) {
+      for (writesLeft -= rows; writesLeft <= 0; writesLeft += WRITES_PER_BATCH) void run();
+    },
+    async ifDue() {
+      if (clock.monotonic() >= dueAtMs) await run();
+    },
+  };
+}
