@@ -27,32 +27,21 @@ export async function claimStore(
       }),
     };
   }
-  const [{ Redis }, { evictionPolicy, redisClaims, redisTls }] = await Promise.all([
-    import('ioredis'),
-    import('pubsub-guarantees/internal/dedup/redis'),
-  ]);
-  const redis = new Redis(dedup.redisUrl, {
-    enableOfflineQueue: false,
-    maxRetriesPerRequest: 1,
-    ...redisTls(dedup.redisUrl),
-  });
-  // Without a listener a lost connection would end the process; the store answers each call with its own error.
-  redis.on('error', (error: Error) => log.warn('Redis is not reachable', { error: error.message }));
-  // Asked once it answers: a Redis that is down must not keep the function from starting.
-  const policy = new Promise<string | undefined>((resolve) => {
-    redis.once('ready', () => resolve(evictionPolicy(redis)));
-  });
+  const { connectRedis, evictionPolicy } = await import('pubsub-guarantees/internal/dedup/redis-connection');
   const { prefix, marker } = redisNames({
     REDIS_PREFIX: dedup.redisPrefix,
     COLLECTION_PREFIX: config.firestore.collectionPrefix,
   });
-  // The marker goes with a flush as the records do, which is how the doctor learns of one. No delivery depends on it.
-  redis.on('ready', () => void redis.set(marker, new Date().toISOString(), 'NX').catch(() => undefined));
-  return {
-    claims: redisClaims(redis, {
-      prefix,
-      callTimeout: claimCall(dedup.lease),
-    }),
-    evictionPolicy: policy,
-  };
+  // Resolved after the first connection, so that the function starts even if Redis is down.
+  const policy = Promise.withResolvers<string | undefined>();
+  const connection = connectRedis(dedup.redisUrl, {
+    callTimeout: claimCall(dedup.lease),
+    onError: (error) => log.warn('Redis is not reachable', { error: error.message }),
+    onReady(redis) {
+      policy.resolve(evictionPolicy(redis));
+      // A flush deletes the marker with the records, which is how the doctor detects it. No delivery depends on it.
+      redis.set(marker, new Date().toISOString(), 'NX').catch(() => undefined);
+    },
+  });
+  return { claims: connection.claims(prefix), evictionPolicy: policy.promise };
 }

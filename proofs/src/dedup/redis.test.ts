@@ -271,13 +271,30 @@ if (!hasRedisServer()) {
         assert.match((await evictionWarning(redis)) ?? '', /volatile-lru/);
       }));
 
-    test('B44: says nothing of the eviction policy where CONFIG is forbidden', () =>
+    test('B44: reports the eviction policy although CONFIG is blocked, as on Memorystore', () =>
       withRedis(
         async ({ redis, store }) => {
-          assert.equal(await evictionWarning(redis), undefined);
+          assert.match((await evictionWarning(redis)) ?? '', /volatile-lru/);
           await claimed(store, request());
         },
         ['--rename-command', 'CONFIG', '', '--maxmemory-policy', 'volatile-lru'],
       ));
+
+    test('works with a client that has stringNumbers and a keyPrefix', () =>
+      withRedis(async ({ server, redis }) => {
+        const own = new Redis(server.port, '127.0.0.1', { stringNumbers: true, keyPrefix: 'app:' });
+        try {
+          const store = redisClaims(own, { prefix: PREFIX, callTimeout: '60s' });
+          const { held } = await claimed(store, request({ leaseMs: 60_000 }));
+          const { key } = held.request;
+          assert.equal((await store.claim(request({ key, owner: 'other' }))).kind, 'inProgress');
+          assert.equal((await store.renew(held, 1)).kind, 'renewed');
+          assert.equal(await store.complete(held), 'completed');
+          assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
+          assert.deepEqual(await redis.keys('*'), [`app:${recordKey(PREFIX, key)}`]);
+        } finally {
+          own.disconnect();
+        }
+      }));
   });
 }

@@ -64,6 +64,8 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['alerts', /^warn .*channel/, (w) => (w.alert.notificationChannels = [])],
   ['claims.answer', /^fail .*is down/, (w) => (w.claim = () => Promise.reject(storeUnavailable('is down')))],
   ['firestore.database', /^fail .*Native/, (w) => (w.database.type = 'DATASTORE_MODE')],
+  ['firestore.database', /^fail .*Enterprise/, (w) => (w.database.databaseEdition = 'ENTERPRISE')],
+  ['firestore.database', /^warn .*optimistic/, (w) => (w.database.concurrencyMode = 'OPTIMISTIC')],
   ['firestore.database', /^warn .*crosses regions/, (w) => (w.database.locationId = 'us-east1')],
   ['firestore.indexes', /^fail .*readyAt/, without('readyAt')],
   ['firestore.indexes', /^warn .*every field/, without('schedules/fields/*')],

@@ -2,8 +2,7 @@
  * A healthy deployment, as its description and as the answers of Google's REST APIs by URL. A test breaks one thing.
  *
  * The answers are written by hand, not recorded, and have only the fields that the desk reads. diagnosis.test.ts holds them
- * against Google's discovery documents, and recorded.test.ts puts recorded answers in their place. The fields of Firestore
- * are those that the Terraform module declares.
+ * against Google's discovery documents. The fields of Firestore are those that the Terraform module declares.
  */
 import { readFileSync } from 'node:fs';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
@@ -110,7 +109,12 @@ export function healthyWorld() {
         ],
       },
     },
-    database: { type: 'FIRESTORE_NATIVE', locationId: 'us-west1' },
+    database: {
+      type: 'FIRESTORE_NATIVE',
+      locationId: 'us-west1',
+      databaseEdition: 'STANDARD',
+      concurrencyMode: 'PESSIMISTIC',
+    },
     fields: declaredFields(),
     alert: {
       enabled: true,

@@ -6,10 +6,10 @@
  * which the claim protocol expects.
  */
 import type { Cluster, Redis } from 'ioredis';
+import { budget } from '../async/time-limit.ts';
 import { turnBatch } from '../async/turn-batch.ts';
 import { type Clock, sleep } from '../clock.ts';
 import { storeUnavailable, TransientError } from '../errors.ts';
-import { claimBudget } from './claim-budget.ts';
 import type { Script } from './redis-scripts.ts';
 
 type Call = Readonly<{
@@ -36,13 +36,21 @@ export type RedisCalls = (
 /** More would keep the server from others for longer, and leave the client nothing to do meanwhile. */
 const MOST_KEYS = 32;
 
+/** The adapter never drops the caller's connection itself: ioredis would send the caller's own commands again. */
+const SILENT_CONNECTION = 'Set socketTimeout on the ioredis client, so that it replaces a silent connection';
+
 export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: number): RedisCalls {
   const isConnected = connection(redis, clock, timeoutMs);
+  const { socketTimeout } =
+    (redis.isCluster ? (redis as Cluster).options.redisOptions : (redis as Redis).options) ?? {};
+  const advice = socketTimeout === undefined ? `. ${SILENT_CONNECTION}` : '';
+  const timedOut = (): Error =>
+    storeUnavailable(`Redis did not reply within ${timeoutMs} ms; the command may still have run${advice}`);
   let most = redis.isCluster ? 1 : MOST_KEYS;
 
   const send = async (batch: Batch): Promise<void> => {
     const { calls } = batch;
-    const within = claimBudget(clock, timeoutMs, 'Redis');
+    const within = budget(clock, timeoutMs, timedOut);
     try {
       if (redis.status !== 'ready' && !(await isConnected())) {
         throw unavailable(`the connection is "${redis.status}"; check that it runs at the client’s address`);
@@ -136,6 +144,7 @@ const HINTS: ReadonlyMap<string, string> = new Map([
   ['MISCONF', 'the server cannot save'],
   ['LOADING', 'the server is starting'],
   ['CLUSTERDOWN', 'the cluster has no node for this key'],
+  ['MOVED', 'this is a Redis Cluster: use a Cluster client, or restart the function'],
   ['NOAUTH', 'a password is wanted'],
   ['WRONGPASS', 'the password is wrong'],
   ['NOPERM', 'the user may not run scripts on these keys'],

@@ -13,6 +13,7 @@ import { consoleLog } from '../log.ts';
 import { claimBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
 import { redisCalls, unavailable } from './redis-calls.ts';
+import { readInfo } from './redis-info.ts';
 import { claimValue, fingerprintOf, recordKey, recordOf } from './redis-records.ts';
 import { CLAIM, COMPLETE, RELEASE, RENEW } from './redis-scripts.ts';
 import { checkOptions, clock as aClock, durationFrom, port, text } from '../options.ts';
@@ -42,11 +43,14 @@ export type RedisLookOptions = Readonly<{
  * and ends it. While the client is not connected nothing is put into its offline queue: the operation waits for the
  * connection within its bound, because a claim that was queued and sent later would be one that no delivery works on.
  *
+ * Set `socketTimeout` on the client. Without it, ioredis keeps a connection that has gone silent, and every operation
+ * times out until the operating system closes the socket.
+ *
  * Fencing tokens are the server's time in microseconds, and never at or below that of a claim which is taken over. A key
  * that was released or has gone is not remembered: then they grow as far as the servers' clocks do.
  *
  * @example
- * const redis = new Redis('redis://10.0.0.3');
+ * const redis = new Redis('redis://10.0.0.3', { socketTimeout: 5_000 });
  * redis.on('error', (error) => log.warn('Redis is not reachable', { error: error.message }));
  * const once = dedup(redisClaims(redis, { callTimeout: '2s' }));
  */
@@ -87,15 +91,15 @@ export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions 
 }
 
 /**
- * A sentence when the server may evict records before they expire; undefined when it does not, or will not tell
- * (managed services forbid CONFIG). For a log line at start.
+ * Returns a warning for your log if the server may evict records before they expire. Returns undefined if it does not
+ * evict, or if its policy cannot be read.
  *
  * @example
  * const warning = await evictionWarning(redis);
  * if (warning !== undefined) log.warn(warning);
  */
 export async function evictionWarning(
-  redis: Redis,
+  redis: Redis | Cluster,
   options: RedisLookOptions = {},
 ): Promise<string | undefined> {
   const policy = await evictionPolicy(redis, options);
@@ -104,21 +108,21 @@ export async function evictionWarning(
 }
 
 /**
- * The server's `maxmemory-policy`, for `checkWindows`; undefined when it will not tell. Within `callTimeout`; rejects with ConfigError for wrong options alone.
+ * Reads `maxmemory-policy` from `INFO memory`, for `checkWindows`. On a cluster, a primary that evicts takes precedence.
+ * Returns undefined if the policy cannot be read within `callTimeout`. Rejects only with ConfigError, for an invalid option.
  *
  * @example
  * const evictionPolicyOfRedis = await evictionPolicy(redis);
  */
 export async function evictionPolicy(
-  redis: Redis,
+  redis: Redis | Cluster,
   options: RedisLookOptions = {},
 ): Promise<string | undefined> {
   checkOptions<RedisLookOptions>(options, { callTimeout: durationFrom('1ms'), clock: aClock });
   const { callTimeout = '5s', clock = systemClock() } = options;
   try {
-    const within = claimBudget(clock, toMilliseconds(callTimeout, 'callTimeout'), 'CONFIG GET');
-    const [, policy] = (await within(() => redis.config('GET', 'maxmemory-policy'))) as string[];
-    return policy;
+    const within = claimBudget(clock, toMilliseconds(callTimeout, 'callTimeout'), 'INFO');
+    return (await within(() => readInfo(redis, 'memory')))['maxmemory_policy'];
   } catch {
     return undefined;
   }

@@ -22,7 +22,7 @@ export const redisClaims: typeof current.redisClaims &
 
 /** Passing a bare clock is deprecated: pass `{ clock }`. */
 type EvictionCheck = (
-  redis: Redis,
+  redis: Redis | Cluster,
   options?: current.RedisLookOptions | Clock,
 ) => Promise<string | undefined>;
 

@@ -49,7 +49,7 @@ export type Resources = Readonly<{
     terminalCondition?: { state?: string; message?: string };
     template?: { containers?: readonly { env?: readonly { name: string; value?: string }[] }[] };
   };
-  database: { type?: string; locationId?: string };
+  database: { type?: string; locationId?: string; databaseEdition?: string; concurrencyMode?: string };
   /** By the name of a database: the fields that have an index setting or a TTL policy of their own. */
   fields: { fields?: readonly Field[] };
   /** By `projects/P`. */

@@ -51,7 +51,7 @@ export type SeenClaim = Readonly<{
 }>;
 
 export type RedisState = Readonly<{
-  /** The fields of https://redis.io/docs/latest/commands/info/, which managed services allow where they forbid CONFIG. */
+  /** The fields of https://redis.io/docs/latest/commands/info/. For a cluster, the worst values among its primaries. */
   info: Readonly<Record<string, string>>;
   /** When a function first connected to this data, milliseconds since the epoch. */
   markedAtMs: number | undefined;

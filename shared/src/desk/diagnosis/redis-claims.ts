@@ -1,9 +1,9 @@
 /** Reads claims in Redis, and the state of the server that keeps them. It changes no key. */
-import { Redis } from 'ioredis';
 import type { Clock } from '../../clock.ts';
 import { claimBudget } from '../../dedup/claim-budget.ts';
-import { redisTls } from '../../dedup/redis.ts';
 import { redisCalls } from '../../dedup/redis-calls.ts';
+import { connectRedis } from '../../dedup/redis-connection.ts';
+import { readInfo } from '../../dedup/redis-info.ts';
 import { fingerprintOf, recordKey } from '../../dedup/redis-records.ts';
 import { LOOK } from '../../dedup/redis-scripts.ts';
 import { redisNames } from '../../environment.ts';
@@ -11,12 +11,11 @@ import type { DescribedFunction } from '../core/description.ts';
 import { CALL_MS, type RedisState, type SeenClaim, unrecognised } from '../core/deployment.ts';
 
 export function openRedis(url: string, clock: Clock) {
-  const redis = new Redis(url, { maxRetriesPerRequest: 1, ...redisTls(url) });
   // Each call reports a lost connection by itself.
-  redis.on('error', () => undefined);
-  const call = redisCalls(redis, clock, CALL_MS);
+  const connection = connectRedis(url, { callTimeout: `${CALL_MS}ms`, clock, onError: () => undefined });
   return {
     async claim({ environment }: DescribedFunction, key: string): Promise<SeenClaim | undefined> {
+      const call = redisCalls(await connection.client(), clock, CALL_MS);
       const reply = await call(LOOK, [], recordKey(redisNames(environment).prefix, key), '');
       const [form, first = '', second = '', third = ''] = (reply as readonly unknown[]).map(String);
       if (form === 'absent') return undefined;
@@ -27,18 +26,16 @@ export function openRedis(url: string, clock: Clock) {
       return { state: 'done', leftMs, fingerprint, messageId: third };
     },
     async state({ environment }: DescribedFunction): Promise<RedisState> {
+      const redis = await connection.client();
       const within = claimBudget(clock, CALL_MS, 'Redis');
       const [info, marked] = await within(() =>
-        Promise.all([redis.info(), redis.get(redisNames(environment).marker)]),
-      );
-      const fields = [...info.matchAll(/^(\w+):(.*)$/gm)].map(
-        ([, name = '', value = '']) => [name, value] as const,
+        Promise.all([readInfo(redis, 'default'), redis.get(redisNames(environment).marker)]),
       );
       return {
-        info: Object.fromEntries(fields),
+        info,
         markedAtMs: marked === null ? undefined : Date.parse(marked),
       };
     },
-    close: async (): Promise<void> => redis.disconnect(),
+    close: async (): Promise<void> => connection.close(),
   };
 }

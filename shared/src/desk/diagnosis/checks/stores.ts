@@ -60,15 +60,32 @@ export const STORES: Checks = {
     const it = `The database ${described.firestore.database}`;
     if (found?.type !== 'FIRESTORE_NATIVE')
       return yield fail(`${it} ${found ? 'is not in Native mode' : 'does not exist'}.`, APPLY_STORE);
-    const { locationId = '' } = found;
+    const { locationId = '', databaseEdition, concurrencyMode = '' } = found;
     const region = described.service === undefined ? locationId : locationOf(described.service);
+    const problems: Judgement[] = [];
+    if (databaseEdition === 'ENTERPRISE')
+      problems.push(
+        fail(
+          `${it} is of the Enterprise edition, which creates no single-field indexes: every query scans its collection.`,
+          'Use a database of the Standard edition, as the module store-firestore creates it.',
+        ),
+      );
+    if (concurrencyMode.startsWith('OPTIMISTIC'))
+      problems.push(
+        warn(
+          `${it} uses optimistic concurrency: transactions do not queue, so a busy stream or counter can starve its writers.`,
+          'Set its concurrency mode to PESSIMISTIC, as the module store-firestore does.',
+        ),
+      );
     // The name of a multi-region, such as nam5, has no hyphen.
-    yield locationId.includes('-') && locationId !== region
-      ? warn(
+    if (locationId.includes('-') && locationId !== region)
+      problems.push(
+        warn(
           `${it} is in ${locationId}, the function in ${region}: each call crosses regions.`,
           `Deploy the function in ${locationId}.`,
-        )
-      : ok(`${it} is in Native mode, in ${locationId}.`);
+        ),
+      );
+    yield* problems.length > 0 ? problems : [ok(`${it} is in Native mode, in ${locationId}.`)];
   },
 
   async *'firestore.indexes'(described, deployment) {
