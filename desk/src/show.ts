@@ -2,6 +2,7 @@
  * How things are written on a page: times, lengths, sizes, and what a message or a document holds. All of it is text,
  * which the templates escape; characters that no reader sees, or that turn the direction of writing, are written out.
  */
+import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from 'pubsub-guarantees/internal/input';
 
 const UNSEEN = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
@@ -92,6 +93,8 @@ function textOf(data: Uint8Array): string | undefined {
 function setOut(text: string): string | undefined {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {
+    // Indentation grows with the square of the depth.
+    checkJsonDepth(text, 'the data', MAX_DOCUMENT_DEPTH);
     const value: unknown = JSON.parse(text);
     return JSON.stringify(value) === text.trim() ? JSON.stringify(value, null, 2) : text;
   } catch {

@@ -4,6 +4,7 @@
  * it gives undefined for an item that it passes over, so that a piece can end there.
  */
 import { isObject } from './edge/proto-json.ts';
+import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from './input/index.js';
 import type { Steps } from './steps.ts';
 
 /** Of text, what one piece gathers: a millisecond of work, and many times that while V8 marks a large heap. */
@@ -61,10 +62,11 @@ const [QUOTE, BACKSLASH, COMMA, COLON, OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE
   Buffer.from('"\\,:[]{}');
 const WHITE_SPACE: ReadonlySet<number | undefined> = new Set(Buffer.from(' \t\r\n'));
 
-/** `JSON.parse` of UTF-8 of any length: a long list or object is parsed member by member. Throws a SyntaxError. */
+/** `JSON.parse` of UTF-8 of any length: a long list or object is parsed member by member. Throws for invalid or deeply nested JSON. */
 export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
-  if (bytes.length <= whole) return JSON.parse(bytes.toString());
+  if (bytes.length <= whole) return parseChecked(bytes);
   let at = 0;
+  let depth = 0;
   const unexpected = (): SyntaxError => new SyntaxError(`Unexpected token or end of JSON at byte ${at}`);
   const peek = (): number | undefined => {
     while (WHITE_SPACE.has(bytes[at])) at += 1;
@@ -87,8 +89,14 @@ export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
       return parseValue(bytes, start, end);
     }
     at += 1;
-    if (first === OPEN_LIST) return yield* members(value, CLOSE_LIST);
-    return Object.fromEntries(yield* members(property, CLOSE_OBJECT));
+    if (++depth > MAX_DOCUMENT_DEPTH)
+      throw new SyntaxError(`it is nested more than ${MAX_DOCUMENT_DEPTH} levels deep`);
+    const nested =
+      first === OPEN_LIST
+        ? yield* members(value, CLOSE_LIST)
+        : Object.fromEntries(yield* members(property, CLOSE_OBJECT));
+    depth -= 1;
+    return nested;
   }
   function* property(): Steps<[string, unknown]> {
     const name = yield* value();
@@ -109,10 +117,15 @@ export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
   return parsed;
 }
 
+function parseChecked(bytes: Buffer): unknown {
+  checkJsonDepth(bytes, 'it', MAX_DOCUMENT_DEPTH);
+  return JSON.parse(bytes.toString());
+}
+
 /** V8 counts the position and the line of an error from `start`. */
 function parseValue(bytes: Buffer, start: number, end: number): unknown {
   try {
-    return JSON.parse(bytes.toString('utf8', start, end));
+    return parseChecked(bytes.subarray(start, end));
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new SyntaxError(`in the value at byte ${start}: ${error.message}`, { cause: error });

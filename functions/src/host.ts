@@ -10,6 +10,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { parseArgs } from 'node:util';
 import { ConfigError } from 'pubsub-guarantees/internal';
+import { MAX_HEADER_BYTES } from './requests.ts';
 import { serve } from './serve.ts';
 import { type Stopping, stopOnSignal } from './stopping.ts';
 
@@ -25,7 +26,8 @@ for (const [index, target] of targets.entries()) {
       write: (line) => console.log(`[${target}] ${line}`),
       stopping: (log) => (stopping ??= stopOnSignal(log)),
     });
-    await once(createServer(listener).listen(Number(ports[index]), '127.0.0.1'), 'listening');
+    const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, listener);
+    await once(server.listen(Number(ports[index]), '127.0.0.1'), 'listening');
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     console.error(`[${target}] cannot start: ${error.message}`);

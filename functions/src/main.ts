@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 import { http } from '@google-cloud/functions-framework';
 import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
-import { takeRequests } from './requests.ts';
+import { raiseHeaderLimit, takeRequests } from './requests.ts';
 import { serve } from './serve.ts';
 import { stopOnSignal } from './stopping.ts';
 
@@ -26,6 +26,7 @@ try {
     listener(request, response);
   });
   takeRequests(port, listener);
+  raiseHeaderLimit();
 } catch (error) {
   if (!(error instanceof ConfigError)) throw error;
   console.error(`cannot start: ${error.message}`);

@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { http } from '@google-cloud/functions-framework';
 import { getTestServer } from '@google-cloud/functions-framework/testing';
 import { jsonLog } from 'pubsub-guarantees';
-import { bodyOf, listenerFor, MAX_BODY_BYTES, takeRequests } from './requests.ts';
+import { bodyOf, listenerFor, MAX_BODY_BYTES, raiseHeaderLimit, takeRequests } from './requests.ts';
 
 type Seen = Readonly<
   { headers: IncomingHttpHeaders; body: Buffer | 'no room' | undefined } | { error: unknown }
@@ -33,6 +33,7 @@ before(async () => {
     jsonLog((line) => lines.push(line)),
   );
   http('raw', listener);
+  raiseHeaderLimit();
   server = getTestServer('raw');
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -126,4 +127,17 @@ test('a failure of the function is logged and answered with 500', async () => {
   const response = await fetch(`http://127.0.0.1:${portOf(server)}/broken`);
   assert.deepEqual([response.status, await response.json()], [500, { error: 'the function failed' }]);
   assert.match(lines.join('\n'), /"severity":"ERROR".*a bug/);
+});
+
+test("the framework's server accepts as many attribute headers as Pub/Sub allows", async () => {
+  const names = Array.from({ length: 100 }, (_, index) => String(index).padStart(256, 'k'));
+  const headers = Object.fromEntries(names.map((name) => [name, 'v'.repeat(1_024)]));
+  const { status } = await fetch(`http://127.0.0.1:${portOf(server)}/`, {
+    method: 'POST',
+    headers,
+    body: 'x',
+  });
+  assert.equal(status, 204);
+  const last = seen.at(-1)!;
+  assert.ok('headers' in last && names.every((name) => last.headers[name] === headers[name]));
 });

@@ -9,13 +9,29 @@
  * A request that ends early rejects: nothing of it is handled.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import type { IncomingMessage, RequestListener, Server } from 'node:http';
+import { type IncomingMessage, maxHeaderSize, type RequestListener, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Log } from 'pubsub-guarantees/internal';
 import type { HttpResponse } from 'pubsub-guarantees/receive';
 
 /** Above a push of 10 MB in base64, and what Cloud Run takes (https://cloud.google.com/run/quotas#request_limits). */
 export const MAX_BODY_BYTES = 32 * 1_048_576;
+
+/**
+ * An unwrapped push carries attributes as headers. Pub/Sub allows 100 attributes with keys of 256 bytes and values of
+ * 1,024 bytes, which is 126 KiB. Node's default of 16 KiB would reject such a message with 431 on every delivery.
+ */
+export const MAX_HEADER_BYTES = 160 * 1_024;
+
+const LISTENING = 'tracing:net.server.listen:asyncEnd';
+
+/** The framework creates its server without options, so this raises the limit of each server that starts to listen. */
+export function raiseHeaderLimit(): void {
+  subscribe(LISTENING, (event) => {
+    const { server } = event as Readonly<{ server: { maxHeaderSize?: number } }>;
+    server.maxHeaderSize ??= Math.max(MAX_HEADER_BYTES, maxHeaderSize);
+  });
+}
 
 /** Node publishes here before a server emits `request` (https://nodejs.org/api/diagnostics_channel.html#http). */
 const REQUEST_START = 'http.server.request.start';

@@ -5,8 +5,9 @@
  * Data that does not fit can never succeed, so it is a dead letter. On the way the data stays bytes: only the handler
  * sees the value.
  */
-import { PermanentError } from './errors.ts';
+import { PermanentError, textOf } from './errors.ts';
 import type { Context, Handler } from './handler.ts';
+import { decodeJson } from './input/json.ts';
 import type { Message } from './message.ts';
 import type { Outcome } from './outcome.ts';
 
@@ -39,6 +40,7 @@ const NAMED_ISSUES = 5;
 /**
  * The typed handler as a plain one. Data that is not JSON in UTF-8, or that the schema refuses, ends as a dead letter
  * `INVALID_DATA`, whose text has the path of what does not fit, for example `items.0.price: expected number`.
+ * An integer that a number would round reaches the schema as a bigint.
  */
 export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<Body>): Handler {
   return async (message, context) => {
@@ -51,9 +53,9 @@ export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<B
 
 function parsed(data: Buffer): unknown {
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(data));
+    return decodeJson(data, 'it', BigInt);
   } catch (error) {
-    throw invalid('accepted: JSON in UTF-8', error);
+    throw invalid(`${textOf(error)}; accepted: JSON in UTF-8`, error);
   }
 }
 

@@ -218,3 +218,18 @@ test('a setting that cannot work stops the start', () => {
     assert.throws(() => readConfig({ ...ENVIRONMENT, [variable]: value }), new RegExp(`${variable} is`));
   }
 });
+
+test('rejects a form with too many fields, and deeply nested JSON, with the limit', async () => {
+  const post = (path: string, type: string, body: string) =>
+    setUp().send(path, {
+      method: 'POST',
+      body,
+      headers: { ...VALID, 'content-type': type, 'sec-fetch-site': 'same-origin' },
+    });
+  const fields = Array.from({ length: 200_000 }, (_, index) => `f${index}=`).join('&');
+  const form = await post('/desk/outbox/resume', 'application/x-www-form-urlencoded', fields);
+  assert.deepEqual([form.status, await form.text()], [413, 'The form has more than 2000 fields.']);
+  const json = await post('/desk/api/v1/outbox/resume', 'application/json', '['.repeat(100_000));
+  assert.equal(json.status, 400);
+  assert.match(await json.text(), /nested more than 1000 levels deep/);
+});

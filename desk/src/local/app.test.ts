@@ -320,3 +320,15 @@ test('the address alone leads to the desk', async () => {
     assert.deepEqual([response.status, response.headers.get('location')], [302, '/desk/']);
   }
 });
+
+test('rejects a form with too many fields in either encoding', async () => {
+  const fields = Array.from({ length: 2_001 }, (_, index): [string, string] => [`f${index}`, '']);
+  const multipart = new FormData();
+  for (const [name, value] of fields) multipart.append(name, value);
+  const { desk } = fake();
+  for (const body of [new URLSearchParams(fields), multipart]) {
+    const response = await desk(new Request('http://127.0.0.1/desk/faults', { method: 'POST', body }));
+    assert.equal(response.status, 400);
+    assert.match(await response.text(), /more than 2000 fields/);
+  }
+});

@@ -5,6 +5,8 @@
  * A form is answered with a redirect, so that a reload repeats nothing. What is refused is said on the page.
  */
 import type { Desk, DeskPorts } from 'pubsub-guarantees-emulator';
+import { parseJsonDocument } from 'pubsub-guarantees/internal/input';
+import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import { type Frame, type Html, type Notice, page } from '../page.ts';
 import { notices as createNotices } from '../notices.ts';
 import { idOf, lengthOf, utc } from '../show.ts';
@@ -123,7 +125,7 @@ export function localDesk(ports: DeskPorts): Desk {
   app.post('/desk/faults', async (context) => {
     const plan = textIn(await formOf(context.req.raw), 'plan');
     try {
-      ports.faults.set(JSON.parse(plan));
+      ports.faults.set(parseJsonDocument(plan, 'plan').value);
       return seeOther('/desk/faults', {
         kind: 'done',
         text: 'The plan is set; calls are counted from here on.',
@@ -162,6 +164,8 @@ const notFound = (frame: (title: string, path: string, notice: undefined) => Fra
 class FormError extends Error {}
 
 async function formOf(request: Request): Promise<FormData> {
+  const isMultipart = /^multipart\//i.test(request.headers.get('content-type') ?? '');
+  if (hasTooManyFields(await request.clone().text(), isMultipart)) throw new FormError(TOO_MANY_FIELDS);
   try {
     return await request.formData();
   } catch {

@@ -84,6 +84,8 @@ export function publishForm(topics: readonly string[], chosen: string | undefine
 </form>`;
 }
 
+const MAX_PUBLISH_BYTES = 10_000_000;
+
 /** Throws an error that says what is wrong with the form. */
 export function publicationOf(form: FormData): Publication {
   const { topic, data, attributes, orderingKey, copies } = fieldsOf(form);
@@ -92,12 +94,17 @@ export function publicationOf(form: FormData): Publication {
   if (!Number.isInteger(count) || count < 1 || count > MOST_COPIES) {
     throw new Error(`copies is "${copies}"; accepted: a whole number from 1 to ${MOST_COPIES}`);
   }
+  if (count * (data.length + attributes.length) > MAX_PUBLISH_BYTES) {
+    throw new Error(`the copies together are larger than Pub/Sub's limit of ${MAX_PUBLISH_BYTES} bytes`);
+  }
   const pairs = attributes.split(/\r?\n/).filter((line) => line.trim() !== '');
   const named = pairs.map((line) => {
     const at = line.indexOf('=');
     if (at < 1) throw new Error(`the attribute "${line.trim()}" is not of the form name=value`);
     return [line.slice(0, at).trim(), line.slice(at + 1).trim()] as const;
   });
+  const repeated = [...Map.groupBy(named, ([name]) => name)].find(([, all]) => all.length > 1);
+  if (repeated !== undefined) throw new Error(`the attribute "${repeated[0]}" is given twice`);
   return { topic, data, orderingKey, copies: count, attributes: Object.fromEntries(named) };
 }
 

@@ -17,6 +17,8 @@ import {
   ROLES,
   type Values,
 } from 'pubsub-guarantees/desk';
+import { decodeJson } from 'pubsub-guarantees/internal/input';
+import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import { readIncident } from '../incidents.ts';
 import { type Frame, type Html, live, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
@@ -76,9 +78,13 @@ async function answerApi(ports: OperatorPorts, action: Action, context: Context)
 
 async function jsonOf({ req: request }: Context): Promise<unknown> {
   const isJson = /^application\/json\s*(;|$)/i.test(request.header('content-type') ?? '');
-  const body: unknown = isJson ? await request.json().catch(() => undefined) : undefined;
-  if (body !== undefined) return body;
-  throw new ConfigError('INVALID_OPTION', 'the body is no JSON; accepted: an object, as application/json');
+  let problem = 'the body is no JSON';
+  try {
+    if (isJson) return decodeJson(await request.bytes(), 'the body');
+  } catch (error) {
+    problem = (error as Error).message;
+  }
+  throw new ConfigError('INVALID_OPTION', `${problem}; accepted: an object, as application/json`);
 }
 
 async function answerPage(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
@@ -88,9 +94,9 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
   const reader = readerOf(actor, desk);
   const isChange = action.outcome !== undefined;
   const isPost = request.method === 'POST';
-  const typed = valuesOf(
-    isPost ? new URLSearchParams(await request.text()) : new URL(request.url).searchParams,
-  );
+  const query = isPost ? await request.text() : new URL(request.url).search;
+  if (hasTooManyFields(query)) return context.text(TOO_MANY_FIELDS, 413);
+  const typed = valuesOf(new URLSearchParams(query));
   const framed = (content: readonly Html[], notice?: Notice): Promise<string> =>
     page({ ...ports.frame(actor), title: action.title, path: menuPathOf(action), notice }, [
       html`<p class="summary">${action.summary}</p>`,

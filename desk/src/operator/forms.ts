@@ -80,13 +80,15 @@ function controlOf(name: string, { kind, choices, isRequired }: Parameter, value
 }
 
 /** The fields of a query or a form by name. A name that occurs several times gives a list. */
-export const valuesOf = (fields: URLSearchParams): Values =>
-  Object.fromEntries(
-    [...new Set(fields.keys())].map((name) => {
-      const all = fields.getAll(name);
-      return [name, all.length === 1 ? all[0] : all];
-    }),
+export function valuesOf(fields: URLSearchParams): Values {
+  const byName = Map.groupBy(fields, ([name]) => name);
+  return Object.fromEntries(
+    [...byName].map(([name, pairs]) => [
+      name,
+      pairs.length === 1 ? pairs[0]?.[1] : pairs.map(([, value]) => value),
+    ]),
   );
+}
 
 /** What was typed into a form, as the API takes it. A browser sends every line break as CR LF. */
 export const inputOf = ({ parameters }: Action, typed: Values): Values =>

@@ -4,6 +4,7 @@
  */
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { type Caller, caller } from './grpc-call.ts';
+import { parseJsonBody } from './json-body.ts';
 import { fieldAt, fromJson, invalidPayload, isObject, kindOf, toJson } from './proto-json.ts';
 import type { Definition } from './protos.ts';
 import { type RestAnswer, restError } from './rest-error.ts';
@@ -113,8 +114,9 @@ function readBody(body: Buffer): unknown {
   const text = body.toString('utf8').trim();
   if (text === '' || text === '""') return undefined;
   try {
-    return JSON.parse(text) as unknown;
+    return parseJsonBody(body);
   } catch (error) {
-    throw invalidPayload(String(error));
+    const { message, cause } = error as Error;
+    throw invalidPayload(cause instanceof SyntaxError ? String(cause) : message);
   }
 }

@@ -76,7 +76,14 @@ test('restarts a service at once, and records it', async () => {
 test('answers 400 with one line for what it does not understand, and leaves other paths alone', async () => {
   const faults = createFaults();
   const wrong: readonly (readonly [string, string, string, string, number, string])[] = [
-    ['POST', '/faults', '{', '', 400, 'the body is not JSON'],
+    [
+      'POST',
+      '/faults',
+      '{',
+      '',
+      400,
+      'the body:1: not JSON (column 2: the text ends before the value is complete)',
+    ],
     [
       'POST',
       '/faults',

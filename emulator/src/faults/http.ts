@@ -8,6 +8,7 @@
  * - `GET /log`, with `service`, `method`, `after` (a sequence) and `limit` (default 1,000): what was injected.
  */
 import type { RestAnswer } from '../edge/rest-error.ts';
+import { decodeText, parseJsonDocument } from '../input/index.js';
 import { oneOf, onlyKnown, PlanError, whole } from './checked.ts';
 import type { Faults } from './faults.ts';
 import { parseRestart } from './parse-plan.ts';
@@ -44,11 +45,11 @@ async function answer(
   }
   if (path === '/faults/restart') {
     if (method !== 'POST') return notAllowed(method, path, 'POST');
-    const { service, ...spec } = parseRestart(parsed(body));
+    const { service, ...spec } = parseRestart(parsePlanBody(body));
     await faults.restart(service, spec);
     return { status: 200, body: { service, ...spec } };
   }
-  if (method === 'POST') faults.set(parsed(body));
+  if (method === 'POST') faults.set(parsePlanBody(body));
   else if (method === 'DELETE') faults.clear();
   else if (method !== 'GET') return notAllowed(method, path, 'GET, POST, DELETE');
   return { status: 200, body: current(faults) };
@@ -93,11 +94,12 @@ function numberOf(query: URLSearchParams, name: string, absent: number, from: nu
   return whole(name, /^\d+$/.test(given) ? Number(given) : given, from, to);
 }
 
-function parsed(body: Buffer): unknown {
+/** A plan is usually a file that is sent with curl, so it is read like one. Throws a PlanError. */
+export function parsePlanBody(body: Buffer): unknown {
   try {
-    return JSON.parse(body.toString('utf8')) as unknown;
-  } catch {
-    throw new PlanError('the body is not JSON');
+    return parseJsonDocument(decodeText(body, 'the body'), 'the body').value;
+  } catch (error) {
+    throw new PlanError((error as Error).message);
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
+import { shellWord } from '../input/index.js';
 import type { FieldPath } from './field-path.ts';
 import type { WireFilter } from './filters.ts';
 import type { IndexDefinitions, VectorIndex } from './index-definitions.ts';
@@ -84,15 +85,15 @@ function requiresVectorIndex(
   const configs = [
     ...fields.map((field) =>
       field.kind === 'CONTAINS'
-        ? `array-config=contains,field-path=${field.path}`
-        : `order=${field.kind},field-path=${field.path}`,
+        ? `array-config=contains,field-path=${shellWord(field.path)}`
+        : `order=${field.kind},field-path=${shellWord(field.path)}`,
     ),
-    `vector-config='{"dimension":"${dimension}","flat": "{}"}',field-path=${path}`,
+    `vector-config='{"dimension":"${dimension}","flat": "{}"}',field-path=${shellWord(path)}`,
   ];
   const queryScope = scope.allDescendants ? 'collection-group' : 'collection';
   const command = [
     `gcloud firestore indexes composite create --project=${project} --database=${database}`,
-    `--collection-group=${scope.collectionId} --query-scope=${queryScope}`,
+    `--collection-group=${shellWord(scope.collectionId)} --query-scope=${queryScope}`,
     ...configs.map((config) => `--field-config=${config}`),
   ].join(' ');
   return new StatusError(

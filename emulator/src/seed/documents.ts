@@ -51,7 +51,10 @@ function typedValue(type: string, value: unknown): unknown {
     case 'timestampValue':
       return typeof value === 'string' ? readTimestamp(value) : undefined;
     case 'bytesValue':
-      return typeof value === 'string' ? Buffer.from(value, 'base64') : undefined;
+      // Buffer.from skips the characters that are not base64.
+      return typeof value === 'string' && /^[\w\s+/-]*[=\s]*$/.test(value)
+        ? Buffer.from(value, 'base64')
+        : undefined;
     case 'referenceValue':
       return typeof value === 'string' ? value : undefined;
     case 'integerValue':

@@ -136,7 +136,7 @@ test('documents are there, and expire by the policies of the seed', async (t) =>
 
 const REFUSED: readonly (readonly [text: string, says: RegExp])[] = [
   ['topics: [a\nqueues: [b]', /^seed\.yaml:\d: /],
-  ['topics: [a]\ntopics: [b]', /^seed\.yaml:2: Map keys must be unique$/],
+  ['topics: [a]\ntopics: [b]', /^seed\.yaml:2: duplicate key "topics" \(first on line 1\)/],
   ['- a', /^seed\.yaml: \["a"\] is no object$/],
   ['topics: [a]\nbogus: 1', /^seed\.yaml:2: bogus: unknown; accepted: project, location, topics, /],
   [

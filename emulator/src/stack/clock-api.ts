@@ -8,6 +8,7 @@
  *
  * Every answer has the time as it is afterwards. Lengths are a whole number and a unit of ms, s, m, h or d.
  */
+import { parseJsonBody } from '../edge/json-body.ts';
 import type { RestAnswer } from '../edge/rest-error.ts';
 import { UnsupportedError } from './services.ts';
 import type { StackClock } from './stack-clock.ts';
@@ -71,9 +72,9 @@ function parseLength(text: unknown, name: string): number {
 function length(body: Buffer, name: string, standard?: string): number {
   let fields: unknown;
   try {
-    fields = body.length === 0 ? {} : JSON.parse(body.toString('utf8'));
-  } catch {
-    throw new LengthError('the body is not JSON');
+    fields = body.length === 0 ? {} : parseJsonBody(body);
+  } catch (error) {
+    throw new LengthError((error as Error).message);
   }
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
     throw new LengthError(`the body is ${JSON.stringify(fields)}; accepted: an object with ${name}`);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { truncateSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { folder } from './cli-fixture.ts';
 import { readCommandLine } from './command-line.ts';
@@ -52,7 +52,7 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
   [['--official', '--external'], /^--external is not possible together with --official$/],
   [['--external'], /^--external needs PUBSUB_EMULATOR_HOST or FIRESTORE_EMULATOR_HOST; neither is set$/],
   [['--print-env', '--port-base', '0'], /^--print-env needs fixed ports: that of pubsub is any/],
-  [['--seed', '/nowhere/s.yaml'], /^\/nowhere\/s\.yaml cannot be read: ENOENT/],
+  [['--seed', '/nowhere/s.yaml'], /^\/nowhere\/s\.yaml: no such file/],
   [['--'], /^there is no command behind --$/],
 ];
 
@@ -66,20 +66,33 @@ const MANY_ALIASES = Array.from('abcdefgh', (name, index, names = 'abcdefgh') =>
   return `${name}: &${name} [${Array.from({ length: 10 }, () => before).join(', ')}]\n`;
 }).join('');
 
-const FILES: readonly (readonly [option: string, text: string, says: RegExp])[] = [
+const FILES: readonly (readonly [option: string, text: string | Buffer, says: RegExp])[] = [
   ['seed', 'topics: [a\n', /^\S+:\d: /],
   ['faults', 'rules: [a\n', /^\S+: /],
   ['faults', '{ "rules": [{ "service": "redis" }] }', /^\S+: rules\[0\]\.service is "redis"/],
-  ['load', '{', /^\S+ is not JSON: /],
-  ['load', 'a\nb', /^\S+ is not JSON: .*"a b"/],
+  ['load', '{', /^\S+:1: not JSON \(column 2: the text ends/],
+  ['load', 'a\nb', /^\S+:1: not JSON \(column 1: expected a string/],
   ['seed', MANY_ALIASES, /^\S+: Excessive alias count/],
   ['faults', MANY_ALIASES, /^\S+: Excessive alias count/],
+  [
+    'seed',
+    Buffer.from('topics:\r\n  - Zürich', 'latin1'),
+    /^\S+:2: byte 0xFC is not UTF-8 text.*Windows-1252/,
+  ],
+  [
+    'faults',
+    'rules:\n  - action: { type: drop-ack }\n    service: redis',
+    /^\S+:3: rules\[0\]\.service is "redis"/,
+  ],
+  ['index-file', '{\n"indexes": [\n5]}', /^\S+:3: indexes\[0\] /],
+  ['index-file', '// nothing\n', /^\S+: the file is empty/],
+  ['seed', 'firestore: { documents: { a/b: { c: { bytesValue: "no base64!" } } } }', /is no bytesValue/],
   ['seed', 'project: a/b\n', /^\S+:1: project: it is "a\/b"; accepted: letters/],
   ['seed', 'topics:\n  orders: 5\n', /^\S+:2: topics\.orders: 5 is no object/],
 ];
 
 for (const [option, text, says] of FILES) {
-  test(`refuses a --${option} file of ${JSON.stringify(text)} with one line that names it`, (t) => {
+  test(`refuses a --${option} file of ${JSON.stringify(String(text))} with one line that names it`, (t) => {
     const file = folder(t)('file');
     writeFileSync(file, text);
     const said = refusal([`--${option}`, file]);
@@ -87,6 +100,26 @@ for (const [option, text, says] of FILES) {
     assert.ok(said.startsWith(file));
   });
 }
+
+test('reads an index file with the comments of firebase init, in UTF-16', (t) => {
+  const file = folder(t)('firestore.indexes.json');
+  writeFileSync(
+    file,
+    '\uFEFF{\r\n  // Example\r\n  "indexes": [],\r\n  "fieldOverrides": [],\r\n}',
+    'utf16le',
+  );
+  const { start } = readCommandLine(['--index-file', file], {});
+  assert.match(JSON.stringify(start), /"definitions":\{"indexes":\[\],"fieldOverrides":\[\]\}/);
+});
+
+test('rejects a file of 40 MB by its size', (t) => {
+  const file = folder(t)('numbers.json');
+  writeFileSync(file, '');
+  truncateSync(file, 40_000_000);
+  for (const option of ['--seed', '--faults', '--index-file']) {
+    assert.equal(refusal([option, file]), `${file}: the file is larger than the limit of 16 MiB`);
+  }
+});
 
 test('single ports win over the base, and 0 is any that is free', () => {
   const { start } = readCommandLine(['--port-base', '9000', '--tasks-port', '0', '--services', 'tasks'], {});

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { HELP, TOOLKIT_HELP } from './help.ts';
-import { pathOf, readFaults, readIndexes, readSeed, readJson } from './input-files.ts';
+import { pathOf, readFaults, readIndexes, readSeed, readState } from './input-files.ts';
 import { asOption, given, OptionError } from './option.ts';
 import {
   DEFAULT_PORT_BASE,
@@ -208,7 +208,7 @@ function shared(values: Values, environment: Environment, count: number) {
     pushBackoff: values['push-backoff'],
     ...(external && { external: externalOf(environment) }),
     indexes: { ...given('mode', mode), ...given('definitions', definitions) },
-    ...given('state', values.load === undefined ? undefined : readJson(values.load)),
+    ...given('state', values.load === undefined ? undefined : readState(values.load)),
     ...given('faults', values.faults === undefined ? undefined : readFaults(values.faults)),
   };
 }

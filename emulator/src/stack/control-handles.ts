@@ -1,4 +1,5 @@
 /** What the control API of a stack answers, path by path. */
+import { parsePlanBody } from '../faults/http.ts';
 import { answerFaults, type Faults } from '../faults/index.ts';
 import { definitionOf } from '../edge/protos.ts';
 import { type RestHandler, restOver } from '../edge/rest.ts';
@@ -52,7 +53,7 @@ export function controlHandles({
 function faultsRefused(servers: Servers, method: string, path: string, body: Buffer): RestAnswer | undefined {
   if (method !== 'POST' || path !== '/faults') return undefined;
   try {
-    assertFaultsOf(servers, JSON.parse(body.toString('utf8')));
+    assertFaultsOf(servers, parsePlanBody(body));
   } catch (error) {
     if (error instanceof UnsupportedError) return { status: 501, body: { error: error.message } };
   }

@@ -1,5 +1,6 @@
 /** The variables that lead programs to a running stack, and the shell lines that set them. */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { shellWord } from '../input/index.js';
 
 export type EnvironmentSource = Readonly<{
   pubsub?: string | undefined;
@@ -39,11 +40,7 @@ export function environmentOf(addresses: EnvironmentSource): Readonly<Record<str
 }
 
 export const exportLines = (environment: Readonly<Record<string, string>>): readonly string[] =>
-  Object.entries(environment).map(([name, value]) => `export ${name}=${quoted(value)}`);
-
-/** As a POSIX shell takes it for one word, whatever it holds. */
-const quoted = (value: string): string =>
-  /^[\w./:@%+,=-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
+  Object.entries(environment).map(([name, value]) => `export ${name}=${shellWord(value)}`);
 
 const temporaryOf = (file: string): string => `${file}.${process.pid}.tmp`;
 

@@ -1,78 +1,85 @@
-/** Files that the command line names. What is wrong with one is an error of one line that names it and the place. */
-import { readFileSync } from 'node:fs';
+/** Reads the files that the command line names. Each function throws an OptionError that names the file and the place. */
 import { resolve } from 'node:path';
+import { getHeapStatistics } from 'node:v8';
 import { createFaults } from '../faults/index.ts';
 import { parseDefinitions } from '../firestore/index-definitions.ts';
+import {
+  type Document,
+  InputError,
+  parseJsonDocument,
+  parseYamlOrJson,
+  readBytes,
+  readText,
+  toUtf8,
+} from '../input/index.js';
 import { parseLargeJson } from '../large-json.ts';
-import { SeedError } from '../seed/named.ts';
 import type { Seed } from '../seed/seed.ts';
 import { parseSeed } from '../seed/seed-file.ts';
 import { runAtOnce } from '../steps.ts';
-import { loadYaml } from '../yaml.ts';
 import { OptionError } from './option.ts';
 
-export function readSeed(file: string): Seed {
-  try {
-    return parseSeed(textOf(file), file);
-  } catch (error) {
-    if (error instanceof SeedError) throw new OptionError(error.message);
-    throw error;
-  }
-}
+export const readSeed = (file: string): Seed => asOption(() => parseSeed(textOf(file), file));
 
-export function readJson(file: string): unknown {
-  try {
-    return runAtOnce(parseLargeJson(bytesOf(file)));
-  } catch (error) {
-    if (error instanceof OptionError) throw error;
-    // V8 quotes from the file, line breaks included.
-    const text = error instanceof Error ? error.message : String(error);
-    throw new OptionError(`${file} is not JSON: ${text.replaceAll(/\s+/g, ' ')}`);
-  }
-}
+/** Nobody edits a larger state by hand, so it is read as plain JSON, which needs far less memory. */
+const MAX_EDITED_STATE_BYTES = 1_048_576;
 
-/** A firestore.indexes.json. */
-export function readIndexes(file: string): object {
-  const definitions = readJson(file);
-  try {
-    parseDefinitions(definitions, file);
-  } catch (error) {
-    throw new OptionError(lineOf(error));
-  }
-  return definitions as object;
-}
+/** Reads a saved state. */
+export const readState = (file: string): unknown =>
+  asOption(() => {
+    // A parsed state takes at least its own size on the heap, and one read returns less than 2 GiB.
+    const maxBytes = Math.min(getHeapStatistics().heap_size_limit, 2 ** 31 - 2);
+    const bytes = toUtf8(readBytes(pathOf(file), { name: file, maxBytes }), file);
+    if (bytes.length <= MAX_EDITED_STATE_BYTES)
+      return valueOf(parseJsonDocument(bytes.toString(), file), file);
+    if (!/^\s*\{/.test(bytes.toString('utf8', 0, 1_024)))
+      throw new InputError(file, 1, 'expected a JSON object');
+    try {
+      return runAtOnce(parseLargeJson(bytes));
+    } catch (error) {
+      throw new InputError(file, undefined, `not JSON (${messageOf(error)})`);
+    }
+  });
 
-/** In YAML or JSON. */
-export function readFaults(file: string): unknown {
-  const document = loadYaml().parseDocument(textOf(file));
-  const [problem] = [...document.errors, ...document.warnings];
-  if (problem !== undefined) throw new OptionError(`${file}: ${lineOf(problem)}`);
-  try {
-    const plan: unknown = document.toJS();
-    createFaults().set(plan);
-    return plan;
-  } catch (error) {
-    throw new OptionError(`${file}: ${lineOf(error)}`);
-  }
-}
+/** Reads a firestore.indexes.json. */
+export const readIndexes = (file: string): object =>
+  asOption(() =>
+    checked(parseJsonDocument(textOf(file), file), file, (value) => parseDefinitions(value, 'firestore')),
+  ) as object;
+
+/** Reads a fault plan in YAML or JSON. */
+export const readFaults = (file: string): unknown =>
+  asOption(() => checked(parseYamlOrJson(textOf(file), file), file, (plan) => createFaults().set(plan)));
 
 /** Where the user was: npm runs a script in the folder of its package. */
 export const pathOf = (file: string): string => resolve(process.env['INIT_CWD'] ?? '.', file);
 
-/** Windows' editors put one in front. */
-const BYTE_ORDER_MARK = Buffer.from('\uFEFF');
+const textOf = (file: string): string => readText(pathOf(file), { name: file });
 
-const textOf = (file: string): string => bytesOf(file).toString();
+function valueOf({ value }: Document, file: string): unknown {
+  if (value === undefined) throw new InputError(file, undefined, 'the file is empty');
+  return value;
+}
 
-function bytesOf(file: string): Buffer {
+/** The errors of `check` start with a path such as `rules[0].service`, to which this adds the line. */
+function checked(document: Document, file: string, check: (value: unknown) => unknown): unknown {
+  const value = valueOf(document, file);
   try {
-    const bytes = readFileSync(pathOf(file));
-    const { length } = BYTE_ORDER_MARK;
-    return BYTE_ORDER_MARK.equals(bytes.subarray(0, length)) ? bytes.subarray(length) : bytes;
+    check(value);
+    return value;
   } catch (error) {
-    throw new OptionError(`${file} cannot be read: ${lineOf(error)}`);
+    const problem = messageOf(error).replace(/^firestore\./, '');
+    const path = /^\S*/.exec(problem)?.[0].match(/\w+/g) ?? [];
+    throw new InputError(file, document.lineOf(path), problem);
   }
 }
 
-const lineOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).split('\n')[0] ?? '';
+function asOption<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw new OptionError(messageOf(error));
+  }
+}
+
+const messageOf = (error: unknown): string =>
+  (error instanceof Error ? error.message : String(error)).replaceAll(/\s*\n\s*/g, ' ');

@@ -6,6 +6,7 @@
  * What a message carries may be in a line, so characters that move a terminal's cursor, change its colours or turn
  * the direction of writing are written out.
  */
+import { decodeJson } from '../input/index.js';
 type Severity = 'info' | 'warning' | 'error';
 
 export type LogLine = Readonly<{
@@ -71,7 +72,7 @@ const wordOf = (value: unknown): string =>
 
 function objectIn(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
-    const value: unknown = JSON.parse(text);
+    const value = decodeJson(text, 'the line', String);
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined;
   } catch {
     return undefined;

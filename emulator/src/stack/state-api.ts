@@ -10,6 +10,7 @@ import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RestAnswer } from '../edge/rest-error.ts';
 import type { RestHandler } from '../edge/rest.ts';
+import { toUtf8 } from '../input/index.js';
 import { parseLargeJson } from '../large-json.ts';
 import { runInTurns } from '../steps.ts';
 import { UnsupportedError } from './services.ts';
@@ -71,8 +72,9 @@ async function* inTurns(pieces: Iterable<string>): AsyncGenerator<string> {
 }
 
 async function parsed(body: Buffer): Promise<unknown> {
+  const utf8 = toUtf8(body, 'the body');
   try {
-    return await runInTurns(parseLargeJson(body));
+    return await runInTurns(parseLargeJson(utf8));
   } catch (error) {
     throw new Error(`the body is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }

@@ -39,6 +39,8 @@ const many = Object.fromEntries(Array.from({ length: 97 }, (_, index) => [`a${in
 
 const bad: readonly (readonly [string, string, RegExp])[] = [
   ['not JSON', '{"topic":', /not JSON .*accepted: one JSON object/],
+  ['deep nesting', `{"topic":${'['.repeat(100_000)}}`, /nested more than 100 levels deep/],
+  ['a duplicate key', '{"topic":"dedup-in","data":"x","data":"y"}', /duplicate key "data"/],
   ['an array', '[1]', /the line is \[1\]; accepted: one JSON object/],
   ['an unknown field', '{"topic":"dedup-in","datta":"x"}', /unknown field "datta"; accepted: topic, /],
   ['no topic', '{"data":"x"}', /field topic is missing; accepted: one of dedup-in, delay-in, /],

@@ -44,8 +44,8 @@ const PUBLISHER = /^[A-Za-z0-9_-]{1,40}$/;
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 /** Throws EventError. `nowMs` is what a `deliverAt` is compared with, to refuse a wait beyond LONGEST_MS. */
-export function parseEvent(text: string, line: number, nowMs: number): DemoEvent {
-  const fields = parseObject(text);
+export function parseEvent(fields: unknown, line: number, nowMs: number): DemoEvent {
+  if (!isObject(fields)) throw new EventError(`the line is ${shown(fields)}; accepted: one JSON object`);
   for (const name of Object.keys(fields)) {
     if (!FIELDS.includes(name)) {
       throw new EventError(`unknown field ${shown(name)}; accepted: ${FIELDS.join(', ')}`);
@@ -77,18 +77,6 @@ export function parseEvent(text: string, line: number, nowMs: number): DemoEvent
   return event;
 }
 
-function parseObject(text: string): Record<string, unknown> {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch (error) {
-    const reason = error instanceof Error ? error.message.replaceAll(/\s+/g, ' ') : String(error);
-    throw new EventError(`not JSON (${reason.slice(0, 120)}); accepted: one JSON object on a line`);
-  }
-  if (!isObject(value)) throw new EventError(`the line is ${shown(value)}; accepted: one JSON object`);
-  return value;
-}
-
 function parseData(fields: Record<string, unknown>): Buffer {
   const { data, dataBase64 } = fields;
   if (data !== undefined && dataBase64 !== undefined) {
@@ -96,6 +84,7 @@ function parseData(fields: Record<string, unknown>): Buffer {
   }
   if (data !== undefined) {
     if (typeof data !== 'string') throw refuse('data', data, 'a string (binary data: dataBase64)');
+    if (!data.isWellFormed()) throw refuse('data', data, 'a string without half a surrogate pair');
     return Buffer.from(data, 'utf8');
   }
   if (dataBase64 === undefined) return Buffer.alloc(0);

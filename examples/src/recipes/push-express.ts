@@ -10,5 +10,6 @@ export function expressServer(endpoint: Endpoint): Server {
     const { status, body } = await endpoint({ method, headers, rawBody });
     response.status(status).type('json').send(body);
   });
-  return createServer(app);
+  // An unwrapped push carries up to 126 KiB of attributes as headers. Node's default limit is 16 KiB.
+  return createServer({ maxHeaderSize: 160 * 1024 }, app);
 }

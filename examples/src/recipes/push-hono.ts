@@ -9,5 +9,6 @@ export function honoServer(endpoint: Endpoint): ServerType {
     // A Response with status 204 may have no body, not even an empty one.
     return new Response(body || null, { status, headers: { 'content-type': 'application/json' } });
   });
-  return createAdaptorServer({ fetch: app.fetch });
+  // An unwrapped push carries up to 126 KiB of attributes as headers. Node's default limit is 16 KiB.
+  return createAdaptorServer({ fetch: app.fetch, serverOptions: { maxHeaderSize: 160 * 1024 } });
 }

@@ -3,7 +3,8 @@ import { buffer } from 'node:stream/consumers';
 import type { Endpoint } from './push-endpoint.ts';
 
 export function plainServer(endpoint: Endpoint): Server {
-  return createServer((request, response) => {
+  // An unwrapped push carries up to 126 KiB of attributes as headers. Node's default limit is 16 KiB.
+  return createServer({ maxHeaderSize: 160 * 1024 }, (request, response) => {
     const { method = '', headers } = request;
     buffer(request)
       .then((rawBody) => endpoint({ method, headers, rawBody }))

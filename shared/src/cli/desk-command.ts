@@ -5,6 +5,7 @@ import { type Parameter, parseInput } from '../desk/core/parameters.ts';
 import { ACTIONS } from '../desk/perform.ts';
 import type { Call } from '../desk/core/view.ts';
 import { textOf } from '../errors.ts';
+import { fitsShellWord, shellWord } from '../input/shell-word.ts';
 import { columns, CommandLineError, noCommand } from './usage.ts';
 
 export type DeskLine = Readonly<{
@@ -115,7 +116,7 @@ function helpOf({ name: command, summary, parameters, operand, isDraft }: Action
   ].join('\n');
 }
 
-/** The command line of a call, safe to paste into a POSIX shell. It has a placeholder for each needed value that is missing. */
+/** The command line of a call, safe to paste into bash or zsh. It has a placeholder for each needed value that is missing. */
 export function commandOf({ action: command, input }: Call): string {
   const { parameters = {}, operand } = ACTIONS.find(({ name }) => name === command) ?? {};
   const operands: string[] = [];
@@ -124,14 +125,13 @@ export function commandOf({ action: command, input }: Call): string {
     const value = input[name] ?? (parameter.isRequired ? name.toUpperCase() : parameter.placeholder);
     if (value === undefined || (!parameter.isRequired && value === parameter.parse(name, undefined)))
       continue;
-    const words = [value].flat().map((one) => quoted(String(one)));
+    const texts = [value].flat().map(String);
+    if (!texts.every(fitsShellWord)) return `(no shell can pass this ${name}; use Desk in a browser)`;
+    const words = texts.map(shellWord);
     if (name === operand) operands.push(...words);
     else options.push(...words.map((word) => `--${optionOf(name)}${value === true ? '' : `=${word}`}`));
   }
-  const isLikeOption = operands.some((word) => /^'?-/.test(word));
+  const isLikeOption = operands.some((word) => /^\$?'?-/.test(word));
   const rest = isLikeOption ? [...options, '--', ...operands] : [...operands, ...options];
   return ['npx pubsub-guarantees desk', command, ...rest].join(' ');
 }
-
-const quoted = (word: string): string =>
-  /^[\w./:@%+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;

@@ -2,12 +2,12 @@
  * `pubsub-guarantees desk` over Google's clients. The command needs no server: it uses the caller's own credentials, so IAM
  * decides what it may do, and the audit has the name that the caller's machine gives.
  */
-import { readFileSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import { type Clock, systemClock } from '../clock.ts';
 import { parseDescription } from '../desk/core/description.ts';
 import { type Environment, optional } from '../environment.ts';
 import { textOf } from '../errors.ts';
+import { InputError, parseJsonDocument, readBytes, readText } from '../input/index.ts';
 import { readDeskLine } from './desk-command.ts';
 import { runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
@@ -18,7 +18,7 @@ import { CommandLineError } from './usage.ts';
  */
 export async function deskCommand(args: readonly string[], environment: Environment): Promise<number> {
   const { stdout } = process;
-  const line = readDeskLine(args, (path) => readFileSync(path));
+  const line = readDeskLine(args, readBytes);
   if (typeof line === 'string') {
     stdout.write(`${line}\n`);
     return 0;
@@ -51,15 +51,23 @@ function userName(): string {
   }
 }
 
+/** Parses the file once here, so that a syntax error names the file and the line. */
+function readDescription(file: string): string {
+  const text = readText(file);
+  parseJsonDocument(text, file);
+  return text;
+}
+
 async function descriptionText(file: string | undefined, environment: Environment): Promise<string> {
   const control = file === undefined ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
   const place = control === undefined ? (file ?? 'guarantees.json') : `${control}/guarantees.json`;
   try {
-    if (control === undefined) return readFileSync(place, 'utf8');
+    if (control === undefined) return readDescription(place);
     return await (await fetch(place, { signal: AbortSignal.timeout(30_000) })).text();
   } catch (error) {
+    if (error instanceof InputError && error.line !== undefined) throw new CommandLineError(error.message);
     throw new CommandLineError(
-      `${place} cannot be read (${textOf(error)}); accepted: --config FILE, or the variables that the local stack prints`,
+      `${place} cannot be read (${error instanceof InputError ? error.problem : textOf(error)}); accepted: --config FILE, or the variables that the local stack prints`,
     );
   }
 }

@@ -68,13 +68,23 @@ const tooDeep = (name: string, maxDepth: number): JsonError =>
 
 const [QUOTE, BACKSLASH, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('"\\[]{}');
 
-/** Throws a JsonError if JSON text, or its UTF-8 bytes, nests too deeply. It takes one pass and allocates nothing. */
+/** Throws a JsonError if JSON text, or its UTF-8 bytes, nests too deeply. It takes one pass and copies nothing. */
 export function checkJsonDepth(json: string | Uint8Array, name: string, maxDepth = MAX_JSON_DEPTH): void {
-  for (let at = 0, depth = 0, inString = false; at < json.length; at += 1) {
-    const code = typeof json === 'string' ? json.charCodeAt(at) : json[at];
-    if (code === QUOTE) inString = !inString;
-    else if (inString) at += code === BACKSLASH ? 1 : 0;
-    else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth -= 1;
+  const text = typeof json === 'string' ? json : Buffer.from(json.buffer, json.byteOffset, json.length);
+  const codeAt = (at: number) => (typeof text === 'string' ? text.charCodeAt(at) : text[at]);
+  const isEscaped = (at: number): boolean => {
+    let start = at;
+    while (codeAt(start - 1) === BACKSLASH) start -= 1;
+    return (at - start) % 2 === 1;
+  };
+  for (let at = 0, depth = 0; at < text.length; at += 1) {
+    const code = codeAt(at);
+    if (code === QUOTE) {
+      // A native search skips the megabytes of base64 in a push request.
+      do at = text.indexOf('"', at + 1);
+      while (at >= 0 && isEscaped(at));
+      if (at < 0) return;
+    } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth -= 1;
     else if ((code === OPEN_ARRAY || code === OPEN_OBJECT) && ++depth > maxDepth)
       throw tooDeep(name, maxDepth);
   }
@@ -115,6 +125,6 @@ export function decodeJson(
     return LARGE_NUMBER.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
   } catch (cause) {
     if (cause instanceof JsonError) throw cause;
-    throw new JsonError(`${name} is not ${cause instanceof SyntaxError ? 'valid JSON' : 'UTF-8'}`, { cause });
+    throw new JsonError(`${name} is not ${cause instanceof SyntaxError ? 'JSON' : 'UTF-8'}`, { cause });
   }
 }

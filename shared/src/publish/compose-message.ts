@@ -10,6 +10,7 @@ import { type Duration, toMilliseconds } from '../duration.ts';
 import { PermanentError } from '../errors.ts';
 import { type Attributes, checkOutgoing, LIMITS, type OutgoingMessage } from '../message.ts';
 import { checkOptions, port, text, whole } from '../options.ts';
+import { shownValue } from '../shown-value.ts';
 
 /** The content of a message for `outgoing`, and the guarantees that it asks for. */
 export type MessageParts = Readonly<{
@@ -168,7 +169,7 @@ function toSeconds(delay: Duration): number {
   } catch (cause) {
     throw refuse(
       ATTRIBUTE.delay,
-      typeof delay === 'bigint' ? `${String(delay)}n` : JSON.stringify(delay),
+      typeof delay === 'bigint' ? `${String(delay)}n` : shownValue(delay),
       'seconds from 0, or a duration such as "15m"',
       cause,
     );

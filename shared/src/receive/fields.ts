@@ -2,7 +2,8 @@
  * Reading fields of a body that another program wrote. Every refusal names the field, so that a dead letter can be
  * understood without the sender's source.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError, textOf } from '../errors.ts';
+import { checkJsonDepth } from '../input/json.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -17,8 +18,18 @@ export const notFromPubsub = (problem: string): PermanentError =>
 export const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Undefined for what is not JSON in UTF-8. */
+/** Returns undefined for bytes that are not JSON in UTF-8. Throws `NOT_FROM_PUBSUB` for JSON that nests too deeply. */
 export function parseJson(bytes: Uint8Array): unknown {
+  try {
+    checkJsonDepth(bytes, 'the body');
+  } catch (error) {
+    throw notFromPubsub(textOf(error));
+  }
+  return parseAnyJson(bytes);
+}
+
+/** For a body that may be a message's own data, which has no nesting limit. Do not recurse into the result. */
+export function parseAnyJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch {

@@ -317,3 +317,10 @@ test('a payload in the wrong place is never in an error, because errors are logg
     );
   }
 });
+
+test('deep nesting is rejected in an envelope, and is only data in an unwrapped push', () => {
+  const deep = '['.repeat(100_000) + ']'.repeat(100_000);
+  const body = `{"message":{"messageId":"1","attributes":{"a":${deep}}}}`;
+  refuses(body, {}, 'NOT_FROM_PUBSUB', /the body is nested more than 1000 levels deep/);
+  assert.equal(read(deep, { 'x-goog-pubsub-message-id': '42' }).data.toString(), deep);
+});

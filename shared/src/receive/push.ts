@@ -8,7 +8,7 @@
 import type { Message } from '../message.ts';
 import { isBinaryEvent, isStructuredEvent, readBinaryEvent, readStructuredEvent } from './cloud-event.ts';
 import { readEnvelope } from './envelope.ts';
-import { type Fields, isFields, notFromPubsub, parseJson } from './fields.ts';
+import { type Fields, isFields, notFromPubsub, parseAnyJson, parseJson } from './fields.ts';
 import { type Headers, headersOf, type HttpRequest, mediaType } from './http-request.ts';
 import { isLegacyEvent, readLegacyEvent } from './legacy-event.ts';
 import { headerMessageId, isUnwrapped, readUnwrapped } from './unwrapped.ts';
@@ -38,10 +38,10 @@ export function readPush(request: HttpRequest, nowMs: number): Message {
 function sameMessageInBody(headers: Headers, rawBody: Uint8Array): Fields | undefined {
   const id = headerMessageId(headers);
   if (id === undefined || mediaType(headers) !== 'application/json') return undefined;
-  const body = parseJson(rawBody);
+  const body = parseAnyJson(rawBody);
   if (!isFields(body) || !isFields(body['message'])) return undefined;
   const { messageId, message_id } = body['message'];
-  return messageId === id || message_id === id ? body : undefined;
+  return messageId === id || message_id === id ? (parseJson(rawBody) as Fields) : undefined;
 }
 
 function unknownBody(rawBody: Uint8Array, body: unknown): string {

@@ -41,7 +41,10 @@ test('recorded messages reach the handler as they were, even one that no publish
 test('a file that is missing, empty or holds something else is refused with its line', (t) => {
   assert.throws(() => recorded('no-such-file.jsonl'), /file is not readable/);
   assert.throws(() => recorded(fileOf(t, '\n')), /is empty/);
-  assert.throws(() => recorded(fileOf(t, '{"data":""}\nsecret')), /line 2 of \S+ is not JSON; accepted/);
+  assert.throws(
+    () => recorded(fileOf(t, '{"data":""}\nsecret')),
+    /line 2 of \S+ is not readable: not JSON \(column 1: /,
+  );
   for (const line of ['{"order":1}', 'null', '{"data":{"order":1}}'])
     assert.throws(() => recorded(fileOf(t, line)), /line 1 of \S+ is not a message/);
 });

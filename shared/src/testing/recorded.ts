@@ -1,10 +1,9 @@
 /**
  * Messages from a file, so that a fix is explored with the very messages that failed.
  */
-// oxlint-disable-next-line no-restricted-imports -- reads the fixture of a test; nothing deployed imports this file
-import { readFileSync } from 'node:fs';
 import { ATTRIBUTE, without } from '../attributes.ts';
 import { refused, refusedAs, textOf } from '../errors.ts';
+import { InputError, jsonLines, readText } from '../input/index.ts';
 import type { Message } from '../message.ts';
 import { readEnvelope } from '../receive/envelope.ts';
 import { isFields } from '../receive/fields.ts';
@@ -17,6 +16,9 @@ const ADDED = [
   ATTRIBUTE.deadLetterConsumer,
   ATTRIBUTE.deadLetterSource,
 ];
+
+/** Room for an export of large dead letters. */
+const MAX_FILE_BYTES = 256 * 1_048_576;
 
 const FORM = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attributes": { … } }';
 
@@ -31,25 +33,24 @@ const FORM = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attribu
  */
 export function recorded(file: string | URL): readonly Message[] {
   if (typeof file !== 'string' && !(file instanceof URL)) throw refused('file', file, 'a path or a file URL');
-  const messages = linesOf(file).flatMap((line, index) => {
-    if (line.trim() === '') return [];
+  const messages = linesOf(file).map(([value, line]) => {
     try {
-      return [messageOf(JSON.parse(line), index + 1)];
+      return messageOf(value, line);
     } catch (error) {
-      // The text of a SyntaxError quotes the line, which may hold a customer's data.
-      const why = error instanceof SyntaxError ? 'not JSON' : `not a message (${textOf(error)})`;
-      throw refusedAs(`line ${index + 1} of ${String(file)}`, why, FORM);
+      throw refusedAs(`line ${line} of ${String(file)}`, `not a message (${textOf(error)})`, FORM);
     }
   });
   if (messages.length === 0) throw refusedAs(String(file), 'empty', FORM);
   return messages;
 }
 
-function linesOf(file: string | URL): readonly string[] {
+function linesOf(file: string | URL): readonly (readonly [value: unknown, line: number])[] {
   try {
-    return readFileSync(file, 'utf8').split('\n');
+    return [...jsonLines(readText(file, { maxBytes: MAX_FILE_BYTES }), String(file))];
   } catch (error) {
-    throw refusedAs('file', `not readable (${textOf(error)})`, 'a file of JSON lines');
+    if (!(error instanceof InputError)) throw error;
+    if (error.line === undefined) throw refusedAs('file', `not readable (${error.message})`, FORM);
+    throw refusedAs(`line ${error.line} of ${String(file)}`, `not readable: ${error.problem}`, FORM);
   }
 }
 

@@ -5,6 +5,7 @@
  * own words for a violation were recorded, these are they: see docs/decisions/0052.
  */
 import type avsc from 'avsc';
+import { checkJsonDepth } from '../../input/index.js';
 import { type Json, firstOf, isObject } from './json.ts';
 
 /** Undefined where the text is a value of the type. */
@@ -12,6 +13,7 @@ export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined
   let value: unknown;
   const text = data.toString('utf8');
   try {
+    checkJsonDepth(data, 'it');
     value = JSON.parse(text);
   } catch (error) {
     return `The message is not JSON: ${(error as Error).message}`;

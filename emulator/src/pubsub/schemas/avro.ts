@@ -4,6 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import type avsc from 'avsc';
+import { checkJsonDepth } from '../../input/index.js';
 import { binaryViolation } from './avro-binary.ts';
 import { jsonViolation } from './avro-json.ts';
 import { isObject } from './json.ts';
@@ -38,6 +39,7 @@ function load(): Loaded {
 }
 
 function typeOf(definition: string): avsc.Type {
+  checkJsonDepth(definition, 'the schema');
   const schema = JSON.parse(definition) as unknown;
   if (typeof schema !== 'object' || schema === null || Array.isArray(schema)) {
     throw new Error('an Avro schema is a JSON object that defines one type');

@@ -4,11 +4,13 @@
  * message does not have is refused, as Google's parsers do it.
  */
 import protobuf from 'protobufjs';
+import { checkJsonDepth } from '../../input/index.js';
 import { firstOf, isObject } from './json.ts';
 
 export function jsonViolation(type: protobuf.Type, data: Buffer): string | undefined {
   let value: unknown;
   try {
+    checkJsonDepth(data, 'it');
     value = JSON.parse(data.toString('utf8'));
   } catch (error) {
     return `The message is not JSON: ${(error as Error).message}`;

@@ -35,6 +35,12 @@ test('takes null for a field that is absent', () => {
   assert.equal(one({ sweep: null }).sweep, undefined);
 });
 
+test('reads comments and a byte order mark, and rejects a duplicate key with its line', () => {
+  const text = '\uFEFF// production\r\n{"version":1,"project":"shop","functions":[],\r\n';
+  assert.equal(parseDescription(`${text}}`).project, 'shop');
+  assert.throws(() => parseDescription(`${text}"project":"test"}`), /line 3: duplicate key "project"/);
+});
+
 test('refuses a wrong file and names the field', () => {
   assert.throws(() => parseDescription('{'), /description is no JSON/);
   assert.throws(

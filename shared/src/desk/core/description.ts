@@ -8,6 +8,7 @@
 import type { Duration } from '../../duration.ts';
 import * as variable from '../../environment.ts';
 import { ConfigError, refused, refusedAs } from '../../errors.ts';
+import { InputError, parseJsonDocument } from '../../input/index.ts';
 import * as is from '../../options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
 
@@ -130,10 +131,19 @@ export function parseDescription(text: string): Description {
 
 function parseJson(text: string): unknown {
   try {
-    return JSON.parse(text, (_, value: unknown) => value ?? undefined);
-  } catch {
-    throw refusedAs('description', 'no JSON', 'the text of guarantees.json');
+    return withoutNulls(parseJsonDocument(text, 'description').value);
+  } catch (error) {
+    if (!(error instanceof InputError)) throw error;
+    const problem = `no JSON that can be read (line ${error.line}: ${error.problem})`;
+    throw refusedAs('description', problem, 'the text of guarantees.json');
   }
+}
+
+function withoutNulls(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value ?? undefined;
+  if (Array.isArray(value)) return value.map(withoutNulls);
+  const members = Object.entries(value).filter(([, member]) => member !== null);
+  return Object.fromEntries(members.map(([name, member]) => [name, withoutNulls(member)]));
 }
 
 function describeFunction(project: string, entry: FunctionEntry): DescribedFunction {

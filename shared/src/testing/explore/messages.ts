@@ -2,7 +2,8 @@
  * The messages that come into a run: written out in the test, or recorded.
  */
 import { ATTRIBUTE } from '../../attributes.ts';
-import { refused } from '../../errors.ts';
+import { refused, textOf } from '../../errors.ts';
+import { encodeJson } from '../../input/json.ts';
 import type { Message } from '../../message.ts';
 import { type MessageParts, outgoing } from '../../publish/compose-message.ts';
 
@@ -39,9 +40,9 @@ export function messagesOf(given: readonly GivenMessage[], startMs: number): rea
 function bodyOf(path: string, data: unknown): MessageParts['data'] {
   if (data === undefined || typeof data === 'string' || data instanceof Uint8Array) return data;
   try {
-    return JSON.stringify(data);
-  } catch {
-    throw refused(path, data, 'text, bytes, or a value that JSON can hold');
+    return encodeJson(data, path);
+  } catch (error) {
+    throw refused(path, data, `text, bytes, or a value that JSON can hold (${textOf(error)})`);
   }
 }
 

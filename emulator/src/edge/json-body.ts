@@ -1,0 +1,10 @@
+/** Parses the JSON body of a request to the REST API or the control API. */
+import { checkJsonDepth, decodeJson, MAX_DOCUMENT_DEPTH, toUtf8 } from '../input/index.js';
+
+/** Throws an error that names the cause. An integer that a number would round is returned as a string of its digits. */
+export function parseJsonBody(body: Buffer): unknown {
+  // `curl --data-binary @FILE` sends the file in the encoding that it was saved in.
+  const utf8 = toUtf8(body, 'the body');
+  checkJsonDepth(utf8, 'the body', MAX_DOCUMENT_DEPTH);
+  return decodeJson(utf8, 'the body', String);
+}

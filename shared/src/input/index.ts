@@ -1,0 +1,12 @@
+/**
+ * Reads everything that people write: text files, JSON and YAML. Input is read exactly or rejected with its place.
+ *
+ * The emulator package compiles this folder into its own build (emulator/tsconfig.input.json), so that neither package
+ * depends on the other. Files here must not import anything from the rest of the library.
+ */
+export { type Document, MAX_DOCUMENT_DEPTH } from './document.ts';
+export { checkJsonDepth, decodeJson } from './json.ts';
+export { jsonLines, parseJsonDocument } from './json-document.ts';
+export { fitsShellWord, shellWord } from './shell-word.ts';
+export { decodeText, InputError, readBytes, readText, toUtf8 } from './text.ts';
+export { parseYamlOrJson } from './yaml-document.ts';

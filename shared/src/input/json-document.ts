@@ -1,0 +1,101 @@
+/** Parses JSON as people write it, with comments and trailing commas. */
+import { printParseErrorCode, visit } from 'jsonc-parser';
+import {
+  type Document,
+  documentOf,
+  duplicateKey,
+  MAX_DOCUMENT_DEPTH,
+  MAX_DOCUMENT_VALUES,
+  type MemberLines,
+  numberProblem,
+  TOO_DEEP,
+  TOO_MANY_VALUES,
+} from './document.ts';
+import { InputError, normalize } from './text.ts';
+
+/** The text is not JSON at all, so it may still be YAML. */
+export class JsonSyntaxError extends InputError {}
+
+/** Throws an InputError that names the line. It quotes keys but never values, which may be customers' data. */
+export function parseJsonDocument(source: string, name: string, firstLine = 1): Document {
+  // A JSON string cannot span lines, so a line that starts with # is never part of one.
+  const text = normalize(source).replaceAll(/(?<=^|\n)[ \t]*#[^\n]*/g, '');
+  const root: unknown[] = [];
+  const open: object[] = [root];
+  const lines: MemberLines = new Map();
+  let key = '';
+  let count = 0;
+
+  const reject = (line: number, problem: string): never => {
+    throw new InputError(name, firstLine + line, problem);
+  };
+  const addMember = (member: string, line: number): void => {
+    const members = lines.get(open.at(-1)) ?? new Map<string, number>();
+    const first = members.get(member);
+    if (first !== undefined) reject(line, duplicateKey(member, first));
+    lines.set(open.at(-1), members.set(member, firstLine + line));
+    key = member;
+  };
+  const add = (value: unknown, line: number): void => {
+    if (++count > MAX_DOCUMENT_VALUES) reject(line, TOO_MANY_VALUES);
+    const holder = open.at(-1);
+    if (Array.isArray(holder)) addMember(String(holder.length), line);
+    // Assignment would treat the key __proto__ as the prototype.
+    Object.defineProperty(holder, key, { value, enumerable: true, writable: true, configurable: true });
+  };
+  const begin = (holder: object, line: number): void => {
+    add(holder, line);
+    if (open.push(holder) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP);
+  };
+
+  visit(
+    text,
+    {
+      onObjectBegin: (_offset, _length, line) => begin({}, line),
+      onArrayBegin: (_offset, _length, line) => begin([], line),
+      onObjectEnd: () => void open.pop(),
+      onArrayEnd: () => void open.pop(),
+      onObjectProperty: (property, _offset, _length, line) => addMember(property, line),
+      onLiteralValue(value: unknown, offset, length, line) {
+        const problem =
+          typeof value === 'number' && numberProblem(text.slice(offset, offset + length), value);
+        if (problem) reject(line, problem);
+        add(value, line);
+      },
+      onError(code, offset, _length, line, column) {
+        const cause = syntaxProblem(printParseErrorCode(code), text.slice(offset, offset + 1));
+        throw new JsonSyntaxError(name, firstLine + line, `not JSON (column ${column + 1}: ${cause})`);
+      },
+    },
+    { allowTrailingComma: true, allowEmptyContent: true },
+  );
+  return documentOf(root[0], lines);
+}
+
+const SYNTAX_PROBLEMS: Readonly<Record<string, string>> = {
+  InvalidSymbol: 'expected a string in double quotes, a number, true, false or null',
+  EndOfFileExpected: 'more text follows the end of the value',
+  InvalidCharacter: 'a string contains a tab or another control character that is not escaped',
+  InvalidEscapeCharacter: 'invalid escape. Write a backslash as \\\\',
+  UnexpectedEndOfString: 'a string has no closing quote on its line',
+};
+
+function syntaxProblem(code: string, character: string): string {
+  if (character === '') return 'the text ends before the value is complete';
+  if (/['‘’“”„]/.test(character)) return `use straight double quotes instead of ${character}`;
+  if (/[\p{C}\p{Z}]/u.test(character)) {
+    return `invisible character U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
+  }
+  return SYNTAX_PROBLEMS[code] ?? code.replaceAll(/\B[A-Z]/g, ' $&').toLowerCase();
+}
+
+/** Yields the value of each line that is not blank or a comment, with its line number. Throws an InputError. */
+export function* jsonLines(text: string, name: string): Generator<readonly [value: unknown, line: number]> {
+  let line = 0;
+  for (const [content] of normalize(text).matchAll(/[^\n]*\n|[^\n]+/g)) {
+    line += 1;
+    if (content.trim() === '') continue;
+    const { value } = parseJsonDocument(content.trimEnd(), name, line);
+    if (value !== undefined) yield [value, line];
+  }
+}

@@ -1,0 +1,156 @@
+/** Parses a file that may be YAML or JSON. */
+import { createRequire } from 'node:module';
+import { getHeapStatistics } from 'node:v8';
+import type * as Yaml from 'yaml';
+import {
+  type Document,
+  documentOf,
+  duplicateKey,
+  MAX_DOCUMENT_DEPTH,
+  MAX_DOCUMENT_VALUES,
+  type MemberLines,
+  numberProblem,
+  TOO_DEEP,
+  TOO_MANY_VALUES,
+} from './document.ts';
+import { JsonSyntaxError, parseJsonDocument } from './json-document.ts';
+import { InputError, normalize } from './text.ts';
+
+/** Most processes read no YAML, and they start sooner without the library. */
+const loadYaml = (): typeof Yaml => createRequire(import.meta.url)('yaml') as typeof Yaml;
+
+/** Tokens are keys, values, punctuation, spaces and line breaks. The YAML library needs about 1 KB for each. */
+const maxYamlTokens = (): number =>
+  Math.min(500_000, Math.floor(getHeapStatistics().heap_size_limit / 3_000));
+
+/** Throws an InputError that names the line. */
+export function parseYamlOrJson(source: string, name: string): Document {
+  const text = normalize(source);
+  const start = /^[ \t]*([^#\s].?)/m.exec(text)?.[1] ?? '';
+  if (/^(?:[[{]|\/[/*])/.test(start)) {
+    try {
+      return parseJsonDocument(text, name);
+    } catch (error) {
+      // YAML would read many mistakes in JSON as strings: None, curly quotes, or a comment before a key.
+      const isJson = /\.jsonc?$/i.test(name) || /^\s*\/[/*]/m.test(text);
+      if (isJson || !(error instanceof JsonSyntaxError)) throw error;
+    }
+  }
+  return parseYaml(text, name);
+}
+
+type Source = Readonly<{
+  yaml: typeof Yaml;
+  lineAt(offset: number): number;
+  reject(offset: number, problem: string): never;
+}>;
+
+function parseYaml(text: string, name: string): Document {
+  const yaml = loadYaml();
+  const counter = new yaml.LineCounter();
+  const lineAt = (offset: number): number => counter.linePos(offset).line;
+  const reject = (offset: number, problem: string): never => {
+    throw new InputError(name, lineAt(offset), problem);
+  };
+  const source = { yaml, lineAt, reject };
+  // The library's own check for duplicate keys takes quadratic time.
+  const composer = new yaml.Composer({ merge: true, stringKeys: true, uniqueKeys: false });
+  const [document, second] = composer.compose(tokensOf(text, counter, source));
+  const [problem] = [...(document?.errors ?? []), ...(document?.warnings ?? [])];
+  if (problem !== undefined) reject(problem.pos[0], problem.message.replaceAll(/\s+/g, ' '));
+  if (second !== undefined && !(yaml.isScalar(second.contents) && second.contents.source === '')) {
+    reject(second.range[0], 'a second YAML document starts here. Remove the --- line');
+  }
+  if (document === undefined) return documentOf(undefined, new Map());
+  checkNodes(document, source);
+  let value: unknown;
+  try {
+    value = document.toJS() ?? undefined;
+  } catch (error) {
+    // Aliases of aliases that would expand to more than the memory holds.
+    throw new InputError(name, undefined, error instanceof Error ? error.message : String(error));
+  }
+  return documentOf(value, memberLines(document.contents, value, source));
+}
+
+/** Drives the parser token by token, to enforce the limits before the memory is spent. */
+function* tokensOf(text: string, counter: Yaml.LineCounter, source: Source): Generator<Yaml.CST.Token> {
+  const parser = new source.yaml.Parser(counter.addNewLine);
+  const maxTokens = maxYamlTokens();
+  let count = 0;
+  counter.addNewLine(0);
+  for (const lexeme of new source.yaml.Lexer().lex(text)) {
+    for (const token of parser.next(lexeme)) {
+      if (token.type === 'error') source.reject(token.offset, token.message);
+      yield token;
+    }
+    // The stack also holds the document and the current scalar.
+    if (parser.stack.length > MAX_DOCUMENT_DEPTH + 2) source.reject(parser.offset, TOO_DEEP);
+    if (++count > maxTokens) {
+      source.reject(parser.offset, `there are more than ${maxTokens} YAML tokens. Use JSON instead`);
+    }
+  }
+  yield* parser.end();
+}
+
+/** Rejects the nodes that would not become the plain data that their text shows. */
+function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): void {
+  const anchors = new Set<string | undefined>();
+  yaml.visit(document, {
+    Node(_key, node) {
+      const [offset = 0] = node.range ?? [];
+      if (yaml.isAlias(node) && !anchors.has(node.source)) {
+        reject(offset, `the alias *${node.source} has no anchor before it. Quote text that starts with *`);
+      }
+      anchors.add(node.anchor);
+      const isObject = yaml.isScalar(node) && typeof node.value === 'object' && node.value !== null;
+      if (isObject || /:(?:set|omap|pairs)$/.test(node.tag ?? '')) {
+        reject(offset, 'YAML timestamps, binary values, sets and ordered maps are not supported');
+      }
+      const problem = yaml.isScalar(node) ? scalarProblem(node) : undefined;
+      if (problem !== undefined) reject(offset, problem);
+      if (!yaml.isMap(node)) return;
+      const firstLines = new Map<string, number>();
+      for (const key of node.items.map((pair) => pair.key).filter(yaml.isScalar)) {
+        const [keyOffset = offset] = key.range ?? [];
+        const first = firstLines.get(String(key.value));
+        if (first !== undefined) reject(keyOffset, duplicateKey(String(key.value), first));
+        firstLines.set(String(key.value), lineAt(keyOffset));
+      }
+    },
+  });
+}
+
+function scalarProblem({ type, value, source = '' }: Yaml.Scalar): string | undefined {
+  if (typeof value === 'number') return numberProblem(source, value);
+  const isIndented = type === 'PLAIN' && /^[\p{Zs}\u200B]/u.test(source);
+  return isIndented ? 'a no-break space or another invisible character is used as a space' : undefined;
+}
+
+/** Walks the value beside its nodes. Aliases are expanded here, so this also limits their depth and ends their cycles. */
+function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }: Source): MemberLines {
+  const lines: MemberLines = new Map();
+  let count = 0;
+  const offsetOf = (node: unknown): number | undefined => (yaml.isNode(node) ? node.range?.[0] : undefined);
+  const membersOf = (
+    node: unknown,
+  ): readonly (readonly [string, readonly [start: unknown, node: unknown]])[] => {
+    if (yaml.isSeq(node)) return node.items.map((item, index) => [String(index), [item, item]]);
+    return yaml.isMap(node) ? node.items.map(({ key, value }) => [String(key), [key, value]]) : [];
+  };
+  function walk(node: unknown, value: unknown, offset: number, depth: number): void {
+    if (++count > MAX_DOCUMENT_VALUES) reject(offset, TOO_MANY_VALUES);
+    if (typeof value !== 'object' || value === null) return;
+    if (depth > MAX_DOCUMENT_DEPTH) reject(offset, TOO_DEEP);
+    const nodes = new Map(membersOf(node));
+    const members = new Map<string, number>();
+    if (!lines.has(value)) lines.set(value, members);
+    for (const [key, member] of Object.entries(value)) {
+      const [start, child] = nodes.get(key) ?? [];
+      members.set(key, lineAt(offsetOf(start) ?? offset));
+      walk(child, member, offsetOf(start) ?? offset, depth + 1);
+    }
+  }
+  walk(contents, root, 0, 1);
+  return lines;
+}
