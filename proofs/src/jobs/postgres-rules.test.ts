@@ -238,11 +238,13 @@ if (binaries === undefined) {
       await claim(store, 'none');
       await enqueue(job('hung'));
       proxy.hang();
+      let removed = 0;
+      through.on('release', (isDestroyed) => (removed += isDestroyed ? 1 : 0));
       const failure = { code: 'STORE_UNAVAILABLE', message: /no answer to an exchange within 300 ms/ };
       const hung = store.exchange('hung', 7, { renew: [], settle: [], claim: query('hung') });
       await until(async () => (await open().look('hung')).running > 0, 'the claim has arrived');
       await Promise.all([assert.rejects(hung, failure), clock.advance(300)]);
-      assert.equal(through.totalCount, 0);
+      assert.equal(removed, 1);
       assert.equal((await store.adopt('hung', 7)).length, 1);
       await Promise.all([through.end(), clock.runToIdle()]);
       await proxy.close();
@@ -475,12 +477,13 @@ if (binaries === undefined) {
     });
 
     test('a settlement that the database refuses fails alone', async () => {
+      await pool.query(`alter table jobs.job_dead add check (code <> 'REJECTED')`);
       await enqueue(job('mixed'), job('mixed'), job('mixed'));
       const store = open();
       const runs = await claim(store, 'mixed');
       const ends = runs.map(({ id, token }, index) => ({
         held: { id, token },
-        ending: index === 1 ? { kind: 'dead', error: { code: '\0', text: 't' } } : { kind: 'done' },
+        ending: index === 1 ? { kind: 'dead', error: { code: 'REJECTED', text: 't' } } : { kind: 'done' },
       })) as Parameters<typeof store.exchange>[2]['settle'];
       const { settled } = await store.exchange('w', 2, { renew: [], settle: ends });
       assert.deepEqual(

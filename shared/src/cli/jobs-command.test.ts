@@ -42,7 +42,10 @@ test('each command of jobs is read with its options', () => {
       ['migrate', '--grant', 'app=a', '--grant', 'desk=*', '--grant', 'app=b', '--grant', 'desk=a'],
       { kind: 'migrate', grants: { app: ['a', 'b'], desk: '*' }, also: [] },
     ],
-    [['migrate', '--grant', 'app-run@shop.iam=a'], { kind: 'migrate', grants: { 'app-run@shop.iam': ['a'] }, also: [] }],
+    [
+      ['migrate', '--grant', 'app-run@shop.iam=a'],
+      { kind: 'migrate', grants: { 'app-run@shop.iam': ['a'] }, also: [] },
+    ],
     [['work', './handlers.js'], { kind: 'work', module: './handlers.js' }],
     [
       ['work', 'h.js', '--concurrency', '4', '--direct-url', URL_OF],

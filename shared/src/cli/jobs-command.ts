@@ -5,6 +5,7 @@ import type { Environment } from '../environment.ts';
 import type { HealthOptions } from '../jobs/health.ts';
 import { isJobId } from '../jobs/job.ts';
 import type { JobListQuery, UnfinishedState } from '../jobs/job-views.ts';
+import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { type Database, databaseOf, isMongodb, urlOf } from './database-options.ts';
 import { durationOf } from './sagas-command.ts';
 import { CommandLineError, checkOperands, noCommand, pageSizeOf } from './usage.ts';
@@ -194,10 +195,13 @@ function grantsOf(texts: readonly string[]): Readonly<Record<string, '*' | reado
 }
 
 function grantOf(text: string): readonly [string, '*' | readonly string[]] {
-  const [, account, roles] =
-    /^([A-Za-z_][A-Za-z0-9_]*)=(\*|[A-Za-z0-9_.-]+(?:,[A-Za-z0-9_.-]+)*)$/.exec(text) ?? [];
-  if (account !== undefined && roles !== undefined)
-    return [account, roles === '*' ? roles : roles.split(',')];
+  const [, account, roles] = /^([^=]+)=(\*|[A-Za-z0-9_.-]+(?:,[A-Za-z0-9_.-]+)*)$/.exec(text) ?? [];
+  if (account !== undefined && roles !== undefined) {
+    if (isIdentifier(account)) return [account, roles === '*' ? roles : roles.split(',')];
+    throw new CommandLineError(
+      `--grant has the account ${JSON.stringify(account)}; accepted: ${IDENTIFIER_RULE}`,
+    );
+  }
   throw new CommandLineError(`--grant is ${JSON.stringify(text)}; accepted: ACCOUNT=ROLE,ROLE, or ACCOUNT=*`);
 }
 

@@ -3,7 +3,7 @@
  */
 import { PermanentError } from '../errors.ts';
 import type { Health } from '../jobs/health.ts';
-import type { JobDetails, JobView, JobViews } from '../jobs/job-views.ts';
+import { displayablePayload, type JobDetails, type JobView, type JobViews } from '../jobs/job-views.ts';
 import type { DeadJob } from '../jobs/job-store.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { AlsoMigrated, JobsCommand } from './jobs-command.ts';
@@ -33,7 +33,8 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
         const text = `there is no job ${command.id}, or it ended more than 14 days ago; accepted: one that jobs list or jobs dead shows`;
         throw new PermanentError('JOB_UNKNOWN', text);
       }
-      return { object: job, lines: detailLines(job) };
+      const details = job.payload === undefined ? job : { ...job, payload: displayablePayload(job.payload) };
+      return { object: details, lines: detailLines(details) };
     }
     case 'cancel': {
       const { id } = command;
@@ -49,6 +50,7 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
       });
       const jobs = page.items.map(({ createdMs, readyMs: _ready, diedMs, attempt, ...job }) => ({
         ...job,
+        payload: displayablePayload(job.payload),
         attempts: attempt,
         createdAt: new Date(createdMs),
         diedAt: new Date(diedMs),

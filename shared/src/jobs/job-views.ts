@@ -3,6 +3,8 @@
  *
  * What it shows may have changed by the time it is read. An account of the database sees the jobs of its roles.
  */
+import { textOf } from '../errors.ts';
+import { encodeJson } from '../input/json.ts';
 import type { JobError, JobState, Json, Priority } from './job.ts';
 
 export type UnfinishedState = 'ready' | 'running' | 'waiting';
@@ -49,6 +51,16 @@ export type JobDetails = Omit<JobView, 'state' | 'maxAttempts' | 'runAt' | 'prio
     /** Oldest first; kept for 14 days. */
     ends: readonly JobEnd[];
   }>;
+
+/** A stored payload may be nested too deeply for `JSON.stringify`. A note replaces it, so that it cannot break a list. */
+export function displayablePayload(payload: Json): Json {
+  try {
+    encodeJson(payload, 'the payload');
+    return payload;
+  } catch (error) {
+    return `not shown: ${textOf(error)}`;
+  }
+}
 
 export type JobListQuery = Readonly<{
   role?: string;

@@ -1,13 +1,16 @@
 /**
  * The exchange of a worker over Postgres: one call of a function for all of it, part by part where the database refuses that.
  */
-import { isSerializationFailure, isUnknown } from '../postgres/errors.ts';
+import { storeUnavailable } from '../errors.ts';
+import { isUnknown, mayRunAgain } from '../postgres/errors.ts';
 import { jsonOf, type Statement } from '../postgres/connection.ts';
 import { STRICT_MS } from './decide.ts';
 import type { ClaimedJob, JobState } from './job.ts';
 import type { Exchange, ExchangeAnswer, HeldJob, Renewed, Settled, Settlement } from './job-store.ts';
+import { jobJsonOf } from './postgres-json.ts';
 import type { Levels } from './postgres-levels.ts';
 import { limitLine } from './postgres-limits.ts';
+import { isLockTimeout, skippingLockedJobs } from './postgres-locked-jobs.ts';
 import { settledBeforeStatement } from './postgres-statements.ts';
 
 export type ExchangePorts = Readonly<{
@@ -15,6 +18,10 @@ export type ExchangePorts = Readonly<{
   schema: string;
   query: Statement;
   levels: Levels;
+  /** Limit for each wait for a lock. It must be below the call timeout. */
+  lockTimeoutMs: number;
+  /** Escapes text that the database cannot store. */
+  storable: (text: string) => Promise<string>;
   monotonic: () => number;
 }>;
 
@@ -27,9 +34,19 @@ type Met = readonly Readonly<{ n: number; state: JobState }>[];
 const TRIES = 5;
 
 export function exchanging(ports: ExchangePorts): Talk {
-  const { schema, query, levels, monotonic } = ports;
+  const { schema, query, levels, lockTimeoutMs, storable, monotonic } = ports;
+  // An argument is evaluated before its function, and the setting ends with the statement.
+  const firstArgument = `case when set_config('lock_timeout', '${lockTimeoutMs}', true) <> '' then $1::jsonb end`;
   const text = `select renewed, settled, claimed
-    from ${schema}.exchange_jobs($1, $2, $3, $4, $5, $6, $7, $8, $9)`;
+    from ${schema}.exchange_jobs(${firstArgument}, $2, $3, $4, $5, $6, $7, $8, $9)`;
+  const settleText = `select ${schema}.settle_jobs(${firstArgument}) as settled`;
+
+  /** A settlement that the database rejects would leave its job to expire as a crash. */
+  const withStorableError = async ({ held, ending }: Settlement): Promise<Settlement> => {
+    if (!('error' in ending)) return { held, ending };
+    const error = { code: await storable(ending.error.code), text: await storable(ending.error.text) };
+    return { held, ending: { ...ending, error } };
+  };
 
   const once = async (owner: string, call: number, { renew, settle, claim }: Exchange) => {
     const asked = claim === undefined ? undefined : levels.next(claim);
@@ -48,7 +65,7 @@ export function exchanging(ports: ExchangePorts): Talk {
       claim?.suspect ?? false,
       listOf(limited),
     ]);
-    const claimed = jsonOf<readonly ClaimedJob[]>(row, 'claimed');
+    const claimed = jobJsonOf<readonly ClaimedJob[]>(row, 'claimed');
     const isFull = claimed.length === claim?.limit;
     if (asked !== undefined)
       levels.found(claimed, { tookMs: monotonic() - began, isWhole: asked.isWhole, isFull });
@@ -90,7 +107,7 @@ export function exchanging(ports: ExchangePorts): Talk {
     return answers;
   };
   const again = async (settlement: Settlement, tries: number): Promise<Settled> => {
-    const [row] = await query('a settlement', settleText(schema), [JSON.stringify([lineOf(settlement, 0)])]);
+    const [row] = await query('a settlement', settleText, [JSON.stringify([lineOf(settlement, 0)])]);
     const [answer] = await settledOf([settlement], jsonOf(row, 'settled'), tries);
     return answer ?? { kind: 'stolen' };
   };
@@ -99,30 +116,36 @@ export function exchanging(ports: ExchangePorts): Talk {
     try {
       return await again(settlement, TRIES);
     } catch (error) {
-      // A failure to serialize says nothing against the settlement: the worker sends it again.
-      if (isUnknown(error) || isSerializationFailure(error)) throw error;
+      // Contention says nothing against the settlement: the worker sends it again.
+      if (mayRunAgain(error)) throw error;
       return { kind: 'refused', error };
     }
   };
 
-  return async (owner, call, what) => {
+  const exchange: Talk = async (owner, call, what) => {
     let answer: Awaited<ReturnType<typeof once>>;
     try {
       answer = await once(owner, call, what);
     } catch (error) {
       // A definite error of one part has undone all: each alone, so that the culprit alone fails.
-      if (isUnknown(error) || what.settle.length === 0) throw error;
+      if (isUnknown(error) || isLockTimeout(error) || what.settle.length === 0) throw error;
       const settled: Settled[] = [];
       for (const settlement of what.settle) settled.push(await alone(settlement));
       return { ...(await once(owner, call, { ...what, settle: [] })), settled };
     }
     // The claim is committed. After an error from here on the worker asks what it took.
-    return { ...answer, settled: await settledOf(what.settle, answer.settled, TRIES) };
+    return { ...answer, settled: await settledOf(what.settle, answer.settled, TRIES).catch(afterCommit) };
   };
+  const skipping = skippingLockedJobs(schema, query, exchange);
+
+  return async (owner, call, what) =>
+    skipping(owner, call, { ...what, settle: await Promise.all(what.settle.map(withStorableError)) });
 }
 
-/** `$1` settlements as JSON. */
-export const settleText = (schema: string): string => `select ${schema}.settle_jobs($1) as settled`;
+/** A lock timeout after the commit must not repeat the exchange, which would claim a second time. */
+function afterCommit(error: unknown): never {
+  throw isLockTimeout(error) ? storeUnavailable('Postgres: a settlement timed out on a lock', error) : error;
+}
 
 /** For runs without a running row: in the order of the question. */
 export async function settledBefore(

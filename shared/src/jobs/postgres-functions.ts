@@ -11,12 +11,18 @@
  */
 import { quote } from '../postgres/names.ts';
 import { choosingWithin, startsOf } from './postgres-limits.ts';
-import { endings, JOB_COLUMNS } from './postgres-statements.ts';
+import { claimedJobSql, endings } from './postgres-statements.ts';
 
-/** Version 4 of the tables. */
-export function exchangeFunctions(name: string): readonly string[] {
+/** The functions for version 4 or 5 of the tables. */
+export function exchangeFunctions(name: string, version: number): readonly string[] {
   const s = quote(name);
-  return [renewFunction(s), settleFunction(s), claimFunction(s), claimWithinFunction(s), exchangeFunction(s)];
+  return [
+    renewFunction(s),
+    settleFunction(s, version),
+    claimFunction(s, version),
+    claimWithinFunction(s, version),
+    exchangeFunction(s),
+  ];
 }
 
 /** Few rows are asked for, of however many there are. Compiling a plan takes longer than running it. */
@@ -37,7 +43,7 @@ const heldOf = (s: string, asked: string, columns: string): string => `(select r
 
 /** `renewals`: n, id, token, lease_ms. Answers n and cancelAsked of each that holds its job. */
 const renewFunction = (s: string): string => `
-create function ${s}.renew_jobs(renewals jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+create or replace function ${s}.renew_jobs(renewals jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
 #variable_conflict use_column
 declare
   places tid[];
@@ -61,9 +67,12 @@ const ENDS = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_asked
 const OUTCOME = `case when s.ending in ('done', 'dead') then s.ending
   when s.ending = 'cancelled' or t.cancel_asked then 'cancelled' else 'dead' end`;
 
+const UNCOUNTED_FAILURES = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
+        when s.counts then 0 else t.uncounted_failures + 1 end,`;
+
 /** `settlements`: n, id, token, ending, delay_ms, counts, error. Answers n and state of each that holds its job. */
-const settleFunction = (s: string): string => `
-create function ${s}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+const settleFunction = (s: string, version: number): string => `
+create or replace function ${s}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
 #variable_conflict use_column
 declare
   places tid[];
@@ -84,6 +93,7 @@ begin
   kept as (update ${s}.job t set
       state = case when s.ending = 'failed' and s.delay_ms > 0 then 2 else 0 end,
       attempts = t.attempts - case when s.ending = 'failed' and s.counts then 0 else 1 end,
+      ${version < 5 ? '' : UNCOUNTED_FAILURES}
       error = case when s.ending = 'failed' then s.error else t.error end,
       run_at = case when s.ending = 'failed' then clock_timestamp() + s.delay_ms ${MILLISECONDS} else t.run_at end
     from unnest(places, ns, endings, delays, counted, errors) as s(place, n, ending, delay_ms, counts, error)
@@ -102,8 +112,8 @@ end $$`;
  *
  * `levels`: role, priority, lease_ms, and the bounds of postgres-levels.ts. Answers the jobs, in the order of the claim.
  */
-const claimFunction = (s: string): string => `
-create function ${s}.claim_jobs(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
+const claimFunction = (s: string, version: number): string => `
+create or replace function ${s}.claim_jobs(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
   takes_suspect boolean) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
 #variable_conflict use_column
 declare
@@ -146,20 +156,20 @@ begin
   -- Another statement, which sees the rows as they were when they were locked.
   with claimed as (update ${s}.job t set ${CLAIM}, lease_until = clock_timestamp() + c.lease_ms ${MILLISECONDS}
     from unnest(places, leases) with ordinality as c(place, lease_ms, ord) where t.ctid = c.place
-    returning c.ord, ${JOB_COLUMNS} as job)
+    returning c.ord, ${claimedJobSql(version)} as job)
   ${ANSWER}
   return answer;
 end $$`;
 
 /** \`limited\`: the roles that have limits. What hash joins are for are the keys of a role, which may be thousands. */
-const claimWithinFunction = (s: string): string => `
-create function ${s}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
+const claimWithinFunction = (s: string, version: number): string => `
+create or replace function ${s}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
   takes_suspect boolean, limited jsonb) returns text language plpgsql volatile ${BY_INDEX} as $$
 #variable_conflict use_column
 declare
   answer text;
 begin
-  with ${[...choosingWithin(s), claimingListed(s), ...startsOf(s)].join(',\n')}
+  with ${[...choosingWithin(s), claimingListed(s, version), ...startsOf(s)].join(',\n')}
   ${ANSWER}
   return answer;
 end $$`;
@@ -168,10 +178,10 @@ const CLAIM = `state = 1, owner = claimer, call = its_call, attempts = t.attempt
       token = greatest(t.token + 1, (date_part('epoch', clock_timestamp()) * 1e6)::bigint)`;
 
 /** By a list: where lists may be joined by hashes, a join could read all of the table for few rows. */
-const claimingListed = (s: string): string => `claimed as (update ${s}.job t set ${CLAIM},
+const claimingListed = (s: string, version: number): string => `claimed as (update ${s}.job t set ${CLAIM},
       lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${MILLISECONDS}
     where t.id = any (array(select c.id from chosen c))
-    returning (select c.ord from chosen c where c.id = t.id) as ord, ${JOB_COLUMNS} as job, t.role, t.limit_key)`;
+    returning (select c.ord from chosen c where c.id = t.id) as ord, ${claimedJobSql(version)} as job, t.role, t.limit_key)`;
 
 const ANSWER = `select coalesce(json_agg(c.job order by c.ord), '[]') from claimed c into answer;`;
 
@@ -180,7 +190,7 @@ const ANSWER = `select coalesce(json_agg(c.job order by c.ord), '[]') from claim
  * others that claim within the same limits, this call has locked no row.
  */
 const exchangeFunction = (s: string): string => `
-create function ${s}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,
+create or replace function ${s}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,
   claimer text, its_call bigint, takes_suspect boolean, limited jsonb,
   out renewed text, out settled text, out claimed text) language plpgsql volatile as $$
 begin

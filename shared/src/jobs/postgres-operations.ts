@@ -1,16 +1,15 @@
 /**
  * What operators and schedulers ask of the tables in Postgres: dead jobs, counts, health, deletions.
  */
-import { jsonOf, type Statement } from '../postgres/connection.ts';
-import type { Snapshot, Vitals } from './health.ts';
-import { CRASHED } from './decide.ts';
-import { MOST_CRASHES } from './job.ts';
+import { jsonOf } from '../postgres/connection.ts';
+import type { Schema } from '../postgres/schema.ts';
+import { FAILING_AFTER, type Snapshot, type Vitals } from './health.ts';
 import { type DeadJob, type JobStore, MOST_COUNTED } from './job-store.ts';
-import { promoteStatement, rescueStatement } from './postgres-statements.ts';
+import { jobJsonOf } from './postgres-json.ts';
 
 type Operations = Pick<
   JobStore<unknown>,
-  'rescue' | 'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
+  'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
 >;
 
 /** Rows of one deletion: short enough that no other statement waits long. */
@@ -19,7 +18,7 @@ const BATCHES = 20;
 /** The newest runs by which the pick-up time is judged. */
 const JUDGED_RUNS = 10_000;
 
-export function operationsOf(s: string, query: Statement, afterStartMs: number): Operations {
+export function operationsOf(s: string, { query, version }: Schema): Operations {
   const one = async (what: string, text: string, values: readonly unknown[] = []): Promise<unknown> => {
     const [row] = await query(what, text, values);
     return row === undefined ? undefined : jsonOf<unknown>(row, 'answer');
@@ -39,23 +38,6 @@ export function operationsOf(s: string, query: Statement, afterStartMs: number):
   };
 
   return {
-    async rescue(limit) {
-      const promoted = await query('a promotion', promoteStatement(s), [limit]);
-      const ends = await query('a rescue', rescueStatement(s), [
-        limit,
-        MOST_CRASHES,
-        afterStartMs,
-        JSON.stringify(CRASHED),
-      ]);
-      const countOf = (state: string): number => ends.filter((row) => row['state'] === state).length;
-      return {
-        promoted: promoted.length,
-        rescued: countOf('ready'),
-        dead: countOf('dead'),
-        cancelled: countOf('cancelled'),
-        more: promoted.length === limit || ends.length === limit,
-      };
-    },
     async cancel(id) {
       const [row = {}] = await query('a cancellation', `select ${s}.cancel_job($1) as answer`, [id]);
       return row['answer'] as 'cancelled' | 'requested' | 'tooLate';
@@ -71,7 +53,8 @@ export function operationsOf(s: string, query: Statement, afterStartMs: number):
           'diedMs', extract(epoch from d.died_at) * 1000) as job
         from ${s}.job_dead d where ($1::text is null or d.role = $1) and ($2::bigint is null or d.id < $2)
         order by d.id desc limit $3) x`;
-      const found = (await one('dead jobs', text, [role ?? null, after ?? null, limit + 1])) as DeadJob[];
+      const [row] = await query('dead jobs', text, [role ?? null, after ?? null, limit + 1]);
+      const found = jobJsonOf<readonly DeadJob[]>(row, 'answer');
       const items = found.slice(0, limit);
       const last = items.at(-1);
       return { items, ...(found.length > limit && last !== undefined && { next: last.id }) };
@@ -106,6 +89,8 @@ export function operationsOf(s: string, query: Statement, afterStartMs: number):
     },
     async vitals(windowMs) {
       const window = `statement_timestamp() - $1::float8 * interval '1 ms'`;
+      const failingSql = `(select count(*) from (select from ${s}.job
+        where uncounted_failures >= ${FAILING_AFTER} limit ${MOST_COUNTED}) x)`;
       const text = `with backlog as (select run_at from ${s}.job where state = 0
           or (state = 2 and run_at <= statement_timestamp()) limit ${MOST_COUNTED})
         select json_build_object('backlog', (select count(*) from backlog),
@@ -117,10 +102,14 @@ export function operationsOf(s: string, query: Statement, afterStartMs: number):
           select picked_up_ms from ${s}.job_log where finished_at > ${window} and picked_up_ms is not null
           order by finished_at desc limit ${JUDGED_RUNS}) x),
         'dead', (select count(*) from (select from ${s}.job_dead limit ${MOST_COUNTED}) x),
+        'failing', ${(await version()) < 5 ? 0 : failingSql},
         'seesAll', pg_has_role(current_user, 'pg_read_all_stats', 'member'))::text as answer`;
-      const { seesAll, meanBacklog, pickUpP95Ms, ...rest } = (await one('health', text, [windowMs])) as Found;
+      const { seesAll, failing, meanBacklog, pickUpP95Ms, ...rest } = (await one('health', text, [
+        windowMs,
+      ])) as Found;
       return {
         ...rest,
+        ...(failing > 0 && { failing }),
         meanBacklog: meanBacklog ?? undefined,
         pickUpP95Ms: pickUpP95Ms ?? undefined,
         snapshot: await oldestSnapshot(s, one),
@@ -137,7 +126,7 @@ export function operationsOf(s: string, query: Statement, afterStartMs: number):
 }
 
 type Found = Omit<Vitals, 'meanBacklog' | 'pickUpP95Ms' | 'snapshot' | 'unseen'> &
-  Readonly<{ meanBacklog: number | null; pickUpP95Ms: number | null; seesAll: boolean }>;
+  Readonly<{ meanBacklog: number | null; pickUpP95Ms: number | null; seesAll: boolean; failing: number }>;
 
 /**
  * The oldest transaction that keeps dead rows: of a connection (its \`backend_xmin\`, or the ID of an idle writer), a prepared

@@ -7,11 +7,17 @@
 
 const MILLISECONDS = `* interval '1 ms'`;
 
-/** Columns of a claimed job, of its row `t`, as a JSON object. */
-export const JOB_COLUMNS = `json_build_object('id', t.id::text, 'role', t.role, 'kind', t.kind, 'payload', t.payload,
+const JOB_FIELDS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'payload', t.payload,
   'priority', t.priority, 'attempt', t.attempts, 'maxAttempts', t.max_attempts, 'crashes', t.crashes,
   'createdMs', date_part('epoch', t.created_at) * 1000, 'readyMs', date_part('epoch', t.run_at) * 1000,
-  'token', t.token::text, 'claimedMs', date_part('epoch', t.claimed_at) * 1000, 'traceparent', t.traceparent)`;
+  'token', t.token::text, 'claimedMs', date_part('epoch', t.claimed_at) * 1000, 'traceparent', t.traceparent`;
+
+/** The claimed job of row `t` as a JSON object, for tables of the given version. */
+export const claimedJobSql = (version: number): string =>
+  version < 5
+    ? `json_build_object(${JOB_FIELDS})`
+    : `(case when t.uncounted_failures = 0 then json_build_object(${JOB_FIELDS})
+        else json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures) end)`;
 
 /** What belongs to the end of a job: its log row, its place among the dead, the expiry of its key. */
 export const endings = (s: string, ended: string): readonly string[] => [
@@ -62,4 +68,5 @@ export const rescueStatement = (s: string): string => `
       g.traceparent
     from gone g),
   ${endings(s, 'ended').join(',\n')}
-  select state from kept union all select outcome from ended`;
+  select state, null as job from kept union all
+  select outcome, json_build_object('id', id::text, 'role', role, 'kind', kind, 'attempt', attempts)::text from ended`;

@@ -7,11 +7,15 @@
  *
  * State: 0 ready, 1 running, 2 waiting. `enqueue_jobs` is what every writer calls, in whatever language.
  */
+import { MAX_JSON_DEPTH } from '../input/json.ts';
+import { grantStatements, READ_WRITE } from '../postgres/migrations.ts';
 import { quote } from '../postgres/names.ts';
 import { DEFAULT_ATTEMPTS, DEFAULT_PRIORITY, JOB_LIMITS } from './job.ts';
 
-/** Tables of this version, and of the next one, are understood. */
-export const TABLES_VERSION = 4;
+/** The version that `migrate` creates. */
+export const TABLES_VERSION = 5;
+/** The store also runs on tables of this version, without the changes of `version5`. */
+export const OLDEST_TABLES_VERSION = 4;
 
 /** A jsonb is shown with blanks that compact JSON has not, at most twice as long. */
 const MOST_SHOWN_BYTES = JOB_LIMITS.payloadBytes * 2;
@@ -102,6 +106,18 @@ export function tablesOf(name: string): readonly string[] {
   ];
 }
 
+/** Version 5. It rewrites no table, and reads only `job`, once, for the index. */
+export function version5(name: string): readonly string[] {
+  const s = quote(name);
+  return [
+    `alter table ${s}.job add column uncounted_failures integer not null default 0`,
+    `create index job_failing on ${s}.job (uncounted_failures) where uncounted_failures > 0`,
+    // Postgres rejects DELETE on a published table that has neither a primary key nor a replica identity.
+    ...['job_start', 'job_log'].map((table) => `alter table ${s}.${table} replica identity full`),
+    ...enqueueFunctions(s),
+  ];
+}
+
 /** An account sees the rows of its roles, and writes no others. \`*\` is every role. */
 export const policyOf = (s: string, table: string): readonly string[] => {
   const own = `(role in (select g.role from ${s}.job_grant g where g.account = current_user)
@@ -121,8 +137,29 @@ create function ${s}.state_of_job(job_id bigint) returns text language sql stabl
     'done')
 $$`;
 
+const JOB_FIELDS =
+  'role, kind, payload, key, limit_key, priority, run_at, at, after_ms, max_attempts, traceparent';
+/** A W3C trace carrier may be merged into a job as it is. Its `tracestate` is not stored. */
+const KNOWN_FIELDS = `'{${JOB_FIELDS}, tracestate}'::text[]`;
+
+/** Rejects the whole list if a part of any job would be ignored, or if a payload is nested too deeply to be handled. */
+const CHECK_JOBS = `
+  select format('job %s in the list %s', x.ordinality, x.problem) into problem from (
+    select e.ordinality, case
+      when jsonb_typeof(e.value) <> 'object' then 'is not a JSON object'
+      when e.value - ${KNOWN_FIELDS} <> '{}' then format('has the unknown field %s. The fields are ${JOB_FIELDS}',
+        (select to_json(left(min(k), 60)) from jsonb_object_keys(e.value - ${KNOWN_FIELDS}) k))
+      when num_nonnulls(e.value->>'run_at', e.value->>'at', nullif((e.value->>'after_ms')::float8, 0)) > 1
+        then 'has more than one of run_at, at and after_ms'
+      when e.value @? 'strict $.**{${MAX_JSON_DEPTH + 1}} ? (@.type() == "array" || @.type() == "object")'
+        then 'has a payload that is nested more than ${MAX_JSON_DEPTH} levels deep'
+      end as problem
+    from jsonb_array_elements(jobs) with ordinality e) x
+  where x.problem is not null limit 1;
+  if problem is not null then raise exception '%', problem using errcode = '22023'; end if;`;
+
 /**
- * Jobs as a JSON list: role, kind, payload, and where wanted key, limit_key, priority, at (a time), after_ms, max_attempts,
+ * Jobs as a JSON list: role, kind, payload, and where wanted key, limit_key, priority, run_at (or at), after_ms, max_attempts,
  * traceparent. Answers a row for each, n from 1: enqueued, repeated (with the state of that job) or conflict (id is the first job; null where
  * the account may not see it).
  *
@@ -137,7 +174,8 @@ declare
   items ${s}.new_job[];
   fresh bigint[];
   answered integer[];
-begin
+  problem text;
+begin${CHECK_JOBS}
   select array_agg(row(j.n, nextval('${s}.job_id_seq'), j.role, j.kind, j.payload,
       case when j.key is not null then sha256(convert_to(j.key, 'UTF8')) end,
       case when j.key is not null then sha256(convert_to(concat_ws(E'\\n', j.role, j.kind, j.payload::text), 'UTF8')) end,
@@ -147,7 +185,8 @@ begin
     into items
     from (select e.ordinality::integer as n, r.* from jsonb_array_elements(jobs) with ordinality e,
       lateral (select (e.value->>'role') as role, (e.value->>'kind') as kind, (e.value->'payload') as payload,
-        (e.value->>'key') as key, (e.value->>'priority')::smallint as priority, (e.value->>'at')::timestamptz as at,
+        (e.value->>'key') as key, (e.value->>'priority')::smallint as priority,
+        coalesce(e.value->>'run_at', e.value->>'at')::timestamptz as at,
         (e.value->>'after_ms')::float8 as after_ms, (e.value->>'max_attempts')::smallint as max_attempts,
         (e.value->>'limit_key') as limit_key, left(e.value->>'traceparent', ${TRACEPARENT_CHARACTERS}) as traceparent) r) j;
   if exists (select from jsonb_array_elements(jobs) e where octet_length(e->>'key') > ${JOB_LIMITS.keyBytes}) then
@@ -244,17 +283,24 @@ export function grantsOf(
   const s = quote(name);
   const accounts = Object.entries(grants);
   if (accounts.length === 0) return [];
-  const names = accounts.map(([account]) => quote(account)).join(', ');
   const rows = accounts.flatMap(([account, roles]) =>
     (roles === '*' ? ['*'] : [...new Set(roles)]).map((role) => `('${account}', '${role}')`),
   );
   return [
-    `grant usage on schema ${s} to ${names}`,
-    `grant select, insert, update, delete on ${s}.job, ${s}.job_key, ${s}.job_dead, ${s}.job_log to ${names}`,
-    `grant select, insert, update on ${s}.job_recurrence to ${names}`,
-    `grant select, insert, delete on ${s}.job_start to ${names}`,
-    `grant usage on sequence ${s}.job_id_seq to ${names}`,
-    `grant select on ${s}.job_sample, ${s}.job_version, ${s}.job_grant to ${names}`,
+    ...grantStatements(name, Object.keys(grants), {
+      tables: {
+        job: READ_WRITE,
+        job_key: READ_WRITE,
+        job_dead: READ_WRITE,
+        job_log: READ_WRITE,
+        job_recurrence: 'select, insert, update',
+        job_start: 'select, insert, delete',
+        job_sample: 'select',
+        job_version: 'select',
+        job_grant: 'select',
+      },
+      sequences: ['job_id_seq'],
+    }),
     `delete from ${s}.job_grant where account in (${accounts.map(([account]) => `'${account}'`).join(', ')})`,
     `insert into ${s}.job_grant (account, role) values ${rows.join(', ')}`,
   ];

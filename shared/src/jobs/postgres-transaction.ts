@@ -3,7 +3,8 @@
  * all or nothing. The job's row is touched last, so that no renewal waits for a handler.
  */
 import { ConfigError, PermanentError } from '../errors.ts';
-import { type Connection, jsonOf, type Statement } from '../postgres/connection.ts';
+import type { Transaction } from '../postgres/begin.ts';
+import { jsonOf, type Statement } from '../postgres/connection.ts';
 import { isUnknown, translate } from '../postgres/errors.ts';
 import { lendTransaction } from '../postgres/lent-transaction.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
@@ -23,7 +24,8 @@ import {
   keyConflict,
   type Settled,
 } from './job-store.ts';
-import { settledBefore, settleText } from './postgres-exchange.ts';
+import { settledBefore } from './postgres-exchange.ts';
+import type { Heartbeat } from './postgres-heartbeat.ts';
 
 /** What puts the messages of a completed job into its transaction. */
 export type JobOutbox = JobOutboxOf<PostgresTransaction>;
@@ -31,7 +33,8 @@ export type JobOutbox = JobOutboxOf<PostgresTransaction>;
 export type TransactionPorts = Readonly<{
   /** The quoted schema. */
   schema: string;
-  connection: Connection;
+  transaction: Transaction;
+  heartbeat: Heartbeat;
   /** For what is asked after the end of the transaction. */
   query: Statement;
   outbox: JobOutbox | undefined;
@@ -42,20 +45,17 @@ export function handlerTransaction(
   ports: TransactionPorts,
   held: HeldJob,
 ): JobTransaction<PostgresTransaction> {
-  const { schema, connection, query, outbox } = ports;
-  const { own, release } = connection;
+  const { schema, transaction, heartbeat, query, outbox } = ports;
   let isOver = false;
-  const { tx, close, assertNoneRefused } = lendTransaction(own);
+  const { tx, close, assertNoneRefused } = lendTransaction(heartbeat.own);
 
-  const undo = async (): Promise<void> => {
+  const undo = (): Promise<void> => {
     close();
-    // A handler that does not listen may still wait for a statement, and nothing is to wait for that.
-    if (connection.isBusy()) return release(true);
-    await connection.query('rollback', 'rollback').catch(() => release(true));
-    release();
+    heartbeat.stop();
+    return transaction.rollback();
   };
   const prepare = async ({ publish, enqueue }: Completion): Promise<void> => {
-    const answers = await writeJobs(schema, connection.query, checkJobs(enqueue));
+    const answers = await writeJobs(schema, transaction.query, checkJobs(enqueue));
     const conflict = answers.find(({ kind }) => kind === 'conflict');
     if (conflict?.kind === 'conflict') throw keyConflict(conflict.first);
     if (publish.length === 0) return;
@@ -68,7 +68,8 @@ export function handlerTransaction(
   };
   const complete = async (): Promise<Settled | undefined> => {
     const done = JSON.stringify([{ n: 0, ...held, ending: 'done' }]);
-    const [row] = await connection.query('a completion', settleText(schema), [done]);
+    const text = `select ${transaction.shortenIdleSql}, ${schema}.settle_jobs($1) as settled`;
+    const [row] = await transaction.query('a completion', text, [done]);
     const [found] = jsonOf<readonly Readonly<{ state: JobState }>[]>(row, 'settled');
     return found === undefined ? undefined : { kind: 'settled', state: found.state };
   };
@@ -81,20 +82,17 @@ export function handlerTransaction(
       try {
         await prepare(completion);
         close();
+        heartbeat.stop();
         assertNoneRefused();
         const settled = await complete();
         if (settled !== undefined) {
-          await connection.query('commit', 'commit');
-          release();
+          await transaction.commit();
           return settled;
         }
       } catch (error) {
         const known = translate('a completion', error);
-        if (isUnknown(known)) {
-          release(true);
-          throw known;
-        }
         await undo();
+        if (isUnknown(known)) throw known;
         return { kind: 'refused', error: known };
       }
       await undo();

@@ -6,6 +6,7 @@ import { type Clock, systemClock } from '../clock.ts';
 import { connectionsOf, jsonOf, type PostgresPool } from '../postgres/connection.ts';
 import { quote } from '../postgres/names.ts';
 import type { JobDetails, JobEnd, JobList, JobView, JobViews, UnfinishedState } from './job-views.ts';
+import { jobJsonOf } from './postgres-json.ts';
 
 const LIMIT_MS = 30_000;
 const STATES: readonly UnfinishedState[] = ['ready', 'running', 'waiting'];
@@ -56,7 +57,7 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
             order by g.finished_at), '[]')
           from ${s}.job_log g where g.id = $1))::text as answer`;
       const [row] = await query('a look at a job', text, [id]);
-      const { job, dead, ended, ends } = jsonOf<Looked>(row, 'answer');
+      const { job, dead, ended, ends } = jobJsonOf<Looked>(row, 'answer');
       const found = job ?? dead ?? ended;
       return found === null ? undefined : detailsOf(found, ends);
     },

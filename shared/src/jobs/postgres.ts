@@ -17,22 +17,27 @@ import {
   port,
   durationFrom,
 } from '../options.ts';
-import { connectionsOf, jsonOf, type PostgresPool, type Statement } from '../postgres/connection.ts';
-import { translate } from '../postgres/errors.ts';
+import { connectionsOf, type PostgresPool } from '../postgres/connection.ts';
 import { type ListeningClient, listening } from '../postgres/listen.ts';
-import { checkVersion, migrateBy } from '../postgres/migrations.ts';
-import { checkIdentifier, quote } from '../postgres/names.ts';
+import { MIGRATION_TIMEOUT_MS, migrateBy } from '../postgres/migrations.ts';
+import { checkIdentifier, isIdentifier, quote } from '../postgres/names.ts';
+import { checkPool } from '../postgres/pool.ts';
+import { openSchema } from '../postgres/schema.ts';
+import { statementIn } from '../postgres/statements.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
 import { checkJobs, checkName, type ClaimedJob } from './job.ts';
 import type { HeldJob, JobStore } from './job-store.ts';
-import { exchanging } from './postgres-exchange.ts';
+import { exchanging, type Talk } from './postgres-exchange.ts';
 import { exchangeFunctions } from './postgres-functions.ts';
+import { startHeartbeat } from './postgres-heartbeat.ts';
+import { jobJsonOf } from './postgres-json.ts';
 import { claimLevels } from './postgres-levels.ts';
 import { limitTables } from './postgres-limits.ts';
 import { operationsOf } from './postgres-operations.ts';
 import { recurrencesOf, recurrenceTables } from './postgres-recurrences.ts';
-import { JOB_COLUMNS } from './postgres-statements.ts';
-import { grantsOf, TABLES_VERSION, tablesOf } from './postgres-tables.ts';
+import { rescueOf } from './postgres-rescue.ts';
+import { claimedJobSql } from './postgres-statements.ts';
+import { grantsOf, OLDEST_TABLES_VERSION, TABLES_VERSION, tablesOf, version5 } from './postgres-tables.ts';
 import { handlerTransaction, type JobOutbox, writeJobs } from './postgres-transaction.ts';
 import { refused } from '../errors.ts';
 
@@ -52,7 +57,7 @@ export type PostgresJobsOptions = Readonly<{
   outbox?: JobOutbox;
   /** Bound on one call (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** For how long after the server's start no lease is judged (default `60s`, from `0ms`). */
+  /** For how long no lease is judged after a server starts or a standby is promoted (default `60s`, from `0ms`). */
   rescueAfterStart?: Duration;
   /** Default: the machine's. */
   clock?: Clock;
@@ -74,8 +79,10 @@ export type MigrateOptions = Readonly<{
 
 const SCHEMA = 'jobs';
 const LIMIT_MS = 5_000;
-/** Of one statement of a migration. */
-const MIGRATION_LIMIT_MS = 600_000;
+/** Renewals wait behind a blocked exchange, however long the call timeout is. */
+const MAX_LOCK_WAIT_MS = 2_500;
+/** For a caller of `begin` that does not give the limits of its run. */
+const DEFAULT_RUN_LIMITS = { leaseMs: 30_000, runTimeoutMs: 86_400_000 };
 
 /**
  * Makes the tables, or brings them to this version, as the account that is to own them. Any number of processes at once.
@@ -95,14 +102,15 @@ export async function migrate(pool: PostgresPool, options: MigrateOptions = {}):
       throw refused(`grants.${account}`, roles, '"*" or a list of roles');
     for (const role of roles) checkRole(`grants.${account}`, role);
   }
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_LIMIT_MS), clock, {
+  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, {
     schema,
     table: 'job_version',
     migrations: [
       { version: 1, statements: tablesOf(schema) },
       { version: 2, statements: recurrenceTables(schema) },
       { version: 3, statements: limitTables(schema) },
-      { version: TABLES_VERSION, statements: exchangeFunctions(schema) },
+      { version: 4, statements: exchangeFunctions(schema, 4) },
+      { version: TABLES_VERSION, statements: [...version5(schema), ...exchangeFunctions(schema, 5)] },
     ],
     always: grantsOf(schema, grants),
   });
@@ -115,9 +123,6 @@ function checkRole(path: string, role: unknown): void {
     throw refused(path, role, 'names of roles');
   }
 }
-
-const checkPool = (pool: unknown): void =>
-  port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
 
 /**
  * Throws ConfigError for an option that is not valid. The pool stays the caller's, and needs a connection for the exchange
@@ -144,65 +149,57 @@ export function postgresJobs(
   const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
   const afterStartMs = toMilliseconds(options.rescueAfterStart ?? '60s', 'rescueAfterStart');
   const s = quote(schema);
-  const connections = connectionsOf(pool, clock, limitMs);
-
-  /** Once for a store: tables of another version are not touched. */
-  let checked: Promise<void> | undefined;
-  const ready = (): Promise<void> => {
-    checked ??= check();
-    checked.catch(() => (checked = undefined));
-    return checked;
-  };
-  const check = async (): Promise<void> => {
-    const [row = {}] = await connections.query(
-      'the version',
-      `select max(v)::text as v from ${s}.job_version`,
-    );
-    checkVersion(`schema ${schema}`, Number(row['v'] ?? 0), TABLES_VERSION);
-  };
-  const guarded =
-    (statement: Statement): Statement =>
-    async (what, text, values) => {
-      await ready();
-      return statement(what, text, values);
-    };
-  const query = guarded(connections.query);
-  const exchange = exchanging({
-    schema: s,
-    query: guarded(connections.kept),
-    levels: claimLevels(clock),
-    monotonic: () => clock.monotonic(),
+  const tables = openSchema(pool, clock, limitMs, {
+    schema,
+    table: 'job_version',
+    oldest: OLDEST_TABLES_VERSION,
+    current: TABLES_VERSION,
   });
+  const { query } = tables;
+  const exchangePorts = {
+    schema: s,
+    levels: claimLevels(clock),
+    lockTimeoutMs: Math.ceil(Math.min(limitMs / 2, MAX_LOCK_WAIT_MS)),
+    storable: tables.storable,
+    monotonic: () => clock.monotonic(),
+  };
+  const onReserved = exchanging({ ...exchangePorts, query: tables.kept });
+  const onPool = exchanging({ ...exchangePorts, query });
+  const waitingOwners = new Set<string>();
+  /** A worker overlaps its calls only if the first is overdue, so the reserved connection may be silent. */
+  const exchange: Talk = (owner, call, what) => {
+    if (waitingOwners.has(owner)) return onPool(owner, call, what);
+    waitingOwners.add(owner);
+    return onReserved(owner, call, what).finally(() => waitingOwners.delete(owner));
+  };
 
-  const begin = async (held: HeldJob) => {
-    await ready();
-    const connection = await connections.take();
-    try {
-      await connection.query('begin', 'begin isolation level read committed');
-    } catch (error) {
-      connection.release(true);
-      throw error;
-    }
-    return handlerTransaction({ schema: s, connection, query, outbox }, held);
+  const begin = async (held: HeldJob, { leaseMs, runTimeoutMs } = DEFAULT_RUN_LIMITS) => {
+    const transaction = await tables.begin({
+      timeoutMs: Math.max(runTimeoutMs, limitMs),
+      idleTimeoutMs: leaseMs,
+    });
+    const heartbeat = startHeartbeat(transaction, { clock, leaseMs, elsewhere: tables.kept });
+    return handlerTransaction({ schema: s, transaction, heartbeat, query, outbox }, held);
   };
 
   return {
-    ...operationsOf(s, query, afterStartMs),
+    ...operationsOf(s, tables),
+    rescue: rescueOf(s, query, afterStartMs),
     ...recurrencesOf(s, query),
     exchange,
     begin,
-    reserve: connections.keepUntil,
+    reserve: tables.keepUntil,
     async write(tx, jobs) {
       const own = checkJobs(jobs);
       if (typeof tx?.query !== 'function') throw refused('tx', tx, 'a transaction: what has a method query');
-      return writeJobs(s, statementIn(tx), own);
+      return writeJobs(s, (what, text, values) => statementIn(tx, what, text, values), own);
     },
     submit: async (jobs) => writeJobs(s, query, checkJobs(jobs)),
     async adopt(owner, call) {
-      const text = `select ${JOB_COLUMNS}::text as job from ${s}.job t where t.state = 1 and t.owner = $1 and t.call = $2
+      const text = `select ${claimedJobSql(await tables.version())}::text as job from ${s}.job t where t.state = 1 and t.owner = $1 and t.call = $2
         order by t.id`;
       const rows = await query('an adoption', text, [owner, call]);
-      return rows.map((row) => jsonOf<ClaimedJob>(row, 'job'));
+      return rows.map((row) => jobJsonOf<ClaimedJob>(row, 'job'));
     },
     async wake(role) {
       await query('a wake-up', 'select pg_notify($1, $2)', [channelOf(schema), role]);
@@ -214,15 +211,5 @@ export function postgresJobs(
   };
 }
 
-/** The caller's transaction, with the errors of this library. */
-const statementIn =
-  (tx: PostgresTransaction): Statement =>
-  async (what, text, values = []) => {
-    try {
-      return (await tx.query(text, [...values])).rows;
-    } catch (error) {
-      throw translate(what, error);
-    }
-  };
-
-const channelOf = (schema: string): string => `${schema}_jobs`;
+/** `pg_notify` rejects a name of more than 63 bytes. */
+const channelOf = (schema: string): string => (isIdentifier(`${schema}_jobs`) ? `${schema}_jobs` : schema);

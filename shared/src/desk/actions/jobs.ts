@@ -4,6 +4,7 @@
  */
 import { refused, refusedAs } from '../../errors.ts';
 import type { DeadJob } from '../../jobs/job-store.ts';
+import { displayablePayload } from '../../jobs/job-views.ts';
 import { type Action, action, seesData, type Watch } from '../core/action.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
@@ -57,7 +58,10 @@ const list = action({
     if (desk.jobs === undefined) return { hasDatabase: false, jobs: [], nextPageToken: undefined };
     const { pageSize: limit, pageToken: after } = input;
     const { items, next } = await pageOf(desk, input, { limit, ...(after && { after }) });
-    const jobs = items.map((job) => (seesData(actor) ? job : { ...job, payload: 'hidden' }));
+    const jobs = items.map((job) => ({
+      ...job,
+      payload: seesData(actor) ? displayablePayload(job.payload) : 'hidden',
+    }));
     return { hasDatabase: true, jobs, nextPageToken: next };
   },
   view: ({ hasDatabase, jobs, nextPageToken }, { role, error, pageSize, pageToken }) => [
