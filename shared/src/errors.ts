@@ -3,7 +3,8 @@
  * what programs branch on; the text is for people.
  */
 
-import { type Fault, faultOfCode, faultOfStatus } from './faults.ts';
+import { describeError } from './error-text.ts';
+import { type Fault, faultOfCode, faultOfStatus, isDatabaseFault } from './faults.ts';
 import { shownValue } from './shown-value.ts';
 
 type Options = Readonly<{ cause?: unknown }>;
@@ -90,15 +91,22 @@ export const storeUnavailable = (message: string, cause?: unknown): TransientErr
 export function faultOf(error: unknown): Fault {
   if (error instanceof PermanentError) return 'message';
   if (error instanceof ConfigError) return 'deployment';
-  if (!(error instanceof TransientError)) return faultOfStatus(error) ?? 'message';
+  if (!(error instanceof TransientError))
+    return isDatabaseFault(error) ? 'store' : (faultOfStatus(error) ?? 'message');
   const isWrapper = WRAPPERS.has(error.code) && error.cause !== undefined;
   return (isWrapper ? faultOf(error.cause) : faultOfCode(error.code)) ?? 'message';
 }
 
 const WRAPPERS: ReadonlySet<string> = new Set(['DEAD_LETTER_UNPUBLISHED']);
 
-/** Whether a failure is the message's own and counts as one of its attempts. */
-export const countsAsAttempt = (error: unknown): boolean => faultOf(error) === 'message';
+/**
+ * Whether a failure uses one of the message's attempts. With `countRemoteFailures`, so does an HTTP, gRPC or network error
+ * that the handler let through from its own client. The library's own store and deployment errors never do.
+ */
+export function countsAsAttempt(error: unknown, countRemoteFailures = false): boolean {
+  const fault = faultOf(error);
+  return fault === 'message' || (countRemoteFailures && fault !== 'store' && !(error instanceof CodedError));
+}
 
 /** For logs and dead letters: the code if there is one, else the error's name. A text for anything that was thrown. */
 export function codeOf(error: unknown): string {
@@ -108,9 +116,9 @@ export function codeOf(error: unknown): string {
   });
 }
 
-/** For logs and dead letters: the text of anything that was thrown. */
+/** For logs and dead letters: the message of anything that was thrown, followed by its causes. Never throws. */
 export function textOf(error: unknown): string {
-  return readable(error, () => (error instanceof Error ? error.message : error));
+  return readable(error, () => describeError(error));
 }
 
 /** What a log needs to show where an error came from: of errors that were not expected, which have no code of their own. */

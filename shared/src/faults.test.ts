@@ -25,7 +25,8 @@ import { publishError } from './publish/pubsub-errors.ts';
 import { publishing } from './publish/publishing.ts';
 import { virtualClock } from './testing/index.ts';
 
-const answered = (code: unknown): Error => Object.assign(new Error('answered'), { code });
+const answered = (code: unknown): Error =>
+  Object.assign(new Error('answered'), { code, details: 'answered', metadata: {} });
 const STATUSES = Array.from({ length: 17 }, (_, status) => status);
 
 test('of all status codes only those about the content are the message’s, at every service', () => {

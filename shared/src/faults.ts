@@ -5,6 +5,7 @@
  * it is tried again with growing pauses, the failure is logged and counted under its fault, and it stops by itself once
  * the cause is gone. A status that is not in a table is nothing that is known of the message, so it is not the message's.
  */
+import { propertyOf } from './shown-value.ts';
 
 export type Fault =
   /** Its content or size, or what a handler says of it: the same message fails everywhere. */
@@ -142,7 +143,58 @@ export const faultOfCode = (code: string): Fault | undefined => OF_CODE.get(code
  */
 const BY_STATUS: Readonly<Record<number, Fault>> = { 7: 'deployment', 14: 'target', 16: 'deployment' };
 
-export const faultOfStatus = (error: unknown): Fault | undefined => BY_STATUS[statusOf(error)];
+export function faultOfStatus(error: unknown): Fault | undefined {
+  // MongoDB's error numbers overlap with both gRPC's and HTTP's.
+  if (typeof error !== 'object' || error === null || isMongoError(error)) return undefined;
+  return BY_STATUS[isGrpcError(error) ? statusOf(error) : httpStatusOf(error)];
+}
+
+/**
+ * Whether an error of unknown origin comes from grpc-js or google-gax. A small numeric `code` is not enough: child processes,
+ * DOMException and database drivers have one too.
+ */
+export function isGrpcError(error: unknown): boolean {
+  if (typeof propertyOf(error, 'code') !== 'number') return false;
+  const isServiceError =
+    typeof propertyOf(error, 'details') === 'string' && typeof propertyOf(error, 'metadata') === 'object';
+  return isServiceError || propertyOf(propertyOf(error, 'constructor'), 'name') === 'GoogleError';
+}
+
+function isMongoError(error: unknown): boolean {
+  const name = propertyOf(error, 'name');
+  return typeof name === 'string' && (name.startsWith('Mongo') || MONGO_UNREACHABLE.has(name));
+}
+
+/** WriteConflict and LockTimeout: https://www.mongodb.com/docs/manual/reference/error-codes/ */
+const MONGO_CONTENTION: ReadonlySet<unknown> = new Set([112, 24]);
+/** NoSuchTransaction and TransactionExceededLifetimeLimitSeconds. */
+const MONGO_EXPIRED: ReadonlySet<unknown> = new Set([251, 290]);
+const MONGO_RETRY_LABELS: ReadonlySet<unknown> = new Set([
+  'TransientTransactionError',
+  'RetryableWriteError',
+]);
+const MONGO_UNREACHABLE: ReadonlySet<unknown> = new Set([
+  'MongoNetworkError',
+  'MongoNetworkTimeoutError',
+  'MongoPoolClearedError',
+  'MongoServerSelectionError',
+  'PoolClearedOnNetworkError',
+]);
+/** serialization_failure, deadlock_detected and lock_not_available. */
+const POSTGRES_CONTENTION: ReadonlySet<unknown> = new Set(['40001', '40P01', '55P03']);
+
+/** Whether a driver's error from a handler's own statement reports contention, or a MongoDB server that is unreachable. */
+export function isDatabaseFault(error: unknown): boolean {
+  const code = propertyOf(error, 'code');
+  if (!isMongoError(error))
+    return POSTGRES_CONTENTION.has(code) && propertyOf(error, 'severity') !== undefined;
+  if (MONGO_CONTENTION.has(code) || MONGO_UNREACHABLE.has(propertyOf(error, 'name'))) return true;
+  const labels = propertyOf(error, 'errorLabels');
+  // A handler that always outlasts its transaction must run out of attempts.
+  return (
+    !MONGO_EXPIRED.has(code) && Array.isArray(labels) && labels.some((label) => MONGO_RETRY_LABELS.has(label))
+  );
+}
 
 /** https://cloud.google.com/apis/design/errors#handling_errors; 502 comes from proxies in between. */
 const OF_HTTP: Readonly<Record<number, number>> = {
@@ -174,19 +226,21 @@ const NETWORK: ReadonlySet<unknown> = new Set([
 ]);
 
 /**
- * The gRPC status of an error, whether it came over gRPC, as a number or a text of HTTP (as Google's REST fallback and
- * its authentication library have it), or as a failure of the network. NaN: it has none. Texts are never looked at.
+ * The gRPC status of an error from one of Google's clients, or NaN if it has none. Their REST fallback and authentication
+ * library report HTTP statuses and network errors, which are mapped. For an error of unknown origin, check `isGrpcError` first.
  */
 export function statusOf(error: unknown): number {
-  if (typeof error !== 'object' || error === null) return NaN;
-  const { code, status, response } = error as Readonly<Record<string, unknown>>;
-  const inResponse = (response as Readonly<{ status?: unknown }> | null | undefined)?.status;
-  for (const candidate of [code, status, inResponse]) {
+  const code = propertyOf(error, 'code');
+  return typeof code === 'number' && code >= 0 && code <= 16 ? code : httpStatusOf(error);
+}
+
+/** The gRPC status that corresponds to an HTTP status or a network error, or NaN. */
+function httpStatusOf(error: unknown): number {
+  const inResponse = propertyOf(propertyOf(error, 'response'), 'status');
+  for (const candidate of [propertyOf(error, 'code'), propertyOf(error, 'status'), inResponse]) {
     if (NETWORK.has(candidate)) return 14;
     const number = typeof candidate === 'string' && /^\d{3}$/.test(candidate) ? Number(candidate) : candidate;
-    if (typeof number !== 'number') continue;
-    if (number >= 0 && number <= 16) return number;
-    const mapped = OF_HTTP[number];
+    const mapped = typeof number === 'number' ? OF_HTTP[number] : undefined;
     if (mapped !== undefined) return mapped;
   }
   return NaN;

@@ -1,0 +1,78 @@
+/** Turns a thrown value into one line that names its cause, for stored reasons and logs. */
+import { propertyOf, shownValue } from './shown-value.ts';
+
+/** Limits the work for a long or circular chain, and for an AggregateError with many members. */
+const MAX_ERRORS = 10;
+
+/** The only properties that are read from a thrown object. Others, such as request headers, may hold credentials. */
+const MESSAGE_PROPERTIES = [
+  'message',
+  'error_description',
+  'detail',
+  'title',
+  'reason',
+  'statusText',
+  'body',
+];
+const CODE_PROPERTIES = ['code', 'status', 'statusCode'];
+
+/**
+ * The message of `error`, then the members of an AggregateError, then the chain of causes. A cause that the message already
+ * quotes is not repeated. Throws only if a getter of `error` itself throws.
+ */
+export const describeError = (error: unknown): string => describe(error, new Set());
+
+function describe(error: unknown, seen: Set<unknown>): string {
+  if (typeof error !== 'object' || error === null) return String(error);
+  seen.add(error);
+  const own = ownText(error);
+  const inner = innerErrors(error)
+    .map((cause) => describeCause(cause, seen))
+    .filter((text) => !own.includes(text));
+  const causes = [...new Set(inner)].join('; ');
+  if (own !== '' && causes !== '') return `${own}: ${causes}`;
+  return own || causes || fallbackText(error);
+}
+
+function describeCause(cause: unknown, seen: Set<unknown>): string {
+  if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
+  try {
+    return describe(cause, seen);
+  } catch {
+    return '';
+  }
+}
+
+function innerErrors(error: object): readonly unknown[] {
+  const isPlain = !(error instanceof Error);
+  const members = isPlain || error instanceof AggregateError ? propertyOf(error, 'errors') : undefined;
+  return [
+    ...(Array.isArray(error) ? error.slice(0, MAX_ERRORS) : []),
+    ...(Array.isArray(members) ? members.slice(0, MAX_ERRORS) : []),
+    // API clients often throw the response body, as in { error: { message } }.
+    isPlain ? propertyOf(error, 'error') : undefined,
+    propertyOf(error, 'cause'),
+  ].filter((inner) => inner !== undefined && inner !== null);
+}
+
+function ownText(error: object): string {
+  if (error instanceof Error && typeof error.message === 'string' && error.message !== '')
+    return error.message;
+  const read = (names: readonly string[]): string[] =>
+    names
+      .map((name) => propertyOf(error, name))
+      .filter((value) => (typeof value === 'string' && value !== '') || typeof value === 'number')
+      .map(String);
+  return [...read(CODE_PROPERTIES), ...read(MESSAGE_PROPERTIES)].join(' ');
+}
+
+function fallbackText(error: object): string {
+  if (error instanceof Error) return error.name;
+  const print: unknown = propertyOf(error, 'toString');
+  if (typeof print === 'function' && print !== Object.prototype.toString && !Array.isArray(error))
+    return String(print.call(error));
+  const names = Object.keys(error).slice(0, MAX_ERRORS);
+  return names.length === 0
+    ? shownValue(error)
+    : `${shownValue(error)} with the properties ${names.join(', ')}`;
+}
