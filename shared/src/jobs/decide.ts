@@ -33,6 +33,8 @@ export type JobRecord = Readonly<{
   runAtMs: number;
   attempts: number;
   crashes: number;
+  /** Consecutive failed runs that used no attempt. Absent or undefined means 0. */
+  uncountedFailures?: number | undefined;
   maxAttempts: number;
   /** 0 before the first claim. */
   token: number;
@@ -116,7 +118,8 @@ function ended(record: JobRecord, ending: Ending, nowMs: number): Change {
       const attempts = record.attempts - (counts ? 0 : 1);
       const runAtMs = nowMs + delayMs;
       const state = delayMs > 0 ? 'waiting' : 'ready';
-      return { kind: 'kept', record: { ...record, state, attempts, error, runAtMs } };
+      const uncountedFailures = counts ? undefined : (record.uncountedFailures ?? 0) + 1;
+      return { kind: 'kept', record: { ...record, state, attempts, uncountedFailures, error, runAtMs } };
     }
   }
 }
@@ -148,6 +151,7 @@ export const relaunch = (record: JobRecord, nowMs: number): JobRecord => ({
   state: 'ready',
   attempts: 0,
   crashes: 0,
+  uncountedFailures: undefined,
   owner: undefined,
   call: undefined,
   cancelAsked: false,
@@ -202,6 +206,7 @@ export const claimedJob = (record: JobRecord): ClaimedJob => ({
   token: String(record.token),
   claimedMs: record.claimedMs,
   traceparent: record.traceparent ?? null,
+  ...(record.uncountedFailures !== undefined && { uncountedFailures: record.uncountedFailures }),
 });
 
 /** The smallest goes first. A level's head goes before a job of `n` levels above it that became ready `n * ageingMs` after it. */

@@ -24,11 +24,16 @@ export type Vitals = Readonly<{
   /** 95 % of the runs in the window began within so long after their job was ready; undefined where none did. */
   pickUpP95Ms: number | undefined;
   dead: number;
+  /** Unfinished jobs whose last 5 or more runs failed without using an attempt. Absent means 0. */
+  failing?: number;
   /** Undefined where the store has no such thing. */
   snapshot: Snapshot | undefined;
   /** What the account may not see, so that a missing figure is not taken for a good one. */
   unseen: readonly string[];
 }>;
+
+/** A job counts towards `Vitals.failing` from this many consecutive uncounted failures. */
+export const FAILING_AFTER = 5;
 
 export const SAMPLE_EVERY_MS = 60_000;
 export const SAMPLE_RETENTION_MS = 86_400_000;
@@ -60,7 +65,7 @@ export type HealthOptions = Readonly<{
 
 /** One reason for which jobs are not healthy. */
 export type HealthProblem = Readonly<{
-  code: 'BACKLOG' | 'PICK_UP' | 'OLD_JOB' | 'OLD_SNAPSHOT';
+  code: 'BACKLOG' | 'PICK_UP' | 'OLD_JOB' | 'OLD_SNAPSHOT' | 'FAILING';
   text: string;
 }>;
 
@@ -95,7 +100,7 @@ export function thresholdsOf(options: HealthOptions): Thresholds {
 /** A mean says nothing until its samples cover half of the window. */
 export function judge(vitals: Vitals, thresholds: Thresholds): Health {
   const problems: HealthProblem[] = [];
-  const { meanBacklog, coveredMs, pickUpP95Ms, longestWaitMs, snapshot } = vitals;
+  const { meanBacklog, coveredMs, pickUpP95Ms, longestWaitMs, snapshot, failing = 0 } = vitals;
   const isCovered = coveredMs >= thresholds.backlogForMs / 2;
   if (meanBacklog !== undefined && isCovered && meanBacklog > thresholds.backlog) {
     const text = `${Math.round(meanBacklog)} jobs waited on average; accepted: ${thresholds.backlog}`;
@@ -114,6 +119,10 @@ export function judge(vitals: Vitals, thresholds: Thresholds): Health {
     const age = Math.round(snapshot.ageMs / 1_000);
     const text = `${snapshot.holder} holds a snapshot that is ${age} s old: dead rows stay, and claims become slower`;
     problems.push({ code: 'OLD_SNAPSHOT', text });
+  }
+  if (failing > 0) {
+    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${FAILING_AFTER} times in a row without using an attempt; "jobs list" shows the errors`;
+    problems.push({ code: 'FAILING', text });
   }
   return { ok: problems.length === 0, problems, vitals };
 }

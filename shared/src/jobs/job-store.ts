@@ -116,6 +116,13 @@ export type Rescued = Readonly<{
   more: boolean;
 }>;
 
+type RescueOptions = Readonly<{
+  /** False: only make due jobs ready, and leave expired leases alone. Workers pass false just after an outage. */
+  judgeLeases?: boolean;
+  /** Called for each job that this call made dead, so that the worker can log it. */
+  onDead?: (job: Pick<Job, 'id' | 'role' | 'kind' | 'attempt'>) => void;
+}>;
+
 /** A job that does not run again unless an operator relaunches it. */
 export type DeadJob = Job & Readonly<{ reason: JobError; diedMs: number }>;
 /** One page of dead jobs. */
@@ -179,13 +186,19 @@ export type JobStore<Tx> = JobWriter<Tx> &
     exchange(owner: string, call: number, what: Exchange): Promise<ExchangeAnswer>;
     /** What a call of unknown outcome has claimed, if it was applied. One that is applied later lapses with its lease. */
     adopt(owner: string, call: number): Promise<readonly ClaimedJob[]>;
-    /** For a running job. Rejects with TransientError `STORE_UNAVAILABLE` where no transaction can be had. */
-    begin(held: HeldJob): Promise<JobTransaction<Tx>>;
+    /**
+     * Begins the transaction of a running job. The store may use `limits` for timeouts on the server. Rejects with
+     * TransientError `STORE_UNAVAILABLE` if it cannot begin one.
+     */
+    begin(
+      held: HeldJob,
+      limits?: Readonly<{ leaseMs: number; runTimeoutMs: number }>,
+    ): Promise<JobTransaction<Tx>>;
     /**
      * Makes due jobs ready, and decides about at most `limit` runs whose lease is over. None of them before a minute after
      * the store's own start: what could not be renewed while the store was away has not crashed.
      */
-    rescue(limit: number): Promise<Rescued>;
+    rescue(limit: number, options?: RescueOptions): Promise<Rescued>;
     /** The row is locked and then decided about: of a cancellation and a claim at once, one sees the other. */
     cancel(id: string): Promise<'cancelled' | 'requested' | 'tooLate'>;
     /** Newest first. */

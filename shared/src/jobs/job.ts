@@ -87,6 +87,8 @@ export type ClaimedJob = Job &
     claimedMs: number;
     /** The span that enqueued the job, in the form of W3C Trace Context; null where none was active. */
     traceparent: string | null;
+    /** Consecutive failed runs that used no attempt. Absent means 0. If a store omits it, their backoff does not grow. */
+    uncountedFailures?: number;
   }>;
 
 /** Why a run failed, as it is stored: the code is stable, the text is for people. */

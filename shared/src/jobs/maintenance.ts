@@ -1,74 +1,130 @@
 /**
- * What any worker does for all of them beside its own jobs: makes due jobs ready, decides about expired leases, makes
- * recurring jobs, deletes what has expired. Any number of processes do it at once, and one that dies leaves it to the others.
+ * The upkeep that every worker does for the whole queue: it makes due jobs ready, judges expired leases, creates recurring
+ * jobs and deletes expired records. Any number of processes can do this at once.
  *
- * It also notices when this process's event loop was blocked for so long that leases are in danger.
+ * It also warns if this process's event loop was blocked for long enough to put leases at risk.
  */
 import { sleep } from '../clock.ts';
-import { codeOf } from '../errors.ts';
+import { codeOf, textOf } from '../errors.ts';
 import type { JobStore } from './job-store.ts';
 import { measureRescued, measureVitals } from './measures.ts';
-import type { Recurring } from './recurring.ts';
+import type { OutageTracker } from './outage.ts';
+import { RECURRENCE_RULES } from './recurrence.ts';
+import { recurringJobs } from './recurring.ts';
+import { reportCrashed } from './report.ts';
+import { callStore, MIN_CALL_LIMIT_MS } from './store-calls.ts';
+import { addJitter } from './store-link.ts';
 import type { WorkerSettings } from './worker-options.ts';
 
 export type MaintenancePorts = Readonly<{
+  /** After this, no new pass starts. */
   stop: AbortSignal;
-  /** Jobs have become ready. */
-  due(): void;
-  recurring: Recurring;
-  /** Kinds of the jobs that run. */
-  inHand(): readonly string[];
+  /** After this, open store calls are no longer awaited. */
+  abandoned: AbortSignal;
+  outages: OutageTracker;
+  shortestLeaseMs: number;
+  /** Whether the worker holds jobs that it has not been able to renew or settle. */
+  mustSettleFirst(): boolean;
+  onJobsReady(): void;
+  runningKinds(): readonly string[];
 }>;
 
 const TIDY_EVERY_MS = 60_000;
 const BATCH = 500;
 
-/** Resolves when `stop` is aborted. Never rejects. */
+/** Resolves after `stop` is aborted and the open passes have ended. Never rejects. */
 export async function maintenance<Tx>(
-  store: Pick<JobStore<Tx>, 'rescue' | 'tidy' | 'vitals' | 'wake'>,
+  store: JobStore<Tx>,
   settings: WorkerSettings<Tx>,
-  { stop, due, inHand, recurring }: MaintenancePorts,
+  ports: MaintenancePorts,
 ): Promise<void> {
   const { clock, log, random, pollMs } = settings;
-  const shortestLeaseMs = Math.min(...[...settings.roles.values()].map(({ leaseMs }) => leaseMs));
+  const { stop, abandoned, outages } = ports;
+  const bounded = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_LIMIT_MS): Promise<Value> =>
+    callStore(clock, limitMs, call, abandoned);
+  const recurring = recurringJobs(
+    RECURRENCE_RULES,
+    {
+      recurrences: (ids) => bounded(() => store.recurrences(ids)),
+      recur: (span) => bounded(() => store.recur(span)),
+    },
+    settings.recurring,
+    { clock, log },
+  );
   let tidyAtMs = clock.monotonic() + TIDY_EVERY_MS * random();
 
-  const pass = async (): Promise<void> => {
-    for (;;) {
-      const changed = await store.rescue(BATCH);
+  const rescueBatch = async (): Promise<boolean> => {
+    const sentMs = clock.monotonic();
+    let reported = 0;
+    try {
+      const changed = await bounded(() =>
+        store.rescue(BATCH, {
+          judgeLeases: outages.mayJudgeLeases(),
+          onDead(job) {
+            reported += 1;
+            reportCrashed(log, job);
+          },
+        }),
+      );
+      outages.recordResponse();
+      // A custom store may only count its dead jobs.
+      for (; reported < changed.dead; reported += 1) reportCrashed(log);
       measureRescued(changed);
-      if (changed.promoted + changed.rescued > 0) due();
-      if (!changed.more || stop.aborted) break;
+      if (changed.promoted + changed.rescued > 0) ports.onJobsReady();
+      return changed.more;
+    } catch (error) {
+      outages.recordFailure(sentMs);
+      throw error;
     }
-    if (clock.monotonic() < tidyAtMs) return;
-    tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
-    await store.tidy();
-    await measureVitals(store);
   };
 
-  /** A hint for other workers, which poll without it. */
-  const wake = (role: string): Promise<void> => store.wake(role).catch(() => {});
+  const rescue = async (): Promise<void> => {
+    while (!stop.aborted && !ports.mustSettleFirst()) if (!(await rescueBatch())) return;
+  };
+
+  const tidy = async (): Promise<void> => {
+    if (clock.monotonic() < tidyAtMs) return;
+    tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
+    await bounded(() => store.tidy(), TIDY_EVERY_MS);
+    await bounded(() => measureVitals(store));
+  };
+
+  const createRecurring = async (): Promise<void> => {
+    const roles = await recurring.pass();
+    if (roles.size > 0) ports.onJobsReady();
+    // Only a hint: other workers also poll.
+    for (const role of roles) void store.wake(role).catch(() => {});
+  };
+
+  /** The tasks run independently, so that a hung call delays only its own task. */
+  const open = new Map<() => Promise<void>, Promise<void>>();
+  const startUnlessOpen = (task: () => Promise<void>): void => {
+    if (open.has(task)) return;
+    const pass = task().catch((error: unknown) => {
+      if (abandoned.aborted) return;
+      const fields = { event: 'job_rescue_failed', code: codeOf(error), error: textOf(error) };
+      log.warn('a pass over due jobs failed', fields);
+    });
+    open.set(
+      task,
+      pass.finally(() => open.delete(task)),
+    );
+  };
 
   while (!stop.aborted) {
-    const waitMs = Math.min(1_000, pollMs) * (0.8 + random() * 0.4);
-    const wokenAtMs = clock.monotonic() + waitMs;
+    const waitMs = addJitter(Math.min(1_000, pollMs), random());
+    const wakeAtMs = clock.monotonic() + waitMs;
     await sleep(clock, waitMs, stop);
-    if (stop.aborted) return;
-    const blockedMs = clock.monotonic() - wokenAtMs;
-    if (blockedMs > shortestLeaseMs / 3) {
+    if (stop.aborted) break;
+    const blockedMs = clock.monotonic() - wakeAtMs;
+    if (blockedMs > ports.shortestLeaseMs / 3) {
       log.warn('the event loop was blocked: leases could not be renewed', {
         event: 'event_loop_blocked',
         milliseconds: Math.round(blockedMs),
-        kinds: [...new Set(inHand())].join(' '),
+        kinds: [...new Set(ports.runningKinds())].join(' '),
       });
     }
-    try {
-      await pass();
-    } catch (error) {
-      log.warn('a pass over due jobs failed', { event: 'job_rescue_failed', code: codeOf(error) });
-    }
-    const roles = await recurring.pass();
-    if (roles.size > 0) due();
-    for (const role of roles) void wake(role);
+    for (const task of [rescue, tidy, createRecurring]) startUnlessOpen(task);
   }
+  await Promise.all(open.values());
 }

@@ -5,7 +5,7 @@
  */
 import { type Change, type JobRecord, relaunch } from './decide.ts';
 import type { JobError, JobState } from './job.ts';
-import { type Vitals, windowOf } from './health.ts';
+import { FAILING_AFTER, type Vitals, windowOf } from './health.ts';
 import { KEY_RETENTION_MS, MOST_COUNTED } from './job-store.ts';
 import { memoryTable, type Table } from '../outbox/memory-table.ts';
 
@@ -112,11 +112,15 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
   const waits = table.log
     .filter(({ finishedMs, claimedMs }) => claimedMs > 0 && finishedMs > nowMs - windowMs)
     .map(({ claimedMs, readyMs }) => claimedMs - readyMs);
+  const failing = [...table.jobs.values()].filter(
+    (job) => (job.uncountedFailures ?? 0) >= FAILING_AFTER,
+  ).length;
   return {
     backlog: Math.min(MOST_COUNTED, backlog.length),
     longestWaitMs: backlog.reduce((most, { runAtMs }) => Math.max(most, nowMs - runAtMs), 0),
     ...windowOf(samples, waits),
     dead: Math.min(MOST_COUNTED, table.dead.size),
+    ...(failing > 0 && { failing: Math.min(MOST_COUNTED, failing) }),
     snapshot: undefined,
     unseen: [],
   };

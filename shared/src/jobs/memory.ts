@@ -197,11 +197,11 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
           rollback: async () => close(tx),
         };
       }),
-    rescue: (limit) =>
+    rescue: (limit, { judgeLeases = true, onDead } = {}) =>
       network('rescue', async () => {
         const counts = { promoted: 0, rescued: 0, dead: 0, cancelled: 0 };
         const nowMs = clock.now();
-        const mayRescue = nowMs >= startedMs() + AFTER_START_MS;
+        const mayRescue = judgeLeases && nowMs >= startedMs() + AFTER_START_MS;
         let left = limit;
         for (const record of table.jobs.values()) {
           if (left === 0) break;
@@ -213,6 +213,7 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
           if (promoted !== undefined) counts.promoted += 1;
           if (change === undefined) continue;
           const state = apply(table, change, nowMs);
+          if (state === 'dead') onDead?.(jobOf(change.record));
           counts[state === 'dead' ? 'dead' : state === 'cancelled' ? 'cancelled' : 'rescued'] += 1;
         }
         return { ...counts, more: left === 0 };

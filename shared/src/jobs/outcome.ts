@@ -12,7 +12,7 @@ import type { OutgoingMessage } from '../message.ts';
 import { checkOptions, isObject, listOf } from '../options.ts';
 import { isOutcome, type Outcome, outcomeOf } from '../outcome.ts';
 import { type Backoff, backoffMs } from './decide.ts';
-import type { Completion, Job, JobError, NewJob } from './job.ts';
+import type { ClaimedJob, Completion, Job, JobError, NewJob } from './job.ts';
 import type { Ending } from './job-store.ts';
 
 /** What a handler knows of its run, beside the job. */
@@ -60,8 +60,20 @@ export type Ended = Readonly<
   { kind: 'complete'; completion: Completion } | { kind: 'ending'; ending: Ending }
 >;
 
+type FailedJob = Pick<ClaimedJob, 'attempt' | 'uncountedFailures'>;
+
+/** The backoff grows with every failed run, whether or not the run used an attempt. */
+export const retryDelayMs = (job: FailedJob, backoff: Backoff, random: number): number =>
+  backoffMs(job.attempt + (job.uncountedFailures ?? 0), backoff, random);
+
 /** What the outcome makes of the job. `random` is from 0 to 1. */
-export function endOf(outcome: JobOutcome, { attempt }: Job, backoff: Backoff, random: number): Ended {
+export function endOf(
+  outcome: JobOutcome,
+  job: FailedJob,
+  backoff: Backoff,
+  random: number,
+  countRemoteFailures = false,
+): Ended {
   switch (outcome.kind) {
     case 'ack': {
       const [publish, enqueue] = [outcome.publish ?? [], (outcome as CompleteOutcome).enqueue ?? []];
@@ -72,8 +84,8 @@ export function endOf(outcome: JobOutcome, { attempt }: Job, backoff: Backoff, r
       return { kind: 'ending', ending: { kind: 'dead', error: jobError(outcome.error) } };
     case 'retry': {
       const { error, after } = outcome;
-      const counts = countsAsAttempt(error);
-      const delayMs = askedMs(error, after) ?? backoffMs(attempt, backoff, random);
+      const counts = countsAsAttempt(error, countRemoteFailures);
+      const delayMs = askedMs(error, after) ?? retryDelayMs(job, backoff, random);
       return { kind: 'ending', ending: { kind: 'failed', error: jobError(error), delayMs, counts } };
     }
   }
@@ -102,16 +114,20 @@ export async function outcomeOfRun(run: () => Promise<unknown>): Promise<JobOutc
 }
 
 const TEXT_CHARACTERS = 2_000;
+const CODE_CHARACTERS = 100;
 
-/** Short, and without what no database takes as a text. */
+/** Databases reject NUL and half a surrogate pair, which the cut can also produce. */
+const toStorable = (text: string, characters: number): string =>
+  text.replaceAll('\0', '').slice(0, characters).toWellFormed();
+
 export const jobError = (error: unknown): JobError => ({
-  code: codeOf(error).slice(0, 100),
-  text: textOf(error).toWellFormed().replaceAll('\0', '').slice(0, TEXT_CHARACTERS).toWellFormed(),
+  code: toStorable(codeOf(error), CODE_CHARACTERS),
+  text: toStorable(textOf(error), TEXT_CHARACTERS),
 });
 
 /** What a refusal of the database makes of the job: an error that can never go away ends it. */
-export const endOfRefusal = (error: unknown, job: Job, backoff: Backoff, random: number): Ending => {
+export const endOfRefusal = (error: unknown, job: FailedJob, backoff: Backoff, random: number): Ending => {
   if (error instanceof PermanentError) return { kind: 'dead', error: jobError(error) };
-  const delayMs = backoffMs(job.attempt, backoff, random);
+  const delayMs = retryDelayMs(job, backoff, random);
   return { kind: 'failed', error: jobError(error), delayMs, counts: countsAsAttempt(error) };
 };

@@ -1,11 +1,14 @@
 /** What a worker logs of jobs. */
 import { codeOf, textOf } from '../errors.ts';
 import type { Log } from '../log.ts';
-import type { ClaimedJob } from './job.ts';
+import { CRASHED } from './decide.ts';
+import type { ClaimedJob, Job } from './job.ts';
 import type { Ending, Settled } from './job-store.ts';
 import { measureEnd } from './measures.ts';
 
-const fieldsOf = ({ id, role, kind, attempt }: ClaimedJob) => ({ job: id, role, kind, attempt });
+type LoggedJob = Pick<Job, 'id' | 'role' | 'kind' | 'attempt'>;
+
+const fieldsOf = ({ id, role, kind, attempt }: LoggedJob) => ({ job: id, role, kind, attempt });
 
 /** The job was taken over and may have been done twice. */
 export function reportStolen(log: Log, job: ClaimedJob): void {
@@ -34,6 +37,20 @@ export function reportSettled(
   else if (ending.kind === 'failed')
     log.warn('a run has failed', { event: 'job_failed', ...fields, ...error });
   else log.debug?.('a run has ended', { event: 'job_ended', ...fields });
+}
+
+/** This worker judged an expired lease, and the job has no attempts left. */
+export function reportCrashed(log: Log, job?: LoggedJob): void {
+  const reason = { code: CRASHED.code, error: CRASHED.text };
+  log.error('a job is dead', { event: 'job_dead', ...(job && fieldsOf(job)), state: 'dead', ...reason });
+}
+
+export function reportRefused(log: Log, job: ClaimedJob, error: unknown): void {
+  log.error('the store does not take the end of a job', {
+    event: 'job_refused',
+    job: job.id,
+    error: textOf(error),
+  });
 }
 
 export function reportUnanswered(log: Log, error: unknown): void {

@@ -14,11 +14,12 @@ import {
   leaseLost,
   PermanentError,
   storeUnavailable,
+  textOf,
   TransientError,
 } from '../errors.ts';
 import { type Log, withFields } from '../log.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
-import { type Backoff, backoffMs } from './decide.ts';
+import type { Backoff } from './decide.ts';
 import type { ClaimedJob, Completion } from './job.ts';
 import type { Ending, HeldJob, JobStore, JobTransaction, Settled } from './job-store.ts';
 import { traceRun } from './measures.ts';
@@ -30,12 +31,15 @@ import {
   type JobHandler,
   type JobOutcome,
   outcomeOfRun,
+  retryDelayMs,
 } from './outcome.ts';
+import { callLimitMs, callStore } from './store-calls.ts';
 
 export type RunSettings<Tx> = Readonly<{
   leaseMs: number;
   maxRunMs: number;
   backoff: Backoff;
+  countRemoteFailures?: boolean;
   handler: JobHandler<Tx> | undefined;
 }>;
 
@@ -47,7 +51,7 @@ export type RunPorts<Tx> = Readonly<{
 }>;
 
 /** How a run has ended, for the worker. */
-type RunEnd = Readonly<
+export type RunEnd = Readonly<
   /** To be sent to the store. */
   | { kind: 'settle'; ending: Ending }
   /** The store has answered already. `next` are the jobs of the completion. */
@@ -79,6 +83,8 @@ type Abort = 'LEASE_LOST' | 'CANCELLED' | 'STOPPING' | 'RUN_TOO_LONG';
 /** What a handler may still say after its signal was aborted because the process ends. */
 const LAST_WORD_MS = 1_000;
 const COMMIT_PAUSE_MS = 500;
+/** The job is settled after its rollback, so a hung rollback must not use up the time that a stopping worker has left. */
+const MAX_ROLLBACK_MS = 5_000;
 
 const TEXTS: Readonly<Record<Abort, string>> = {
   LEASE_LOST: 'the lease is over: the job may be run elsewhere',
@@ -131,6 +137,8 @@ export function startRun<Tx>(
   watchLease();
   const cancelMaxRun = clock.after(settings.maxRunMs, () => abort('RUN_TOO_LONG'));
 
+  const begin = (): Promise<JobTransaction<Tx>> => beginInTime(ports, held, settings);
+
   const contextWith = (log: Log): JobContext<Tx> => ({
     get signal() {
       return guard.signal;
@@ -146,20 +154,21 @@ export function startRun<Tx>(
       guard.signal.throwIfAborted();
       // The run would neither commit nor roll back a transaction that begins now.
       if (hasAnswered) throw new PermanentError('TRANSACTION_OVER', 'the handler of the job has ended');
-      opened ??= store.begin(held);
+      opened ??= begin();
       return (await opened).tx;
     },
   });
 
   const rollback = async (): Promise<void> => {
     try {
-      await (await opened)?.rollback();
+      if (opened !== undefined)
+        await callStore(clock, MAX_ROLLBACK_MS, async () => (await opened)?.rollback());
     } catch {
-      // It could not be begun.
+      // The transaction never began, or the store is not responding. Either way it is never committed.
     }
   };
 
-  /** Commits with the handler's own writes, if it has any. Those are committed once or not at all, so never again. */
+  /** Commits the completion with the handler's writes. If there are any writes, the commit is never repeated. */
   const commit = async (completion: Completion): Promise<RunEnd> => {
     phase = 'committing';
     for (;;) {
@@ -168,7 +177,10 @@ export function startRun<Tx>(
         return { kind: 'dropped' };
       }
       try {
-        const answer = await (await (opened ?? store.begin(held))).commit(completion);
+        // Leases are not renewed during a commit. Giving up before the lease ends leaves time to settle the job.
+        const answer = await callStore(clock, callLimitMs(leaseMs - elapsedMs(clock, sent)), async () =>
+          (await (opened ?? begin())).commit(completion),
+        );
         if (answer.kind !== 'refused') return { kind: 'settled', answer, next: completion.enqueue };
         return { kind: 'settle', ending: endOfRefusal(answer.error, job, backoff, random()) };
       } catch (error) {
@@ -176,11 +188,13 @@ export function startRun<Tx>(
         jobLog.warn('the completion of a job was not confirmed', {
           event: 'job_commit_unknown',
           code: codeOf(error),
+          error: textOf(error),
         });
-        if (opened !== undefined || !isUnknown) {
-          // If it was committed after all, the store answers this with `already`.
+        const hasTimeLeft = elapsedMs(clock, sent) + COMMIT_PAUSE_MS < (leaseMs * 2) / 3;
+        if (opened !== undefined || !isUnknown || !hasTimeLeft) {
+          // If the commit was applied after all, the store responds to this settlement with `already`.
           await rollback();
-          const delayMs = backoffMs(job.attempt, backoff, random());
+          const delayMs = retryDelayMs(job, backoff, random());
           const cause = isUnknown ? storeUnavailable('the outcome of the commit is unknown', error) : error;
           return {
             kind: 'settle',
@@ -194,7 +208,7 @@ export function startRun<Tx>(
 
   const finish = async (outcome: JobOutcome): Promise<RunEnd> => {
     hasAnswered = true;
-    const end = endOf(outcome, job, backoff, random());
+    const end = endOf(outcome, job, backoff, random(), settings.countRemoteFailures);
     if (end.kind === 'complete') return commit(traced(end.completion));
     if (end.ending.kind === 'done' && opened !== undefined) return commit({ publish: [], enqueue: [] });
     await rollback();
@@ -216,7 +230,7 @@ export function startRun<Tx>(
       case 'STOPPING':
         return { kind: 'settle', ending: { kind: 'released' } };
       case 'RUN_TOO_LONG': {
-        const delayMs = backoffMs(job.attempt, backoff, random());
+        const delayMs = retryDelayMs(job, backoff, random());
         const error = { code: reason, text: TEXTS[reason] };
         return { kind: 'settle', ending: { kind: 'failed', error, delayMs, counts: true } };
       }
@@ -252,12 +266,29 @@ export function startRun<Tx>(
     isWorking: () => clock.monotonic() < worksUntilMs,
     confirmedMs: () => sent.monotonicMs,
     renewed(moment) {
+      // The response to an overdue renewal can arrive after that of a later one.
+      if (moment.monotonicMs < sent.monotonicMs) return;
       sent = moment;
       guard.moveTo(moment.monotonicMs + leaseMs);
     },
     abort,
     ended: over(),
   };
+}
+
+/** If the transaction begins after the time limit, it is rolled back, so that its connection is not leaked. */
+async function beginInTime<Tx>(
+  { store, clock }: RunPorts<Tx>,
+  held: HeldJob,
+  { leaseMs, maxRunMs }: RunSettings<Tx>,
+): Promise<JobTransaction<Tx>> {
+  const beginning = store.begin(held, { leaseMs, runTimeoutMs: maxRunMs });
+  try {
+    return await callStore(clock, callLimitMs(leaseMs), () => beginning);
+  } catch (error) {
+    void beginning.then((late) => late.rollback()).catch(() => {});
+    throw error;
+  }
 }
 
 /** Below the 1,040,000 bytes of a row of an outbox, so that a trace never makes a message too large. */

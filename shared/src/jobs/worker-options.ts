@@ -36,6 +36,11 @@ export type RoleOptions<Tx = unknown> = Readonly<{
   runTimeout: Duration;
   /** Pauses after failures in a row (default `10s` to `10m`). */
   retry?: RetryPauses;
+  /**
+   * Whether a failure of a service that the handler calls uses an attempt: HTTP 401, 403, 502 and 503, their gRPC
+   * equivalents, and network errors (default false). Set it if the service may never recover, such as a customer's webhook.
+   */
+  countRemoteFailures?: boolean;
   /** How many of its jobs run at a time and start in a period, over all workers (default: no limits). */
   limits?: RoleLimits;
   /** One handler for each kind. A job of another kind waits (`HANDLER_MISSING`), without losing an attempt. */
@@ -146,17 +151,19 @@ function roleSettings<Tx>(role: string, given: RoleOptions<Tx>) {
       lease: durationFrom('1s'),
       runTimeout: required(durationFrom('1ms')),
       retry: objectOf(RETRY_SHAPE),
+      countRemoteFailures: flag,
       limits: roleLimits,
       handle: required(isObject),
     },
     path,
   );
-  const { lease = '30s', runTimeout, retry, limits, handle } = given;
+  const { lease = '30s', runTimeout, retry, countRemoteFailures = false, limits, handle } = given;
   for (const [kind, handler] of Object.entries(handle)) callable(`${path}.handle.${kind}`, handler);
   return {
     leaseMs: toMilliseconds(lease, `${path}.lease`),
     maxRunMs: toMilliseconds(runTimeout, `${path}.runTimeout`),
     backoff: retryPauses(retry, '10s', '10m', path),
+    countRemoteFailures,
     limits: limits && limitsOf(limits),
     handle,
   };

@@ -1,0 +1,139 @@
+/**
+ * Paces a worker's requests to the store: one at a time, with backoff after a failure.
+ *
+ * A request that is overdue stays open, because its response is still useful, but it no longer holds up the next request.
+ * One hung call therefore costs no other job its lease.
+ */
+import { pauseAfter } from '../async/backoff.ts';
+import { type Clock, elapsedMs, type Moment, momentOf } from '../clock.ts';
+import type { Log } from '../log.ts';
+import type { OutageTracker } from './outage.ts';
+import { reportUnanswered } from './report.ts';
+import { callLimitMs, callStore } from './store-calls.ts';
+
+type LinkState = Readonly<
+  | { name: 'ready' }
+  /** The newest request is open and not yet overdue. */
+  | { name: 'waiting' }
+  | { name: 'backingOff'; untilMs: number }
+>;
+
+export type LinkPorts = Readonly<{
+  clock: Clock;
+  log: Log;
+  random: () => number;
+  outages: OutageTracker;
+  shortestLeaseMs: number;
+  /** Aborted when the worker has stopped. */
+  abandoned: AbortSignal;
+  /** Called when `readyAtMs` may have changed. */
+  wakeLoop(): void;
+}>;
+
+export type StoreRequest<Response> = Readonly<{
+  call(): Promise<Response>;
+  onResponse(response: Response, sent: Moment): void;
+  /** A response to this request does not show that the failed request would succeed, so the backoff keeps growing. */
+  keepsBackoff?: boolean;
+  /** The outcome of the call is unknown. */
+  onFailure?(sent: Moment): void;
+}>;
+
+/** Keeps a silent store from filling the connection pool. */
+const MAX_OPEN_REQUESTS = 3;
+const MAX_OVERDUE_MS = 5_000;
+const MIN_BACKOFF_MS = 200;
+const MAX_BACKOFF_MS = 5_000;
+
+/** 20% more or less, so that processes that started together drift apart. */
+export const addJitter = (milliseconds: number, random: number): number =>
+  milliseconds * (0.8 + random * 0.4);
+
+/** All times are on the monotonic clock. */
+export class StoreLink {
+  readonly #ports: LinkPorts;
+  #state: LinkState = { name: 'ready' };
+  #openRequests = 0;
+  #consecutiveFailures = 0;
+  #lastUnansweredMs = -Infinity;
+
+  constructor(ports: LinkPorts) {
+    this.#ports = ports;
+  }
+
+  /** When the next request may be sent. Infinity: not before an open request ends or becomes overdue. */
+  readyAtMs(): number {
+    if (this.isWaiting() || this.#openRequests >= MAX_OPEN_REQUESTS) return Infinity;
+    return this.#state.name === 'backingOff' ? this.#state.untilMs : -Infinity;
+  }
+
+  isWaiting(): boolean {
+    return this.#state.name === 'waiting';
+  }
+
+  hasOpenRequests(): boolean {
+    return this.#openRequests > 0;
+  }
+
+  isFailing(): boolean {
+    return this.#consecutiveFailures > 0;
+  }
+
+  /** Whether the store failed a request that was sent at or after `sinceMs`, while this process was responsive. */
+  hasFailedSince(sinceMs: number): boolean {
+    return this.#lastUnansweredMs >= sinceMs;
+  }
+
+  resetBackoff(): void {
+    this.#consecutiveFailures = 0;
+    if (this.#state.name === 'backingOff') this.#state = { name: 'ready' };
+  }
+
+  /** Never rejects. */
+  async send<Response>(request: StoreRequest<Response>): Promise<void> {
+    const { clock, log, outages, shortestLeaseMs, abandoned } = this.#ports;
+    const sent = momentOf(clock);
+    const waiting: LinkState = { name: 'waiting' };
+    const leaveWaiting = (next: LinkState): void => {
+      if (this.#state === waiting) this.#state = next;
+      this.#ports.wakeLoop();
+    };
+    this.#state = waiting;
+    this.#openRequests += 1;
+    const cancelOverdue = clock.after(Math.min(shortestLeaseMs / 6, MAX_OVERDUE_MS), () => {
+      this.#recordUnanswered(sent);
+      leaveWaiting({ name: 'ready' });
+    });
+    try {
+      const response = await callStore(clock, callLimitMs(shortestLeaseMs), () => request.call(), abandoned);
+      if (request.keepsBackoff !== true) this.#consecutiveFailures = 0;
+      outages.recordResponse();
+      request.onResponse(response, sent);
+      leaveWaiting({ name: 'ready' });
+    } catch (error) {
+      if (abandoned.aborted) return;
+      reportUnanswered(log, error);
+      this.#consecutiveFailures += 1;
+      this.#recordUnanswered(sent);
+      request.onFailure?.(sent);
+      leaveWaiting({ name: 'backingOff', untilMs: clock.monotonic() + this.#backoffMs() });
+    } finally {
+      cancelOverdue();
+      this.#openRequests -= 1;
+    }
+  }
+
+  #recordUnanswered(sent: Moment): void {
+    const { clock, outages, shortestLeaseMs } = this.#ports;
+    outages.recordFailure(sent.monotonicMs);
+    // The overdue timer fires well before this, unless the process was stalled. A stall may be the fault of a job.
+    if (elapsedMs(clock, sent) < shortestLeaseMs / 3)
+      this.#lastUnansweredMs = Math.max(this.#lastUnansweredMs, sent.monotonicMs);
+  }
+
+  #backoffMs(): number {
+    const maxMs = Math.min(MAX_BACKOFF_MS, this.#ports.shortestLeaseMs / 3);
+    const pauseMs = pauseAfter(this.#consecutiveFailures, { minMs: MIN_BACKOFF_MS, maxMs });
+    return addJitter(pauseMs, this.#ports.random());
+  }
+}
