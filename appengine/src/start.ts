@@ -13,6 +13,7 @@ import { bytesInFlight, payloadsThatFit } from 'pubsub-guarantees/receive';
 import { lazyLedger } from 'pubsub-guarantees/schedules';
 import { severalQueues } from 'pubsub-guarantees/tasks';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
+import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { authentication } from './auth.ts';
 import type { Config } from './config.ts';
@@ -111,7 +112,8 @@ function lazyFirestore({ project, firestore }: Config): Readonly<{
   return {
     client() {
       made ??= import('@google-cloud/firestore').then(
-        ({ Firestore }) => new Firestore({ projectId: project, databaseId: firestore.database }),
+        ({ Firestore }) =>
+          new Firestore({ projectId: project, databaseId: firestore.database, ...GRPC_KEEPALIVE }),
       );
       return made;
     },

@@ -10,6 +10,7 @@ import type { CounterStart, StreamAdmin, StreamStore, WakeTasks } from 'pubsub-g
 import { lazyPayloads, type PayloadStore } from 'pubsub-guarantees/payload';
 import { lazyLedger, type Ledger } from 'pubsub-guarantees/schedules';
 import type { TaskQueue } from 'pubsub-guarantees/tasks';
+import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { claimStore } from './claim-clients.ts';
 import type { Config } from './config.ts';
@@ -89,7 +90,12 @@ function lazyFirestore(config: Config): LazyFirestore {
   let made: Promise<Firestore> | undefined;
   return () => {
     made ??= import('@google-cloud/firestore').then(
-      ({ Firestore }) => new Firestore({ projectId: config.project, databaseId: config.firestore.database }),
+      ({ Firestore }) =>
+        new Firestore({
+          projectId: config.project,
+          databaseId: config.firestore.database,
+          ...GRPC_KEEPALIVE,
+        }),
     );
     return made;
   };

@@ -3,12 +3,14 @@
  * the outbox, for erasing, and for upgrading stored data. Errors
  * are one line on standard error.
  */
+import { inTime } from './async/time-limit.ts';
 import { type CommandLine, HELP, readCommandLine } from './cli/command-line.ts';
 import { isMongodb } from './cli/database-options.ts';
 import { runOutbox } from './cli/run-outbox.ts';
 import { runStreams } from './cli/run-streams.ts';
 import { readUpgradeLine, UPGRADE_HELP } from './cli/upgrade-command.ts';
 import { CommandLineError, outputOf, type Printed, shown } from './cli/usage.ts';
+import { systemClock } from './clock.ts';
 import { codeOf, textOf } from './errors.ts';
 
 function print(printed: Printed, isJson: boolean): void {
@@ -75,7 +77,8 @@ async function answer(line: CommandLine): Promise<Printed> {
 /** What failed is not closed: a client that is closed while it still tries throws where nothing catches it. */
 async function closing(close: () => Promise<void>, work: () => Promise<Printed>): Promise<Printed> {
   const printed = await work();
-  await close();
+  // A client waits for its open calls when it closes. A silent server must not hold back the result.
+  await inTime(systemClock(), 10_000, new AbortController().signal, close());
   return printed;
 }
 
@@ -92,6 +95,8 @@ try {
     const line = readCommandLine(args, process.env);
     if (line === 'help') console.log(HELP);
     else print(await answer(line), line.json);
+    // The timer fires only if a client that did not close keeps the process alive.
+    process.stdout.write('', () => setTimeout(() => process.exit(), 1_000).unref());
   }
 } catch (error) {
   const text = shown(textOf(error).split('\n')[0] ?? '');

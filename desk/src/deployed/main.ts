@@ -18,7 +18,11 @@ try {
   const server = serve({ fetch, port: config.port, overrideGlobalObjects: false }, ({ port }) =>
     log.info('listening', { port, mode: config.mode }),
   );
-  process.once('SIGTERM', () => server.close(() => process.exit(0)));
+  process.once('SIGTERM', () => {
+    server.close(() => process.exit(0));
+    // Cloud Run kills the process 10 s after SIGTERM.
+    setTimeout(() => process.exit(1), 9_000).unref();
+  });
 } catch (error) {
   if (!(error instanceof ConfigError)) throw error;
   console.error(`cannot start: ${error.message}`);

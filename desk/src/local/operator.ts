@@ -39,7 +39,9 @@ export function localOperator(ports: DeskPorts): Hono {
 
 async function open(ports: DeskPorts): Promise<Desk> {
   const environment = ports.environment();
-  const described = await fetch(`${environment['LOCAL_STACK_CONTROL']}/guarantees.json`);
+  const described = await fetch(`${environment['LOCAL_STACK_CONTROL']}/guarantees.json`, {
+    signal: AbortSignal.timeout(30_000),
+  });
   const { openDesk } = await import('pubsub-guarantees/desk/firestore');
   const desk = openDesk(parseDescription(await described.text()), {
     environment,

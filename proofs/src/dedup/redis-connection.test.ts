@@ -1,7 +1,5 @@
 /** The connection of the functions and Desk against real servers: silent sockets, and a three-node cluster. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, before, suite, type TestContext, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
@@ -13,36 +11,11 @@ import { connectRedis } from '../../../shared/src/dedup/redis-connection.ts';
 import { evictionWarning, redisClaims } from '../../../shared/src/dedup/redis.ts';
 import type { DescribedFunction } from '../../../shared/src/desk/core/description.ts';
 import { openRedis } from '../../../shared/src/desk/diagnosis/redis-claims.ts';
+import { startSilenceableProxy } from '../servers/silenceable-proxy.ts';
 import { type RunningCluster, startRedisCluster } from './redis-cluster.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
 const skip = !hasRedisServer() && 'no redis-server on the PATH';
-
-/** A proxy whose open connections can go silent: they drop all bytes and never close. */
-async function startProxy(t: TestContext, port: number) {
-  const pairs: (readonly [Socket, Socket])[] = [];
-  let isAcceptingSilently = false;
-  const server = createServer({ allowHalfOpen: true }, (client) => {
-    const upstream = connect(port, '127.0.0.1');
-    pairs.push([client.on('error', () => {}), upstream.on('error', () => {})]);
-    if (!isAcceptingSilently) client.pipe(upstream).pipe(client);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => {
-    server.close();
-    for (const socket of pairs.flat()) socket.destroy();
-  });
-  return {
-    port: (server.address() as AddressInfo).port,
-    connections: () => pairs.length,
-    silence() {
-      isAcceptingSilently = true;
-      for (const socket of pairs.flat()) socket.unpipe();
-    },
-    /** Only new connections work again. */
-    recover: () => void (isAcceptingSilently = false),
-  };
-}
 
 function connectQuickly(t: TestContext, port: number): ClaimStore {
   const options = { callTimeout: '500ms', socketTimeout: '500ms', onError: () => {} } as const;
@@ -61,7 +34,7 @@ suite('a silent connection', { skip }, () => {
   test('is replaced, also if the next one is silent from its handshake on', async (t) => {
     const server = await startRedis();
     t.after(server.close);
-    const proxy = await startProxy(t, server.port);
+    const proxy = await startSilenceableProxy(t, server.port);
     const store = connectQuickly(t, proxy.port);
     await until(() => canClaim(store), 'the first claims succeed');
     const opened = proxy.connections();
@@ -75,7 +48,7 @@ suite('a silent connection', { skip }, () => {
   test('of the caller’s own client gives an error that names socketTimeout', async (t) => {
     const server = await startRedis();
     t.after(server.close);
-    const proxy = await startProxy(t, server.port);
+    const proxy = await startSilenceableProxy(t, server.port);
     const redis = new Redis(proxy.port, '127.0.0.1', { disconnectTimeout: 0 }).on('error', () => {});
     t.after(() => redis.disconnect());
     await redis.ping();
@@ -138,7 +111,7 @@ suite('a URL that names one node of a three-node cluster', { skip }, () => {
 
   test('a silent connection to one node is replaced', async (t) => {
     const [seedPort = 0, , port = 0] = cluster.ports;
-    const proxy = await startProxy(t, port);
+    const proxy = await startSilenceableProxy(t, port);
     await nodes[2]?.config('SET', 'cluster-announce-port', String(proxy.port));
     const isAnnounced = async (node: Redis) =>
       String(await node.cluster('NODES')).includes(`:${proxy.port}@`);

@@ -1,7 +1,9 @@
 /** `pubsub-guarantees/desk/firestore`: the ports of the desk over Google's clients. No client connects before its first call. */
 import { Firestore } from '@google-cloud/firestore';
+import { inTime, unlessAborted } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../clock.ts';
 import { emulators, type Environment, firestoreNames, optional } from '../environment.ts';
+import { GRPC_KEEPALIVE } from '../grpc-keepalive.ts';
 import { consoleLog, type Log } from '../log.ts';
 import * as is from '../options.ts';
 import { firestoreCounterStart, firestoreStreams } from '../order/firestore.ts';
@@ -50,7 +52,8 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   const databases = new Map<string, Firestore>();
   const firestoreOf = (databaseId: string): Firestore => {
     const client =
-      databases.get(databaseId) ?? new Firestore({ projectId, databaseId, ...localTo(hosts.firestore) });
+      databases.get(databaseId) ??
+      new Firestore({ projectId, databaseId, ...GRPC_KEEPALIVE, ...localTo(hosts.firestore) });
     databases.set(databaseId, client);
     return client;
   };
@@ -61,7 +64,9 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   const claims = claimReaders(environment, clock);
   // The client of Pub/Sub has the caller's credentials, with the scope that every API of Google Cloud takes.
   const send: Send = async (url, request) => {
-    const headers = new Headers(await pubsub.auth.getRequestHeaders(url));
+    const headers = new Headers(
+      await unlessAborted(request.signal, () => pubsub.auth.getRequestHeaders(url)),
+    );
     if (request.body !== undefined) headers.set('content-type', 'application/json');
     return fetch(url, { ...request, headers });
   };
@@ -85,11 +90,17 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
     // A seek may take a minute to take effect: https://cloud.google.com/pubsub/docs/replay-overview#eventual_consistency
     retained: pubsubRetained(pubsub, clock, hosts.pubsub === undefined ? 60_000 : 500),
     async close() {
-      await Promise.all([publisher.close(), claims.close(), database.close()]);
-      await Promise.all([pubsub.close(), ...[...databases.values()].map((client) => client.terminate())]);
+      const closeAll = async (): Promise<void> => {
+        await Promise.all([publisher.close(), claims.close(), database.close()]);
+        await Promise.all([pubsub.close(), ...[...databases.values()].map((client) => client.terminate())]);
+      };
+      await inTime(clock, CLOSE_MS, new AbortController().signal, closeAll());
     },
   };
 }
+
+/** Google's clients wait for their open calls when they close, for minutes if the server is silent. */
+const CLOSE_MS = 10_000;
 
 /** A client of an emulator that is not told its universe asks a metadata server, which a laptop does not have. */
 const NO_METADATA = { clientOptions: { universeDomain: 'googleapis.com' } };

@@ -10,6 +10,7 @@ import { credentials } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../clock.ts';
 import { type Duration, toMilliseconds } from '../duration.ts';
 import { refused } from '../errors.ts';
+import { GRPC_KEEPALIVE } from '../grpc-keepalive.ts';
 import { guardedStart } from '../google-client.ts';
 import { retryMomentary } from '../async/backoff.ts';
 import { isAlreadyThere, isMomentary, translate } from './cloud-tasks-errors.ts';
@@ -150,7 +151,7 @@ export function cloudTasksClient(
     emulatorHost: address,
   });
   const { emulatorHost, ...project } = options;
-  if (emulatorHost === undefined) return new CloudTasksClient(project);
+  if (emulatorHost === undefined) return new CloudTasksClient({ ...project, ...GRPC_KEEPALIVE });
   const { host, port } = hostAndPort('emulatorHost', emulatorHost);
   const client = new CloudTasksClient({
     ...project,
