@@ -300,7 +300,7 @@ export function republish(
       report(said, log);
       return said;
     });
-    return answer(outcome);
+    return answer(outcome, stop.aborted);
   };
 }
 

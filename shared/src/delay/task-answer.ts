@@ -16,9 +16,6 @@ import type { Outcome } from '../outcome.ts';
  */
 export type TaskAnswer = Readonly<{ status: 200 | 204 | 403 | 409 | 503 }>;
 
-/** Error codes that concern the instance and not the task. */
-const INSTANCE_UNAVAILABLE: ReadonlySet<string> = new Set(['MEMORY_FULL', 'STOPPING', 'PUBLISH_STOPPED']);
-
 /** The code of a task for a topic that is not on the list. */
 export const NOT_ALLOWED = 'TOPIC_NOT_ALLOWED';
 
@@ -40,10 +37,10 @@ export function report(outcome: Outcome, log: Log): void {
   else log.warn('to be tried again', fields);
 }
 
-export function answer(outcome: Outcome): TaskAnswer {
+export function answer(outcome: Outcome, isStopping: boolean): TaskAnswer {
   if (outcome.kind === 'ack') return { status: 204 };
   if (outcome.kind === 'deadLetter' && outcome.published === true) return { status: 200 };
   const code = codeOf(outcome.error);
   if (code === NOT_ALLOWED) return { status: 403 };
-  return { status: INSTANCE_UNAVAILABLE.has(code) ? 503 : 409 };
+  return { status: isStopping || code === 'MEMORY_FULL' ? 503 : 409 };
 }
