@@ -50,8 +50,32 @@ async function changed<Result>(file: string, edits: Variables, work: () => Promi
 }
 
 describe('with Terraform:', { skip: there === undefined }, () => {
-  before(async () => apply(there!, 'complete', APPLIED));
+  let applyOutput: string;
+  before(async () => {
+    applyOutput = await apply(there!, 'complete', APPLIED);
+  });
   after(async () => there?.close());
+
+  test('no build starts before its grants have had two minutes to take effect', () => {
+    const lines = applyOutput.split('\n');
+    const lineOf = (pattern: RegExp): number => lines.findIndex((line) => pattern.test(line));
+    for (const [module, grant, build] of [
+      ['project', 'google_project_iam_member.build', 'google_cloudfunctions2_function'],
+      [
+        'republisher',
+        'google_storage_bucket_iam_member.staging_default',
+        'google_app_engine_standard_app_version',
+      ],
+    ]) {
+      const granted = lineOf(new RegExp(`^module.${module}.${grant}.*Creation complete`));
+      const waited = lineOf(new RegExp(`^module.${module}.terraform_data.build_grants.*"sleep 120"`));
+      const built = lineOf(new RegExp(`${build}.*Creating`));
+      assert.ok(
+        granted >= 0 && granted < waited && waited < built,
+        `${module}: ${granted}, ${waited}, ${built}`,
+      );
+    }
+  });
 
   test('what was applied is planned again without a change', async () => {
     assert.match(outputOf(await runPlan(there!, 'complete', APPLIED, AS_STORED)), /^No changes\./m);

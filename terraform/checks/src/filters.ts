@@ -28,7 +28,7 @@ export function checkMetricFilter(filter: string, aligner: string): readonly str
 
 /** A line for a query in PromQL that asks for another metric than the gauges of jobs. */
 export function checkQuery(query: string): readonly string[] {
-  const gauge = /\((?:\w+:)?pubsub_guarantees_jobs_(\w+)[)[]/.exec(query)?.[1];
+  const gauge = /\((?:\w+:)?pubsub_guarantees_jobs_(\w+)[)[{]/.exec(query)?.[1];
   return gauge !== undefined && JOB_GAUGES.includes(gauge)
     ? []
     : [`there is no metric of jobs in it: ${query}`];

@@ -222,7 +222,10 @@ const alertsOf = async (
 
 const EVERYWHERE = ['app', 'blocked', 'gaps', 'memory', 'refused', 'republisher_memory', 'sweep_failures'];
 test('those of the outbox and of sagas are there only where a sweep relays one, and an orchestrator is', async () => {
-  assert.deepEqual([...filters.keys()].toSorted(), [...EVERYWHERE, 'outbox', 'parked', 'stored'].toSorted());
+  assert.deepEqual(
+    [...filters.keys()].toSorted(),
+    [...EVERYWHERE, 'dead_jobs', 'outbox', 'parked', 'stored'].toSorted(),
+  );
   const without = filtersOf((await readPlan('complete')).resources);
   assert.deepEqual([...without.keys()].toSorted(), EVERYWHERE);
 });
@@ -259,6 +262,13 @@ test('a sweep that fails, or cannot be called, raises an alert; one that runs, a
     assert.deepEqual(passing(line(job, 'INFO')), []);
   }
   assert.deepEqual(passing(line('nightly', 'ERROR')), []);
+});
+
+test('a dead job raises an alert, wherever its worker runs', async () => {
+  const filter = filtersOf((await readPlan('redis')).resources).get('dead_jobs')!;
+  const line = (event: string): Json => ({ resource: { type: 'k8s_container' }, jsonPayload: { event } });
+  assert.ok(passesLogFilter(filter, line('job_dead')));
+  assert.ok(!passesLogFilter(filter, line('receiver_started')));
 });
 
 test('a change of the App Engine application raises an alert', () => {

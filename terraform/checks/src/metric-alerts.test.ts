@@ -55,7 +55,7 @@ const job = (points: Series['points'], severity = 'INFO'): Series => ({
   points,
 });
 
-for (const code of ['503', '500', '403', '404', '429', 'unavailable', 'DEADLINE_EXCEEDED']) {
+for (const code of ['unavailable', 'aborted', 'permission_denied', 'not_found', 'deadline_exceeded']) {
   test(`a republisher that answers ${code} for five minutes raises an alert, and for two it raises none`, () => {
     const fails = (count: number): Series => queue('task_attempt_count', minutes(count, 2), code);
     assert.deepEqual(opened(fails(5)), ['attempts[delay-a]']);
@@ -64,9 +64,8 @@ for (const code of ['503', '500', '403', '404', '429', 'unavailable', 'DEADLINE_
   });
 }
 
-test('a republisher that answers well opens no alert, however Cloud Tasks writes that', () => {
-  for (const code of ['200', '204', 'ok', 'OK'])
-    assert.deepEqual(opened(queue('task_attempt_count', minutes(9, 500), code)), []);
+test('a republisher that answers well opens no alert', () => {
+  assert.deepEqual(opened(queue('task_attempt_count', minutes(9, 500), 'ok')), []);
 });
 
 test('a queue that grows beyond what is expected, and one that is late, raise an alert', () => {

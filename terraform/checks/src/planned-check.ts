@@ -133,16 +133,12 @@ const CHECKS: Readonly<Record<string, readonly Check[]>> = {
   google_service_account_iam_member: [agent],
   google_project_iam_member: [
     ({ values }, all) => {
-      const wide = ['roles/artifactregistry.writer', 'roles/storage.objectViewer'];
-      if (wide.includes(text(values['role']))) {
+      if (values['role'] === 'roles/storage.objectViewer') {
         const of = text(at(values, 'condition', 'expression'));
         const isNamed = of
           .split(' || ')
-          .every((part) => /^resource\.(name\.(starts|ends)With\("[^"]+"\)|type != "[^"]+")$/.test(part));
-        return unless(
-          isNamed && of.includes('resource.name.'),
-          `${text(values['role'])} is for all of the project`,
-        );
+          .every((part) => /^resource\.name\.startsWith\("[^"]+"\)$/.test(part));
+        return unless(isNamed, `${text(values['role'])} is for all of the project`);
       }
       if (!text(values['role']).startsWith('roles/datastore.')) return [];
       const databases = all

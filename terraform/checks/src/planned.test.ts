@@ -274,8 +274,8 @@ const PLANTED: Readonly<Record<string, Planted>> = {
   'an alert on a metric that jobs have not': {
     plan: 'redis',
     type: ALERT,
-    from: 'jobs_backlog_mean)',
-    to: 'jobs_backlog_median)',
+    from: 'jobs_backlog_mean{',
+    to: 'jobs_backlog_median{',
     finds: /there is no metric of jobs in it: max\(/,
   },
   'a dashboard of a metric that is not there': {

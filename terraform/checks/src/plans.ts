@@ -135,10 +135,10 @@ export async function showPlan(...given: Parameters<typeof runPlan>): Promise<st
 }
 
 /** Plans and applies; later plans of the example begin from that state. */
-export async function apply(...given: Parameters<typeof runPlan>): Promise<void> {
+export async function apply(...given: Parameters<typeof runPlan>): Promise<string> {
   const [{ run }, name] = given;
   outputOf(await runPlan(...given));
-  outputOf(await run(folderOf(name), 'apply', '-no-color', '-input=false', 'plan.out'));
+  return outputOf(await run(folderOf(name), 'apply', '-no-color', '-input=false', 'plan.out'));
 }
 
 /** Rejects with Terraform's own words where it does not plan. */

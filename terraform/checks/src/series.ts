@@ -45,11 +45,16 @@ const promqlName = (metric: string): string => metric.replace('/', ':').replaceA
 
 /** Whether a query in PromQL has answered something in each of the last `minutes`. */
 function holds(query: string, minutes: number, series: readonly Series[]): boolean {
-  const [, largest, limit] = /^max\(([\w:]+)\) > ([\d.]+)$/.exec(query) ?? [];
-  const [, silent, window] = /^absent_over_time\(([\w:]+)\[(\d+)m\]\)$/.exec(query) ?? [];
+  const [selector = '', resourceType] = /\{monitored_resource="(\w+)"\}/.exec(query) ?? [];
+  const bare = query.replace(selector, '');
+  const [, largest, limit] = /^max\(([\w:]+)\) > ([\d.]+)$/.exec(bare) ?? [];
+  const [, silent, window] = /^absent_over_time\(([\w:]+)\[(\d+)m\]\)$/.exec(bare) ?? [];
   const name = largest ?? silent;
   if (name === undefined) throw new Error(`a query that is not understood here: ${query}`);
-  const own = series.filter(({ metric }) => promqlName(metric) === name);
+  // Cloud Monitoring returns no series of a user-defined metric unless the query names its resource type.
+  const own = series.filter(
+    ({ metric, resource }) => promqlName(metric) === name && resource === resourceType,
+  );
   const length = Math.max(0, ...series.map(({ points }) => points.length));
   /** What all of them say in one minute, of so many minutes ago. */
   const saidAt = (ago: number): readonly number[] =>

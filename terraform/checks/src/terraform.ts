@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process';
 import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { loadSchema } from './schema.ts';
@@ -37,12 +37,15 @@ export async function terraform(
   await copySources(folder);
   await mkdir(join(root, 'build'));
   for (const name of ['functions', 'republisher']) await writeFile(join(root, 'build', `${name}.zip`), '');
+  // The modules wait for grants with `sleep`. This one returns at once, and Terraform's output shows the call.
+  await mkdir(join(root, 'bin'));
+  await writeFile(join(root, 'bin/sleep'), '#!/bin/sh\n', { mode: 0o755 });
   const mirror = process.env['TERRAFORM_PLUGINS'];
   const installation = `provider_installation {\n  filesystem_mirror {\n    path = ${JSON.stringify(mirror)}\n  }\n}\n`;
   await writeFile(join(root, 'terraformrc'), outputs === 'real' && mirror ? installation : '');
   const standIn = outputs === 'real' ? undefined : await startStandIn(loadSchema(), outputs);
   const environment = {
-    PATH: process.env['PATH'],
+    PATH: `${join(root, 'bin')}${delimiter}${process.env['PATH'] ?? ''}`,
     HOME: root,
     TF_CLI_CONFIG_FILE: join(root, 'terraformrc'),
     CHECKPOINT_DISABLE: '1',

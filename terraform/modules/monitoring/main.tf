@@ -21,27 +21,29 @@ locals {
   # https://cloud.google.com/monitoring/promql/promql-mapping
   job_domain = try(var.jobs.metric_domain, "")
   job_metric = "${replace(local.job_domain, "/[^A-Za-z0-9]/", "_")}${local.job_domain == "" ? "" : ":"}pubsub_guarantees_jobs_"
+  # A query on a user-defined metric must name its resource type. Managed Service for Prometheus has only one.
+  job_selector = local.job_domain == "" ? "" : "{monitored_resource=\"${try(var.jobs.monitored_resource, "")}\"}"
 
   # Each worker says the same of one database, so the largest is as good as any.
   job_alerts = {
     backlog = {
       title     = "backlog of jobs"
       condition = "On the average of an hour more than ${try(var.jobs.backlog, 0)} jobs waited"
-      query     = "max(${local.job_metric}backlog_mean) > ${try(var.jobs.backlog, 0)}"
+      query     = "max(${local.job_metric}backlog_mean${local.job_selector}) > ${try(var.jobs.backlog, 0)}"
       severity  = "ERROR"
       content   = "More jobs are enqueued than are worked, for an hour now. `npx pubsub-guarantees jobs health`, then `jobs list --state ready` says of which role. More workers of that role, or less work. See \"Jobs that wait\" in docs/operations.md."
     }
     pick_up = {
       title     = "pick-up of jobs"
       condition = "Of an hour's jobs more than 5 % waited longer than ${try(var.jobs.pick_up_seconds, 0)} s for their start"
-      query     = "max(${local.job_metric}pick_up_percentile) > ${try(var.jobs.pick_up_seconds, 0)}"
+      query     = "max(${local.job_metric}pick_up_percentile${local.job_selector}) > ${try(var.jobs.pick_up_seconds, 0)}"
       severity  = "WARNING"
       content   = "Jobs wait for a worker. Where the backlog is small, the workers have too few places for jobs that run long, or claims are slow: `npx pubsub-guarantees jobs health` names a snapshot that holds back vacuum. See \"Jobs that wait\" in docs/operations.md."
     }
     absent = {
       title     = "workers of jobs"
       condition = "No worker of jobs has said anything for 15 minutes"
-      query     = "absent_over_time(${local.job_metric}backlog[15m])"
+      query     = "absent_over_time(${local.job_metric}backlog${local.job_selector}[15m])"
       severity  = "ERROR"
       content   = "No worker runs, or none exports its metrics: jobs wait, and the two other alerts on jobs are silent. Nothing is lost. See \"Jobs that wait\" in docs/operations.md."
     }
@@ -229,8 +231,8 @@ resource "google_monitoring_alert_policy" "lateness" {
 }
 
 # A republisher that is dead, or that refuses everything: source messages are acknowledged already, an answer of 5xx is
-# no line of the log, and the delays above do not count what is tried again. How Cloud Tasks writes an answer of 2xx is
-# documented nowhere: as a number, or as ok.
+# no line of the log, and the delays above do not count what is tried again. The label response_code holds canonical
+# code names, not HTTP statuses.
 resource "google_monitoring_alert_policy" "attempts" {
   for_each = local.queues
 
@@ -245,7 +247,7 @@ resource "google_monitoring_alert_policy" "attempts" {
     display_name = "Calls of the queue have failed in each of five minutes"
 
     condition_threshold {
-      filter          = "resource.type = \"cloud_tasks_queue\" AND resource.labels.queue_id = \"${each.value.name}\" AND resource.labels.location = \"${each.value.location}\" AND metric.type = \"cloudtasks.googleapis.com/queue/task_attempt_count\" AND metric.labels.response_code != monitoring.regex.full_match(\"2[0-9][0-9]|ok|OK\")"
+      filter          = "resource.type = \"cloud_tasks_queue\" AND resource.labels.queue_id = \"${each.value.name}\" AND resource.labels.location = \"${each.value.location}\" AND metric.type = \"cloudtasks.googleapis.com/queue/task_attempt_count\" AND metric.labels.response_code != \"ok\""
       comparison      = "COMPARISON_GT"
       threshold_value = 0
       duration        = "300s"
@@ -259,7 +261,7 @@ resource "google_monitoring_alert_policy" "attempts" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The republisher does not take what the queue ${each.value.name} sends: delayed messages are late, and none is lost while its task is in the queue. Look at the codes in the dashboard and at the republisher's log. 403: its topics or its caller. 404: the service is not there. 429 or 503: its memory, or Pub/Sub. Others: it is down, or its App Engine application is disabled. See \"A republisher that does not answer\" in docs/operations.md."
+    content   = "The republisher does not take what the queue ${each.value.name} sends: delayed messages are late, and none is lost while its task is in the queue. Check the response codes in the dashboard, and the republisher's log. permission_denied: the topic or the caller is not allowed. not_found: the service is missing. aborted: single tasks fail, for example because a topic was deleted. unavailable: the instances are full or down, or the App Engine application is disabled. See \"A republisher that does not answer\" in docs/operations.md."
   }
 }
 
@@ -439,8 +441,7 @@ resource "google_monitoring_alert_policy" "log" {
   }
 }
 
-# A worker runs on whatever its program is deployed on, so these ask for no kind of resource; and they may be made before
-# the first worker has said anything.
+# Metric validation is off, so that these can be created before the first worker has exported a metric.
 resource "google_monitoring_alert_policy" "jobs" {
   for_each = var.jobs == null ? {} : local.job_alerts
 
@@ -465,6 +466,39 @@ resource "google_monitoring_alert_policy" "jobs" {
   documentation {
     mime_type = "text/markdown"
     content   = each.value.content
+  }
+}
+
+# Workers run anywhere, so the filter names no resource.
+resource "google_monitoring_alert_policy" "dead_jobs" {
+  count = var.jobs == null ? 0 : 1
+
+  project               = var.project_id
+  display_name          = "${var.name}: dead jobs"
+  combiner              = "OR"
+  severity              = "ERROR"
+  notification_channels = var.notification_channels
+  user_labels           = var.labels
+
+  conditions {
+    display_name = "A job is dead"
+
+    condition_matched_log {
+      filter = "jsonPayload.event = \"job_dead\""
+    }
+  }
+
+  alert_strategy {
+    auto_close = "604800s"
+
+    notification_rate_limit {
+      period = "3600s"
+    }
+  }
+
+  documentation {
+    mime_type = "text/markdown"
+    content   = "A job failed permanently or used all its attempts. `npx pubsub-guarantees jobs dead` lists the dead jobs with their reasons. Fix the cause, then run `jobs relaunch` or `jobs discard`."
   }
 }
 

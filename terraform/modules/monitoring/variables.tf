@@ -104,17 +104,23 @@ variable "sagas" {
 }
 
 variable "jobs" {
-  description = "For jobs in Postgres, whose workers export their metrics to Cloud Monitoring: an alert opens when on the average of an hour more than `backlog` jobs waited, when more than 5 % of an hour's jobs waited longer than `pick_up_seconds` for their start, and when no worker has said anything for 15 minutes. `metric_domain` is what the exporter puts before a metric's name: workload.googleapis.com that of Google, nothing (\"\") Managed Service for Prometheus. Null: none of them."
+  description = "Alerts for job workers that export their metrics to Cloud Monitoring and their logs to Cloud Logging. An alert opens if a job dies, if the hourly mean backlog exceeds `backlog`, if the 95th percentile wait exceeds `pick_up_seconds`, or if no worker reports for 15 minutes. `metric_domain` is the exporter's prefix; use \"\" for Managed Service for Prometheus. `monitored_resource` is the resource type that Metrics Explorer shows for the workers' metrics, such as k8s_container or gce_instance. Null disables these alerts."
   type = object({
-    metric_domain   = optional(string, "workload.googleapis.com")
-    backlog         = optional(number, 100)
-    pick_up_seconds = optional(number, 5)
+    metric_domain      = optional(string, "workload.googleapis.com")
+    monitored_resource = optional(string, "generic_task")
+    backlog            = optional(number, 100)
+    pick_up_seconds    = optional(number, 5)
   })
   default = null
 
   validation {
     condition     = var.jobs == null ? true : can(regex("^([a-z0-9-]+([.][a-z0-9-]+)+)?$", var.jobs.metric_domain))
     error_message = "jobs.metric_domain must be a domain, such as workload.googleapis.com, or empty."
+  }
+
+  validation {
+    condition     = var.jobs == null ? true : can(regex("^[a-z0-9_]+$", var.jobs.monitored_resource))
+    error_message = "jobs.monitored_resource must be a resource type, such as generic_task."
   }
 
   validation {

@@ -35,6 +35,19 @@ resource "google_project_iam_member" "receiver" {
   member  = google_service_account.outbox.member
 }
 
+# The first trigger of a project fails until the roles of Eventarc's service agent take effect.
+resource "terraform_data" "grants" {
+  triggers_replace = [google_service_account.outbox.unique_id]
+
+  provisioner "local-exec" {
+    command = "sleep ${var.wait_seconds}"
+    # Windows has no sleep command. If the next step fails there, apply again.
+    on_failure = continue
+  }
+
+  depends_on = [google_cloud_run_service_iam_member.outbox, google_project_iam_member.receiver]
+}
+
 resource "google_eventarc_trigger" "outbox" {
   project                 = var.project_id
   location                = var.location
@@ -67,9 +80,5 @@ resource "google_eventarc_trigger" "outbox" {
     }
   }
 
-  # An event that is refused for want of a right waits ten seconds for its next try.
-  depends_on = [
-    google_cloud_run_service_iam_member.outbox,
-    google_project_iam_member.receiver,
-  ]
+  depends_on = [terraform_data.grants]
 }

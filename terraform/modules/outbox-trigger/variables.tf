@@ -35,6 +35,17 @@ variable "firestore" {
   default = {}
 }
 
+variable "wait_seconds" {
+  description = "How long to wait before creating the trigger. The roles of Eventarc's service agent take up to seven minutes to take effect. Set 0 if the project already uses Eventarc."
+  type        = number
+  default     = 420
+
+  validation {
+    condition     = var.wait_seconds >= 0 && var.wait_seconds <= 900
+    error_message = "wait_seconds must be from 0 to 900."
+  }
+}
+
 variable "labels" {
   description = "Labels of the trigger."
   type        = map(string)

@@ -55,15 +55,10 @@ resource "google_storage_bucket_iam_member" "build" {
   member = google_service_account.build.member
 }
 
-# The builder keeps its images in a repository, and the uploaded source in a bucket, that Cloud Functions and Cloud Run
-# make by themselves, by these names: a condition narrows the grants to them.
+# The builder reads the uploaded source from buckets that Cloud Functions and Cloud Run create under these names.
+# Artifact Registry offers no such condition on repository names.
 locals {
   build_conditions = {
-    "roles/artifactregistry.writer" = join(" || ", [
-      "resource.type != \"artifactregistry.googleapis.com/Repository\"",
-      "resource.name.endsWith(\"/repositories/gcf-artifacts\")",
-      "resource.name.endsWith(\"/repositories/cloud-run-source-deploy\")",
-    ])
     "roles/storage.objectViewer" = join(" || ", [
       "resource.name.startsWith(\"projects/_/buckets/gcf-v2-sources-\")",
       "resource.name.startsWith(\"projects/_/buckets/run-sources-\")",
@@ -86,4 +81,17 @@ resource "google_project_iam_member" "build" {
       expression = condition.value
     }
   }
+}
+
+# A new grant typically takes effect within two minutes, and a build is not retried.
+resource "terraform_data" "build_grants" {
+  triggers_replace = [google_service_account.build.unique_id]
+
+  provisioner "local-exec" {
+    command = "sleep 120"
+    # Windows has no sleep command. If the next step fails there, apply again.
+    on_failure = continue
+  }
+
+  depends_on = [google_project_iam_member.build, google_storage_bucket_iam_member.build]
 }

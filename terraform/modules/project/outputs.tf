@@ -7,7 +7,7 @@ output "build_account" {
   description = "The account that builds, as `build_service_account` of the module guarantee takes it. It has its roles once this is known."
   value       = google_service_account.build.name
 
-  depends_on = [google_project_iam_member.build, google_storage_bucket_iam_member.build]
+  depends_on = [terraform_data.build_grants]
 }
 
 output "services" {

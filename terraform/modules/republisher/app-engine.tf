@@ -33,32 +33,57 @@ resource "google_storage_bucket_iam_member" "build" {
   member = google_service_account.runtime.member
 }
 
-# Its staging bucket and its repository of images, which App Engine makes by itself, and no others.
-locals {
-  build_conditions = {
-    "roles/artifactregistry.writer" = join(" || ", [
-      "resource.type != \"artifactregistry.googleapis.com/Repository\"",
-      "resource.name.endsWith(\"/repositories/gae-standard\")",
-    ])
-    "roles/storage.objectViewer" = "resource.name.startsWith(\"projects/_/buckets/staging.\")"
-  }
-}
-
+# Artifact Registry offers no IAM condition on repository names, and App Engine creates its repository in the first build.
 resource "google_project_iam_member" "build" {
-  for_each = local.is_app_engine ? toset(["roles/artifactregistry.writer", "roles/logging.logWriter", "roles/storage.objectViewer"]) : []
+  for_each = local.is_app_engine ? toset(["roles/artifactregistry.writer", "roles/logging.logWriter"]) : []
 
   project = var.project_id
   role    = each.value
   member  = google_service_account.runtime.member
+}
 
-  dynamic "condition" {
-    for_each = [for role, expression in local.build_conditions : expression if role == each.value]
+# The build fails unless both the version's account and the App Engine default account administer the staging bucket.
+locals {
+  # A domain-scoped project "example.com:shop" appears as "shop.example.com" in App Engine's names.
+  app_name = join(".", reverse(split(":", var.project_id)))
+}
 
-    content {
-      title      = "${var.name}-builds"
-      expression = condition.value
-    }
+resource "google_storage_bucket_iam_member" "staging" {
+  count = local.is_app_engine ? 1 : 0
+
+  bucket = "staging.${local.app_name}.${local.app_name == var.project_id ? "" : "a."}appspot.com"
+  role   = "roles/storage.admin"
+  member = google_service_account.runtime.member
+
+  depends_on = [google_app_engine_application.app]
+}
+
+resource "google_storage_bucket_iam_member" "staging_default" {
+  count = local.is_app_engine ? 1 : 0
+
+  bucket = google_storage_bucket_iam_member.staging[0].bucket
+  role   = "roles/storage.admin"
+  member = "serviceAccount:${local.app_name}@appspot.gserviceaccount.com"
+}
+
+# A new grant typically takes effect within two minutes, and a build is not retried.
+resource "terraform_data" "build_grants" {
+  count = local.is_app_engine ? 1 : 0
+
+  triggers_replace = [google_service_account.runtime.unique_id]
+
+  provisioner "local-exec" {
+    command = "sleep 120"
+    # Windows has no sleep command. If the next step fails there, apply again.
+    on_failure = continue
   }
+
+  depends_on = [
+    google_project_iam_member.build,
+    google_storage_bucket_iam_member.build,
+    google_storage_bucket_iam_member.staging,
+    google_storage_bucket_iam_member.staging_default,
+  ]
 }
 
 # An account that makes a task for App Engine must be allowed to look at the app. The smallest role of Google's for that also
@@ -132,8 +157,7 @@ resource "google_app_engine_standard_app_version" "version" {
 
   depends_on = [
     google_app_engine_application.app,
-    google_project_iam_member.build,
-    google_storage_bucket_iam_member.build,
+    terraform_data.build_grants,
     # Tasks may be waiting for it.
     google_project_iam_member.app_engine,
     google_project_iam_member.firestore,
