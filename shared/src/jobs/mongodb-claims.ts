@@ -137,10 +137,10 @@ async function chosenOf(
       rooms.set(`${role} ${key ?? ''}`, roomOf(role, key) - level.length);
   }
   if (found.length === 0) return [];
-  const { nowMs } = await db.primary();
+  const { nowMs, election } = await db.primary();
   return picked(found).map((seen) => {
     const record = claim(recordOf(seen), { ...by, leaseMs: roleIn(query, seen.role)?.leaseMs ?? 0 }, nowMs);
-    return { seen, next: documentOf(seen, { kind: 'kept', record }, nowMs) };
+    return { seen, next: documentOf({ ...seen, election }, { kind: 'kept', record }, nowMs) };
   });
 }
 

@@ -1,10 +1,11 @@
 /**
  * How the store of jobs talks to MongoDB: it reads from the primary, and a write counts once a majority has it in its journal,
- * whatever the caller's client is set to. A call that takes too long is abandoned, and may still be applied.
+ * whatever the caller's client is set to. A call that takes too long is abandoned, and may still be applied. Each request
+ * also has its own time limit (mongodb-requests.ts).
  *
  * Only types are imported from the driver: errors are told apart by their codes and labels.
  */
-import type { ClientSession, Db, DbOptions, MongoError } from 'mongodb';
+import type { ClientSession, Collection, Db, DbOptions, MongoError } from 'mongodb';
 import { retryMomentary } from '../async/backoff.ts';
 import { forEachAtMost } from '../async/pool.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
@@ -18,6 +19,18 @@ import {
   TransientError,
 } from '../errors.ts';
 import { type Collections, collectionsOf, type JobDocument } from './mongodb-documents.ts';
+import {
+  createRequests,
+  limitCollection,
+  type LimitedCollection,
+  MAX_PARALLEL_REQUESTS,
+} from './mongodb-requests.ts';
+
+type LimitedCollections = {
+  readonly [Name in keyof Collections]: Collections[Name] extends Collection<infer Schema>
+    ? LimitedCollection<Schema>
+    : never;
+};
 
 export type Deadline = Readonly<{
   isHalfOver(): boolean;
@@ -25,7 +38,7 @@ export type Deadline = Readonly<{
   throwIfOver(): void;
 }>;
 
-export type Database = Collections &
+export type Database = LimitedCollections &
   Readonly<{
     /** The primary's time in milliseconds since the epoch, and the ID of its election. */
     primary(): Promise<Readonly<{ nowMs: number; election: string }>>;
@@ -50,6 +63,8 @@ export type Database = Collections &
     >;
     /** A session with a transaction. The caller ends it, which rolls back what is not committed. */
     begin(): ClientSession;
+    /** Runs `work` within the time of a call and then ends the session, also if `work` still waits for a lost commit. */
+    finish<Result>(session: ClientSession, work: () => Promise<Result>): Promise<Result>;
     transact<Result>(work: (session: ClientSession) => Promise<Result>): Promise<Result>;
     /** Calls `work` again while other transactions are in its way, for at most `forMs` (default: the time of a call). */
     retried<Result>(work: () => Promise<Result>, forMs?: number): Promise<Result>;
@@ -73,33 +88,47 @@ export function databaseOf(
   const db = client.db(databaseName, {
     ...DURABLE,
     ignoreUndefined: true,
+    // Integers are read as numbers, whatever the client is set to. The store writes none above 2^53.
     promoteValues: true,
+    promoteLongs: true,
+    useBigInt64: false,
+    raw: false,
   });
-  const collections = collectionsOf(db, name);
+  const requests = createRequests(db, clock, limitMs);
+  const collections = Object.fromEntries(
+    Object.entries(collectionsOf(db, name)).map(([key, collection]) => [
+      key,
+      limitCollection(collection as unknown as Collection, requests),
+    ]),
+  ) as unknown as LimitedCollections;
+  const inTime: Database['inTime'] = (what, work) =>
+    withTimeLimit(clock, limitMs, work, () =>
+      storeUnavailable(`MongoDB: no answer to ${what} within ${limitMs} ms`),
+    );
 
   // Outside of a transaction a write waits for a transaction that has the document, and holds a connection meanwhile.
   const replace: Database['replace'] = async ({ _id, revision }, next, session) =>
-    (
-      await collections.jobs.replaceOne(
-        { _id, revision },
-        next,
-        session ? { session } : { maxTimeMS: limitMs },
-      )
-    ).matchedCount === 1;
+    (await collections.jobs.replaceOne({ _id, revision }, next, session && { session })).matchedCount === 1;
   const begin = (): ClientSession => {
     const session = client.startSession();
-    session.startTransaction(DURABLE);
+    session.startTransaction({ ...DURABLE, maxCommitTimeMS: requests.maxTimeMS });
     return session;
+  };
+  const finish: Database['finish'] = async (session, work) => {
+    try {
+      return await inTime('a transaction', work);
+    } finally {
+      // If the abort is lost too, the server aborts the transaction at the end of its lifetime.
+      await inTime('a rollback', () => session.endSession()).catch(() => {});
+    }
   };
 
   return {
     ...collections,
     replace,
     begin,
-    inTime: (what, work) =>
-      withTimeLimit(clock, limitMs, work, () =>
-        storeUnavailable(`MongoDB: no answer to ${what} within ${limitMs} ms`),
-      ),
+    finish,
+    inTime,
     deadline() {
       const beganMs = clock.monotonic();
       return {
@@ -111,7 +140,9 @@ export function databaseOf(
       };
     },
     async primary() {
-      const hello = await db.command({ hello: 1 }, { readPreference: 'primary' });
+      const hello = await requests.send((signal) =>
+        db.command({ hello: 1 }, { readPreference: 'primary', signal }),
+      );
       if (hello['setName'] === undefined && hello['isreplicaset'] !== true)
         throw refusedAs(
           'db',
@@ -134,7 +165,7 @@ export function databaseOf(
     },
     transact(work) {
       const session = begin();
-      return withinSession(session, async () => {
+      return finish(session, async () => {
         const result = await work(session);
         await session.commitTransaction();
         return result;
@@ -151,28 +182,13 @@ export function databaseOf(
   };
 }
 
-/** Ends the session after `work`. Where that fails, the server aborts the transaction at the end of its lifetime. */
-export async function withinSession<Result>(
-  session: ClientSession,
-  work: () => Promise<Result>,
-): Promise<Result> {
-  try {
-    return await work();
-  } finally {
-    await session.endSession().catch(() => {});
-  }
-}
-
-/** Writes that are sent together share a flush of the journal; each takes a connection of the client's 100. */
-const WRITES_AT_ONCE = 16;
-
 /** Answers in the order of `items`. */
 export async function mapAtOnce<Item, Answer>(
   items: readonly Item[],
   work: (item: Item) => Promise<Answer>,
 ): Promise<readonly Answer[]> {
   const answers: Answer[] = [];
-  await forEachAtMost(WRITES_AT_ONCE, items, async (item, index) => {
+  await forEachAtMost(MAX_PARALLEL_REQUESTS, items, async (item, index) => {
     answers[index] = await work(item);
   });
   return answers;

@@ -30,6 +30,8 @@ export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
     keyLevel?: string | undefined;
     /** Of a running job: the ID of its lease. */
     run?: string | undefined;
+    /** Of a running job: the election of the primary that granted its claim. */
+    election?: string | undefined;
     /** Oldest first: a job that was relaunched has several. */
     ends: readonly End[];
     finishedMs?: number | undefined;
@@ -40,8 +42,10 @@ export type Collections = ReturnType<typeof collectionsOf>;
 
 export const collectionsOf = (db: Db, name: string) => ({
   jobs: db.collection<JobDocument>(name),
-  /** Of runs that were renewed or rescued. */
-  leases: db.collection<{ _id: string; untilMs: number; isRevoked?: true }>(`${name}_lease`),
+  /** Of runs that were renewed or rescued, or that ended blamelessly while a transaction locked their job (`isReleased`). */
+  leases: db.collection<{ _id: string; untilMs: number; isRevoked?: true; isReleased?: true }>(
+    `${name}_lease`,
+  ),
   /** Claims of roles whose starts are limited. */
   starts: db.collection<{ role: string; limitKey: string | undefined; atMs: number }>(`${name}_start`),
   /** `_id` is the minute, in milliseconds since the epoch. */
@@ -58,14 +62,22 @@ export const DOCUMENTS_VERSION = 1;
 /** Named by queries that sort by ID, which the server might otherwise answer by a walk over all finished jobs. */
 export const BY_STATE = { state: 1, role: 1, _id: 1 } as const;
 
+/** Partial, because a client with the strict Stable API cannot use sparse indexes. Those have the default names. */
+const whereSet = (field: keyof JobDocument): IndexDescription => ({
+  key: { [field]: 1 },
+  name: `${field}_partial`,
+  partialFilterExpression: { [field]: { $exists: true } },
+});
+
 export const JOB_INDEXES: readonly IndexDescription[] = [
   { key: { level: 1, runAtMs: 1, _id: 1 } },
   { key: { keyLevel: 1, runAtMs: 1, _id: 1 } },
   { key: BY_STATE },
   { key: { runAtMs: 1 }, partialFilterExpression: { state: 'waiting' } },
-  { key: { key: 1 }, unique: true, sparse: true },
-  { key: { keyUntilMs: 1 }, sparse: true },
-  { key: { finishedMs: 1 }, sparse: true },
+  { ...whereSet('key'), unique: true },
+  whereSet('keyUntilMs'),
+  whereSet('finishedMs'),
+  whereSet('uncountedFailures'),
 ];
 
 export const UNFINISHED: readonly JobRecord['state'][] = ['ready', 'running', 'waiting'];
@@ -85,7 +97,7 @@ export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument)
 
 /** The document after a change. */
 export function documentOf(
-  { fingerprint, ends }: Pick<JobDocument, 'fingerprint' | 'ends'>,
+  { fingerprint, ends, election }: Pick<JobDocument, 'fingerprint' | 'ends' | 'election'>,
   change: Change,
   nowMs: number,
 ): JobDocument {
@@ -103,6 +115,7 @@ export function documentOf(
     level: state === 'ready' ? level : undefined,
     keyLevel: state === 'ready' ? `${level} ${limitKey}` : undefined,
     run: state === 'running' ? runOf({ id: String(id), token: String(token) }) : undefined,
+    election: state === 'running' ? election : undefined,
     ends,
     finishedMs: undefined,
   };

@@ -6,9 +6,17 @@
  * before it takes the job: of a renewal and a rescue at the same time, one fails.
  */
 import type { ClientSession } from 'mongodb';
-import { claimedJob, promote, rescue, settle } from './decide.ts';
+import { claimedJob, jobOf, promote, rescue, settle } from './decide.ts';
 import type { JobState } from './job.ts';
-import type { Exchange, ExchangeAnswer, JobStore, Renewed, Settled, Settlement } from './job-store.ts';
+import type {
+  Ending,
+  Exchange,
+  ExchangeAnswer,
+  JobStore,
+  Renewed,
+  Settled,
+  Settlement,
+} from './job-store.ts';
 import { claimJobs } from './mongodb-claims.ts';
 import { CONTENTION_MS, type Database, isContention, isDuplicate, mapAtOnce } from './mongodb-database.ts';
 import {
@@ -48,7 +56,7 @@ export function leasesOf(db: Database, afterElectionMs: number): Leases {
       const found = await db.jobs.find({ state: 'running', owner, call }, options).toArray();
       return found.map((document) => claimedJob(recordOf(document)));
     },
-    async rescue(limit) {
+    async rescue(limit, { judgeLeases = true, onDead } = {}) {
       const { nowMs, election } = await db.primary();
       const due = await db.jobs
         .find({ state: 'waiting', runAtMs: { $lte: nowMs } }, { sort: { runAtMs: 1 }, limit })
@@ -58,8 +66,12 @@ export function leasesOf(db: Database, afterElectionMs: number): Leases {
         return record !== undefined && db.replace(seen, documentOf(seen, { kind: 'kept', record }, nowMs));
       });
       const mayRescue = nowMs >= (await electedMs(election, nowMs)) + afterElectionMs;
-      const expired = mayRescue ? await expiredRuns(db, nowMs, limit) : [];
-      const states = await mapAtOnce(expired, (seen) => rescueRun(db, seen, nowMs));
+      const expired = judgeLeases && mayRescue ? await expiredRuns(db, nowMs, limit) : [];
+      const states = await mapAtOnce(expired, async (seen) => {
+        const state = await rescueRun(db, seen, nowMs);
+        if (state === 'dead') onDead?.(jobOf(recordOf(seen)));
+        return state;
+      });
       const countOf = (state: JobState): number => states.filter((one) => one === state).length;
       return {
         promoted: promoted.filter(Boolean).length,
@@ -75,7 +87,10 @@ export function leasesOf(db: Database, afterElectionMs: number): Leases {
 async function renewAndSettle(db: Database, what: Exchange): Promise<Omit<ExchangeAnswer, 'claimed'>> {
   const ids = [...what.renew, ...what.settle.map(({ held }) => held)].map(({ id }) => Number(id));
   if (ids.length === 0) return { renewed: [], settled: [] };
-  const [{ nowMs }, found] = await Promise.all([db.primary(), db.jobs.find({ _id: { $in: ids } }).toArray()]);
+  const [{ nowMs, election }, found] = await Promise.all([
+    db.primary(),
+    db.jobs.find({ _id: { $in: ids } }).toArray(),
+  ]);
   const documents = new Map(found.map((document) => [String(document._id), document]));
 
   const renewed = await mapAtOnce(what.renew, async ({ leaseMs, ...held }): Promise<Renewed> => {
@@ -89,15 +104,27 @@ async function renewAndSettle(db: Database, what: Exchange): Promise<Omit<Exchan
       ? { kind: 'renewed', cancelAsked: document.cancelAsked }
       : { kind: 'lost' };
   });
-  const settled = await mapAtOnce(what.settle, (one) =>
-    settleRun(db, documents.get(one.held.id) ?? null, one, nowMs),
-  );
+  const settled = await mapAtOnce(what.settle, ({ held, ending }) => {
+    const document = documents.get(held.id) ?? null;
+    const isExcused = isDriverFailure(ending) && (document?.election ?? election) !== election;
+    return settleRun(
+      db,
+      document,
+      { held, ending: isExcused ? { ...ending, counts: false } : ending },
+      nowMs,
+    );
+  });
   return { renewed, settled };
 }
 
+/** An election aborts the handler's transaction with the same error as an expired lifetime, which does count as an attempt. */
+const isDriverFailure = (ending: Ending): ending is Extract<Ending, { kind: 'failed' }> =>
+  ending.kind === 'failed' && ending.error.code.startsWith('Mongo');
+
 /**
  * A failure or a release may follow a commit that never arrived, whose transaction still has the job. A plain write would wait a
- * minute for it, and the worker's renewals with it. A transaction fails at once, and the job is left to the rescue.
+ * minute for it, and the worker's renewals with it. A transaction fails at once, and the job is left to the rescue,
+ * which counts no crash if the lease is marked as released.
  */
 async function settleRun(
   db: Database,
@@ -117,25 +144,38 @@ async function settleRun(
   try {
     return await db.retried(() => db.transact(write), CONTENTION_MS);
   } catch (error) {
-    if (isContention(error)) return { kind: 'refused', error };
-    throw error;
+    if (!isContention(error)) throw error;
+    if (ending.kind === 'released' || (ending.kind === 'failed' && !ending.counts)) {
+      const mark = { $set: { isReleased: true }, $max: { untilMs: nowMs } } as const;
+      await db.leases.updateOne({ _id: runOf(held) }, mark, { upsert: true });
+    }
+    return { kind: 'refused', error };
   }
 }
 
-const expiredRuns = (db: Database, nowMs: number, limit: number): Promise<JobDocument[]> =>
+type ExpiredRun = JobDocument & Readonly<{ lease: readonly Readonly<{ isReleased?: true }>[] }>;
+
+const expiredRuns = (db: Database, nowMs: number, limit: number): Promise<ExpiredRun[]> =>
   db.jobs
-    .aggregate<JobDocument>([
+    .aggregate<ExpiredRun>([
       { $match: { state: 'running', leaseUntilMs: { $lt: nowMs } } },
       { $lookup: { from: db.leases.collectionName, localField: 'run', foreignField: '_id', as: 'lease' } },
       { $match: { 'lease.untilMs': { $not: { $gte: nowMs } } } },
       { $limit: limit },
-      { $unset: 'lease' },
     ])
     .toArray();
 
 /** Undefined: a renewal or another write came first. After a crash between its two writes, the next pass makes both again. */
-async function rescueRun(db: Database, seen: JobDocument, nowMs: number): Promise<JobState | undefined> {
-  const change = rescue(recordOf(seen), nowMs);
+async function rescueRun(
+  db: Database,
+  { lease, ...seen }: ExpiredRun,
+  nowMs: number,
+): Promise<JobState | undefined> {
+  const record = recordOf(seen);
+  const held = { id: String(seen._id), token: String(seen.token) };
+  const change = lease[0]?.isReleased
+    ? settle(record, held, { kind: 'released' }, nowMs)
+    : rescue(record, nowMs);
   if (change === undefined || seen.run === undefined) return undefined;
   const revocation = db.leases.updateOne(
     { _id: seen.run, untilMs: { $lt: nowMs } },
@@ -143,7 +183,14 @@ async function rescueRun(db: Database, seen: JobDocument, nowMs: number): Promis
     { upsert: true },
   );
   const next = documentOf(seen, change, nowMs);
-  return (await isApplied(revocation)) && (await db.replace(seen, next)) ? stateOf(next) : undefined;
+  if (!(await isApplied(revocation))) return undefined;
+  try {
+    // A plain write would wait for the transaction of a worker that died in its commit, and fail the whole pass.
+    return (await db.transact((session) => db.replace(seen, next, session))) ? stateOf(next) : undefined;
+  } catch (error) {
+    if (isContention(error)) return undefined;
+    throw error;
+  }
 }
 
 /** An upsert whose document is there and fails the condition is refused as a duplicate. */

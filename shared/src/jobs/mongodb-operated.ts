@@ -27,6 +27,6 @@ export function operatedJobs(db: Db, collection: string) {
     queue: jobs(store),
     // MongoDB reads a misspelt collection as an empty one; the store says that it is not migrated.
     views: translating(own, () => store.dead({ limit: 1 }), viewsOf(own)),
-    close: () => db.client.close(),
+    close: () => own.inTime('closing the client', () => db.client.close()),
   };
 }

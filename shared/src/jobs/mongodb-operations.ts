@@ -3,7 +3,7 @@
  */
 import type { Filter } from 'mongodb';
 import { cancel, CRASHED, jobOf, relaunch } from './decide.ts';
-import { SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS, windowOf } from './health.ts';
+import { FAILING_AFTER, SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS, windowOf } from './health.ts';
 import { PRIORITIES } from './job.ts';
 import { type JobStore, LOG_RETENTION_MS, MOST_COUNTED } from './job-store.ts';
 import type { JobView, JobViews } from './job-views.ts';
@@ -97,7 +97,7 @@ export function operationsOf(db: Database): Operations {
     discard: (ids) => changeDead(ids, (dead, nowMs) => retired({ ...dead, state: 'discarded' }, nowMs)),
     async look(role) {
       const inState = (state: JobDocument['state']) => count({ state, ...ofRole(role) });
-      const roles = role === undefined ? await db.jobs.distinct('role', { state: 'ready' }) : [role];
+      const roles = role === undefined ? await readyRoles(db) : [role];
       const [ready, waiting, running, dead, suspects] = await Promise.all([
         inState('ready'),
         inState('waiting'),
@@ -117,9 +117,10 @@ export function operationsOf(db: Database): Operations {
         limit: JUDGED_RUNS,
         projection: { 'ends.pickedUpMs': 1 },
       } as const;
-      const [backlog, dead, samples, finished, readyMs, dueMs] = await Promise.all([
+      const [backlog, dead, failing, samples, finished, readyMs, dueMs] = await Promise.all([
         backlogAt(nowMs),
         count({ state: 'dead' }),
+        count({ state: { $in: UNFINISHED }, uncountedFailures: { $gte: FAILING_AFTER } }),
         db.samples.find({ _id: inWindow }).toArray(),
         db.jobs.find({ finishedMs: inWindow }, newest).toArray(),
         longestWait({ state: 'ready' }, nowMs),
@@ -127,7 +128,15 @@ export function operationsOf(db: Database): Operations {
       ]);
       const waitsMs = finished.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
       const longestWaitMs = Math.max(readyMs, dueMs);
-      return { backlog, longestWaitMs, dead, ...windowOf(samples, waitsMs), snapshot: undefined, unseen: [] };
+      return {
+        backlog,
+        longestWaitMs,
+        dead,
+        ...(failing > 0 && { failing }),
+        ...windowOf(samples, waitsMs),
+        snapshot: undefined,
+        unseen: [],
+      };
     },
     async tidy() {
       const { nowMs } = await db.primary();
@@ -193,6 +202,16 @@ function viewOf(document: JobDocument): JobView {
     ...times,
     ...(error && { error }),
   };
+}
+
+/** One index seek for each role. The command `distinct` is not in the Stable API. */
+async function readyRoles(db: Database): Promise<readonly string[]> {
+  const stages = [
+    { $match: { state: 'ready' } },
+    { $sort: { state: 1, role: 1 } },
+    { $group: { _id: '$role' } },
+  ];
+  return (await db.jobs.aggregate<{ _id: string }>(stages).toArray()).map(({ _id }) => _id);
 }
 
 const ofRole = (role: string | undefined) => (role === undefined ? {} : { role });

@@ -16,14 +16,7 @@ import {
   type RecurrenceId,
   type Settled,
 } from './job-store.ts';
-import {
-  type Database,
-  isAborted,
-  isTransient,
-  mapAtOnce,
-  translate,
-  withinSession,
-} from './mongodb-database.ts';
+import { type Database, isAborted, isTransient, mapAtOnce, translate } from './mongodb-database.ts';
 import { documentOf, type JobDocument, recordOf, settledBefore, stateOf } from './mongodb-documents.ts';
 
 /** Rejects with the errors of the driver. */
@@ -131,7 +124,7 @@ export async function handlerTransaction(
 ): Promise<JobTransaction<ClientSession>> {
   const { election } = await db.primary();
   const isSamePrimary = (): Promise<boolean> =>
-    db.inTime('a completion', db.primary).then(
+    db.primary().then(
       (now) => now.election === election,
       () => false,
     );
@@ -170,7 +163,7 @@ export async function handlerTransaction(
     async commit(completion) {
       isCommitting = true;
       try {
-        return await db.inTime('a completion', () => withinSession(session, () => complete(completion)));
+        return await db.finish(session, () => complete(completion));
       } catch (error) {
         if (isAborted(error) && (await isSamePrimary())) {
           // This counts as an attempt: a handler that always keeps its transaction for too long must come to an end.

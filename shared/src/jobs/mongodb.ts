@@ -11,7 +11,7 @@ import { loadOnce } from '../async/load-once.ts';
 import { unlessAborted } from '../async/time-limit.ts';
 import { type Clock, sleep, systemClock } from '../clock.ts';
 import { type Duration, toMilliseconds } from '../duration.ts';
-import { ConfigError, refused, refusedAs, textOf } from '../errors.ts';
+import { refused, refusedAs, textOf } from '../errors.ts';
 import { consoleLog, type Log } from '../log.ts';
 import {
   type Check,
@@ -22,13 +22,15 @@ import {
   log as aLog,
   port,
 } from '../options.ts';
+import { checkVersion } from '../postgres/migrations.ts';
 import { checkJobs } from './job.ts';
 import type { JobOutboxOf, JobStore } from './job-store.ts';
 import { databaseOf, translate, translating } from './mongodb-database.ts';
-import { type Collections, DOCUMENTS_VERSION, JOB_INDEXES } from './mongodb-documents.ts';
+import { DOCUMENTS_VERSION, JOB_INDEXES } from './mongodb-documents.ts';
 import { leasesOf } from './mongodb-leases.ts';
 import { operationsOf } from './mongodb-operations.ts';
 import { handlerTransaction, recurrencesOf, writeJobs } from './mongodb-transactions.ts';
+import { watchWakeUps } from './mongodb-wake-ups.ts';
 
 export type MongodbJobsOptions = Readonly<{
   /** The collection of the jobs (default `jobs`). The names of six small ones begin with it. */
@@ -70,8 +72,8 @@ export async function migrateMongodbJobs(
   const migrate = async (): Promise<void> => {
     await own.primary();
     await own.jobs.createIndexes([...JOB_INDEXES]);
-    await own.leases.createIndex({ untilMs: 1 });
-    await own.starts.createIndex({ atMs: 1, role: 1, limitKey: 1 });
+    await own.leases.createIndexes([{ key: { untilMs: 1 } }]);
+    await own.starts.createIndexes([{ key: { atMs: 1, role: 1, limitKey: 1 } }]);
     await own.numbers.updateOne({ _id: 'version' }, { $max: { n: DOCUMENTS_VERSION } }, { upsert: true });
   };
   await own.inTime('a migration', migrate).catch((error: unknown) => {
@@ -108,17 +110,15 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
   const own = databaseOf(db, collection, clock, limitMs);
 
   /** Without its unique index the collection would take a key twice. */
-  const checkVersion = async (): Promise<void> => {
+  const connect = async (): Promise<void> => {
     // A client whose first connection has failed stays closed until it is told to connect.
     await db.client.connect();
     // A standalone server may hold the collections too, restored from a dump.
     await own.primary();
     const found = (await own.numbers.findOne({ _id: 'version' }))?.n ?? 0;
-    if (found === DOCUMENTS_VERSION || found === DOCUMENTS_VERSION + 1) return;
-    const text = `collection ${collection} has version ${found}; accepted: ${DOCUMENTS_VERSION} or ${DOCUMENTS_VERSION + 1}`;
-    throw new ConfigError('STORE_NOT_MIGRATED', text);
+    checkVersion(`collection ${collection}`, found, DOCUMENTS_VERSION);
   };
-  const ready = loadOnce(() => own.inTime('a connection', checkVersion));
+  const ready = loadOnce(() => own.inTime('a connection', connect));
 
   return {
     ...translating<Omit<JobStore<ClientSession>, 'write' | 'listen' | 'reserve'>>(own, ready, {
@@ -149,8 +149,8 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
       };
       while (!signal.aborted) {
         try {
-          await ready();
-          await watch(own.wakeUps, heard, signal);
+          await unlessAborted(signal, ready);
+          await watchWakeUps(db, own.wakeUps.collectionName, heard, { clock, limitMs, signal });
         } catch (error) {
           if (signal.aborted) return;
           log.warn('wake-ups do not arrive; jobs are found by polling', {
@@ -170,25 +170,3 @@ const aCollection: Check = (path, value) => {
   if (typeof value !== 'string' || !/^[A-Za-z_][\w-]{0,62}$/.test(value))
     throw refused(path, value, 'a letter or "_", and up to 62 letters, digits, "_" or "-"');
 };
-
-/** Until the change stream ends. Rejects when it breaks, and when `signal` is aborted. */
-async function watch(
-  wakeUps: Collections['wakeUps'],
-  woken: (role?: string) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  const stream = wakeUps.watch([], { readConcern: { level: 'majority' } });
-  const next = () => unlessAborted(signal, () => stream.tryNext());
-  try {
-    await next();
-    // Wake-ups from before the stream was open are lost.
-    woken();
-    while (!stream.closed) {
-      const change = await next();
-      if (change !== null && 'documentKey' in change) woken(change.documentKey._id);
-    }
-  } finally {
-    // A worker that stops does not wait for a server that is away.
-    stream.close().catch(() => {});
-  }
-}
