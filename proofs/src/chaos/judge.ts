@@ -1,0 +1,85 @@
+/** Judges a chaos run only by what the databases hold and what the subscriber received. */
+import { hasMessage, hasSaga, isChargeRejected } from './workload.ts';
+
+export type DatabaseEvidence = Readonly<{
+  /** The job number of each effect. */
+  effects: readonly number[];
+  unfinished: number;
+  /** The reason of each dead job. */
+  dead: readonly string[];
+  connections: number;
+}>;
+
+export type Evidence = Readonly<{
+  /** Each database confirmed the jobs 1 to `submitted`. */
+  submitted: number;
+  postgres: DatabaseEvidence;
+  mongodb: DatabaseEvidence;
+  /** Server connections of the idle workers before the run. */
+  baseline: Readonly<{ postgres: number; mongodb: number }>;
+  silentConnections: number;
+  /** In order of arrival, with duplicates. */
+  messages: readonly Readonly<{ n: number; key: string; sequence: number }>[];
+  /** `actions` is sorted and separated by spaces. */
+  sagas: readonly Readonly<{ n: number; state: string; actions: string }>[];
+  /** Worker processes that ended without being killed. */
+  exits: readonly string[];
+}>;
+
+/** The violations of each check. Work is complete once all are empty, apart from `connections`. */
+export function judge(evidence: Evidence) {
+  const { submitted, baseline, silentConnections, messages, sagas, exits } = evidence;
+  const jobs = Array.from({ length: submitted }, (_, index) => index + 1);
+  const inBoth = (check: (found: DatabaseEvidence, baseline: number) => readonly string[]) =>
+    (['postgres', 'mongodb'] as const).flatMap((name) =>
+      check(evidence[name], baseline[name]).map((text) => `${name}: ${text}`),
+    );
+  const missing = (what: string, expected: readonly number[], found: readonly number[]) =>
+    expected.filter((n) => !found.includes(n)).map((n) => `no ${what} for job ${n}`);
+  const repeated = (what: string, found: readonly number[]) =>
+    [...Map.groupBy(found, (n) => n)].flatMap(([n, { length }]) =>
+      length > 1 ? `${length} ${what} for job ${n}` : [],
+    );
+  // The outbox publishes at least once: a copy has the same key and sequence number.
+  const distinct = [...new Map(messages.map((one) => [`${one.n} ${one.key} ${one.sequence}`, one])).values()];
+  const published = distinct.map(({ n }) => n);
+  const isEnded = ({ state }: { state: string }): boolean => state === 'completed' || state === 'compensated';
+
+  return {
+    'nothing lost': [
+      ...inBoth(({ effects }) => missing('effect', jobs, effects)),
+      ...missing('message', jobs.filter(hasMessage), published),
+      ...missing(
+        'saga',
+        jobs.filter(hasSaga),
+        sagas.map(({ n }) => n),
+      ),
+    ],
+    'no effect twice': [
+      ...inBoth(({ effects }) => repeated('effects', effects)),
+      ...repeated('messages', published),
+    ],
+    'outbox order per key': [...Map.groupBy(distinct, ({ key }) => key)].flatMap(([key, stream]) => {
+      const index = stream.findIndex(({ sequence }, position) => sequence !== position + 1);
+      return index < 0 ? [] : `${key}: number ${stream[index]?.sequence} arrived in place ${index + 1}`;
+    }),
+    'every saga ended': sagas.filter((saga) => !isEnded(saga)).map(({ n, state }) => `saga ${n} is ${state}`),
+    'saga effects all or nothing': sagas
+      .filter(isEnded)
+      .filter(({ n, state, actions }) =>
+        state === 'completed'
+          ? actions !== 'charge reserve ship' || isChargeRejected(n)
+          : actions !== '' && actions !== 'release reserve',
+      )
+      .map(({ n, state, actions }) => `saga ${n} is ${state} with the effects "${actions}"`),
+    'no job dead': inBoth(({ dead }) => dead),
+    'every job finished': inBoth(({ unfinished }) => (unfinished > 0 ? [`${unfinished} unfinished`] : [])),
+    'no process crashed': exits,
+    connections: [
+      ...inBoth(({ connections }, before) =>
+        connections > before ? [`${connections}, baseline ${before}`] : [],
+      ),
+      ...(silentConnections > 0 ? [`${silentConnections} silent connections are open`] : []),
+    ],
+  };
+}

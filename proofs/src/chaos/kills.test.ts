@@ -1,0 +1,39 @@
+/** A short chaos run with every kind of fault. `npm run chaos` is the long one. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { hasMongod } from '../servers/mongodb-server.ts';
+import { postgresBinaries } from '../servers/postgres-server.ts';
+import { type Evidence, judge } from './judge.ts';
+import { runChaos } from './run.ts';
+
+const skip = (postgresBinaries().length === 0 || !hasMongod()) && 'needs postgres and mongod';
+const failedChecks = (evidence: Evidence) =>
+  Object.entries(judge(evidence)).filter(([, violations]) => violations.length > 0);
+
+test('jobs, outbox and sagas survive a short chaos run, and each check can fail', {
+  skip,
+  timeout: 600_000,
+}, async (t) => {
+  // The recovery time only bounds the wait: a busy machine is not a failure.
+  const options = { durationMs: 8_000, seed: 1, leaseMs: 4_000, recoveryMs: 300_000, verbose: false };
+  const { evidence } = await runChaos(options, t.signal);
+  assert.deepEqual(failedChecks(evidence), []);
+
+  const { postgres, mongodb, messages, sagas } = evidence;
+  const damage: Record<keyof ReturnType<typeof judge>, Partial<Evidence>> = {
+    'nothing lost': { mongodb: { ...mongodb, effects: mongodb.effects.slice(1) } },
+    'no effect twice': { postgres: { ...postgres, effects: [...postgres.effects, 1] } },
+    'outbox order per key': { messages: messages.map((one) => ({ ...one, sequence: one.sequence + 1 })) },
+    'every saga ended': { sagas: sagas.map((saga) => ({ ...saga, state: 'running' })) },
+    'saga effects all or nothing': { sagas: sagas.map((saga) => ({ ...saga, actions: 'reserve' })) },
+    'no job dead': { postgres: { ...postgres, dead: ['CRASHED'] } },
+    'every job finished': { mongodb: { ...mongodb, unfinished: 1 } },
+    'no process crashed': { exits: ['a worker ended with 1'] },
+    connections: { postgres: { ...postgres, connections: evidence.baseline.postgres + 1 } },
+  };
+  for (const [check, change] of Object.entries(damage))
+    assert.deepEqual(
+      failedChecks({ ...evidence, ...change }).map(([name]) => name),
+      [check],
+    );
+});

@@ -1,0 +1,53 @@
+/**
+ * The network between one process and one database, as a TCP proxy on this machine.
+ *
+ * A silent connection passes neither data nor a FIN, and never recovers. Its client must close it. The server learns of that only
+ * after `keepAliveMs`, as it would from TCP keep-alive.
+ */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+
+export type Network = Awaited<ReturnType<typeof startNetwork>>;
+type Link = { client: Socket; server: Socket; isSilent: boolean };
+
+/** `targetPort` is read for each new connection, so that it can follow a promotion. */
+export async function startNetwork(targetPort: () => number, keepAliveMs: number) {
+  const links = new Set<Link>();
+  let outages = 0;
+  const remove = (link: Link): void => {
+    links.delete(link);
+    link.client.destroySoon();
+    link.server.destroySoon();
+  };
+  const proxy = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
+    const server = connect({ port: targetPort(), host: '127.0.0.1', noDelay: true });
+    const link = { client, server, isSilent: outages > 0 };
+    links.add(link);
+    client.on('data', (chunk) => link.isSilent || server.write(chunk));
+    server.on('data', (chunk) => link.isSilent || client.write(chunk));
+    for (const event of ['end', 'error']) {
+      server.on(event, () => link.isSilent || remove(link));
+      client.on(event, () => (link.isSilent ? setTimeout(remove, keepAliveMs, link).unref() : remove(link)));
+    }
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  const silence = (isChosen: () => boolean): void => {
+    for (const link of links) link.isSilent ||= isChosen();
+  };
+  return {
+    port: (proxy.address() as AddressInfo).port,
+    /** Calls `isChosen` for the open connections. */
+    silence,
+    /** Silences all connections, also new ones, until the returned function is called. */
+    cut(): () => void {
+      outages += 1;
+      silence(() => true);
+      return () => void (outages -= 1);
+    },
+    countSilent: (): number => [...links].filter(({ isSilent }) => isSilent).length,
+    async close(): Promise<void> {
+      for (const { client, server } of links) for (const socket of [client, server]) socket.destroy();
+      await once(proxy.close(), 'close');
+    },
+  };
+}
