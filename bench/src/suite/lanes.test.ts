@@ -11,7 +11,7 @@ const UNITS = units(ROOT, testFiles(ROOT));
 test('the lanes cover every test file of the repository, each once', () => {
   const everywhere = globSync('**/*.test.ts', {
     cwd: ROOT,
-    exclude: (name) => /node_modules|dist/.test(name),
+    exclude: (name) => /node_modules|dist|releases/.test(name),
   });
   const planned = UNITS.flatMap(({ files }) => files);
   assert.ok(planned.length > 200);

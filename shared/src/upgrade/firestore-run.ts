@@ -25,7 +25,7 @@ import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './rep
 const PAGE_SIZE = 100;
 export const CONCURRENCY = 16;
 /** https://grpc.io/docs/guides/status-codes/ */
-const INVALID_ARGUMENT = 3;
+const GRPC_INVALID_ARGUMENT = 3;
 
 export type Outcome = 'upgraded' | 'current';
 
@@ -93,7 +93,7 @@ function writeProblem(error: unknown): UpgradeProblem | undefined {
     );
   }
   const cause = error instanceof Error ? error.cause : undefined;
-  if (!(cause instanceof Error && 'code' in cause && cause.code === INVALID_ARGUMENT)) return undefined;
+  if (!(cause instanceof Error && 'code' in cause && cause.code === GRPC_INVALID_ARGUMENT)) return undefined;
   return unreadable(`Firestore rejected the converted document: ${cause.message}`);
 }
 
