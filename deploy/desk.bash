@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154
+# shellcheck shell=bash
 # Part of gcloud.sh: the description of a deployment (--describe), and what the desk's commands need (--desk).
 
 described_functions=() described_republisher=null
@@ -8,10 +8,9 @@ begin_describing() {
   number=0
   if [ -z "$dry" ]; then
     describe=deployed
-    number=$(gcloud projects describe "$project" --format='value(projectNumber)') || stop "the project $project cannot be read"
+    read_project_number
   fi
-  # No API was just enabled, so none is waited for.
-  dry=yes patience=0
+  dry=yes
   exec 6>&1 >/dev/null
 }
 

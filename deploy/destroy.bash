@@ -1,10 +1,7 @@
-# shellcheck shell=bash disable=SC2034,SC2154
-# The other way round: part of gcloud.sh, which asks for nothing here but collects each command of a deployment in
-# `deployed`. Each is then undone, the last one first: what is not listed below ends the run, so that nothing new is
-# forgotten. What may hold messages or records is stopped and kept, with the command that would delete it.
-#
-# A run that is broken off is run again: what is gone already is passed over. A deployment afterwards goes on with what
-# was kept.
+# shellcheck shell=bash
+# Implements --destroy. The deployment runs without effect and records its commands in `deployed`. Each command is then
+# undone, last first. A command without an undo step stops the run, so a new kind of resource cannot be forgotten.
+# Resources that may hold messages or records are stopped and kept. Resources that are already gone are skipped.
 
 deployed=() kept=() rehearsal=''
 
@@ -12,11 +9,9 @@ begin_destroying() {
   rehearsal=$dry dry=yes
   number=PROJECT_NUMBER
   if [ -z "$rehearsal" ]; then
-    command -v gcloud >/dev/null || stop 'gcloud is not on the path: https://cloud.google.com/sdk/docs/install'
-    active=$(gcloud config get-value project 2>/dev/null || true)
-    [ "$active" = "$project" ] || stop "the active project is ${active:-not set}, not $project; run: gcloud config set project $project"
-    number=$(gcloud projects describe "$project" --format='value(projectNumber)') || stop "the project $project cannot be read"
+    check_active_project
     nothing_left_behind
+    list_accounts
   fi
   # What the deployment would print is not wanted here.
   exec 6>&1 >/dev/null
@@ -25,7 +20,7 @@ begin_destroying() {
 # Queues, the republisher and the account that builds serve all functions of a deployment.
 nothing_left_behind() {
   local found other entry
-  found=$(services=() && value gcloud functions list --project="$project" --regions="$region" --format='value(name.basename(),buildConfig.entryPoint)')
+  found=$(list gcloud functions list --project="$project" --regions="$region" --format='value(name.basename(),buildConfig.entryPoint)')
   while read -r other entry; do
     [ "$entry" != dead-letters ] || [ -n "$desk" ] || stop "the function $other belongs to this deployment; give --desk as well"
     case "$entry" in dedup | delay | fifo | pipeline | saga) ;; *) continue ;; esac
@@ -37,8 +32,6 @@ nothing_left_behind() {
 # shellcheck disable=SC2120
 finish_destroying() {
   exec >&6 6>&-
-  # Nothing is young here: what an API that is off would hold is not there.
-  services=() accounts=()
   local at each
   for each in "${deployed[@]}"; do
     eval "set -- $each"
@@ -53,32 +46,47 @@ finish_destroying() {
 
 gone() {
   shown "$@"
-  if [ -n "$rehearsal" ]; then return 0; fi
-  local answer
-  if ask "$@"; then return 0; fi
-  absent "$answer" || stop "$(shown "$@"): $answer"
+  # `query` returns 1 only if the resource is already gone.
+  [ -n "$rehearsal" ] || query "$@" || true
 }
 
-# Policies and dashboards have numbers for names; the title is what is known.
-gone_by_title() { # title, then the group of commands
-  local title=$1 found each
+# A command on a deleted account can return 403, so it only runs if the account is listed.
+gone_with_account() { # address, command
+  if [ -n "$rehearsal" ] || has_account "$1"; then gone "${@:2}"; fi
+}
+
+# Alert policies and dashboards have numbers for names, so they are found by title.
+declare -A listings=()
+gone_by_title() { # title, then the command group
+  local title=$1 each
   shift
   if [ -n "$rehearsal" ]; then
     gone "$@" delete "NAME_OF ${title}" --project="$project" --quiet
     return 0
   fi
-  found=$(value "$@" list --project="$project" --filter="displayName=\"$title\"" --format='value(name)')
-  for each in $found; do gone "$@" delete "$each" --project="$project" --quiet; done
+  [ -n "${listings[$*]+listed}" ] || listings[$*]=$(list "$@" list --project="$project" --format='value(name,displayName)')
+  for each in $(names_with_title "$title" "${listings[$*]}"); do gone "$@" delete "$each" --project="$project" --quiet; done
 }
 
+# A queue that is already paused is not marked, so the next deployment leaves an operator's pause in place.
 undo_queue() { # ID
-  gone gcloud tasks queues pause "$1" --project="$project" --location="$region"
+  [ -n "$rehearsal" ] || read_queue "$1" || return 0
+  if [ -n "$rehearsal" ] || [[ "$output" == RUNNING* ]]; then
+    gone gcloud tasks queues update "$1" --project="$project" --location="$region" --max-doublings="$paused_by_destroy"
+    gone gcloud tasks queues pause "$1" --project="$project" --location="$region"
+  fi
   kept+=("the queue $1, paused: its tasks are messages that wait, for 31 days at most, and the name of a deleted queue cannot be used again for days; gcloud tasks queues delete $1 --project=$project --location=$region")
 }
 
 undo() { # a command of the deployment
   local words=("$@") title
   case "$*" in
+    'gcloud storage buckets add-iam-policy-binding '*'@appspot.gserviceaccount.com '*)
+      kept+=("the role of the App Engine default account on $5: other services may need it to build")
+      ;;
+    'gcloud iam service-accounts add-iam-policy-binding '*)
+      gone_with_account "$5" "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}"
+      ;;
     *' add-iam-policy-binding '*) gone "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}" ;;
     'gcloud alpha monitoring policies create '*)
       title=$(printf '%s\n' "$@" | sed -n 's/^--display-name=//p; s/^--policy={"displayName":"\([^"]*\)".*/\1/p')
@@ -105,7 +113,7 @@ undo() { # a command of the deployment
       kept+=('the App Engine app, which cannot be deleted')
       ;;
     'gcloud secrets create '*) gone gcloud secrets delete "$4" --project="$project" --quiet ;;
-    'gcloud iam service-accounts create '*) gone gcloud iam service-accounts delete "$5@$domain" --project="$project" --quiet ;;
+    'gcloud iam service-accounts create '*) gone_with_account "$5@$domain" gcloud iam service-accounts delete "$5@$domain" --project="$project" --quiet ;;
     'gcloud pubsub subscriptions create '*)
       kept+=("the subscription $5: dead letters wait in it, for 31 days at most; gcloud pubsub subscriptions delete $5 --project=$project")
       ;;

@@ -82,7 +82,7 @@ const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[]
   [
     'permissions that Google does not list',
     { ASKED: 'curl', ANSWER: '{"error": "no such API"}' },
-    /cannot be asked for: \{"error": "no such API"\}/,
+    /cannot test your permissions: \{"error": "no such API"\}/,
   ],
 ];
 for (const [title, faults, says] of FIRST) {

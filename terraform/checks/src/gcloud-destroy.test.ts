@@ -21,6 +21,9 @@ const sameAs = async (one: Ran, other: Ran, what: string): Promise<void> => {
 const destroy = async (from: Ran, more: Parameters<Projects['run']>[1] = {}): Promise<Ran> =>
   all.run([...EVERYTHING, '--destroy'], { state: from.state, ...more });
 
+const DEFAULT_ACCOUNT_GRANT =
+  'grant storage buckets on gs:||staging.demo-project.appspot.com roles|storage.admin serviceAccount:demo-project@appspot.gserviceaccount.com None';
+
 const gone = await destroy(whole);
 
 test('--destroy takes away what runs and every right, and keeps, stopped, what holds messages', async () => {
@@ -30,6 +33,7 @@ test('--destroy takes away what runs and every right, and keeps, stopped, what h
   const kinds = Object.keys(left).filter((name) => !/^(indexes|fields|value|app$)/.test(name));
   assert.deepEqual(kinds, [
     'database pubsub-guarantees',
+    DEFAULT_ACCOUNT_GRANT,
     'pubsub subscriptions orders-once-dead-letters',
     'pubsub subscriptions orders-once-dead-letters-store',
     'pubsub subscriptions orders-once-push',
@@ -58,7 +62,7 @@ test('--destroy takes away what runs and every right, and keeps, stopped, what h
   ]);
   for (const name of ['pay-push', 'pay-return', 'pay-dead-letters-store'])
     assert.match(left[`pubsub subscriptions ${name}`] ?? '', /^--push-endpoint=$/m);
-  for (const kept of kinds.filter((name) => !name.startsWith('state'))) {
+  for (const kept of kinds.filter((name) => !/^(state|grant)/.test(name))) {
     const id = kept.split(' ').at(-1) ?? '';
     assert.match(out, new RegExp(`^# kept: .*\\b${id}\\b`, 'm'));
   }
@@ -106,6 +110,7 @@ test('an orchestrator of sagas is taken away like the others, with its topics ke
   assert.equal(code, 0, err);
   const own = Object.keys(await contents(state)).filter((name) => /order-sagas|topics|grant/.test(name));
   assert.deepEqual(own, [
+    DEFAULT_ACCOUNT_GRANT,
     'pubsub subscriptions order-sagas-dead-letters',
     'pubsub subscriptions order-sagas-push',
     'pubsub topics couriers',

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { EVERYTHING, WITH_APP } from './gcloud-project/kinds.ts';
 import { projects } from './gcloud-project/project.ts';
+import { googleApis, needsGcloud } from './gcloud-project/server.ts';
 
 /** Prints each line that the parser refuses. */
 const PARSES = `
@@ -24,20 +24,20 @@ for line in sys.stdin.read().split('\\n'):
         print(line)
 `;
 
-/** Where gcloud is, and the Python that it runs on; undefined where it is not. */
-function installed(): Readonly<{ root: string; python: string; release: number }> | undefined {
+/** Locates gcloud and the Python that it runs on. */
+function installation(env: NodeJS.ProcessEnv): Readonly<{ root: string; python: string; release: number }> {
   const format = 'value[separator=";"](installation.sdk_root,basic.python_location,basic.version)';
-  const { status, stdout } = spawnSync('gcloud', ['info', `--format=${format}`], { encoding: 'utf8' });
-  const [root, python, version] = (stdout ?? '').trim().split(';');
-  if (status !== 0 || !root || !python || !version) return undefined;
+  const { stdout, stderr } = spawnSync('gcloud', ['info', `--format=${format}`], { encoding: 'utf8', env });
+  const [root, python, version] = stdout.trim().split(';');
+  assert.ok(root && python && version, stderr);
   return { root, python, release: Number.parseInt(version, 10) };
 }
 
-const sdk = installed();
-
-test('gcloud itself takes every command', {
-  skip: sdk === undefined && 'gcloud is not on the path',
-}, async (t) => {
+test('gcloud itself takes every command', needsGcloud, async (t) => {
+  const apis = await googleApis();
+  t.after(async () => apis.close());
+  const env = { PATH: process.env['PATH'], ...apis.environment };
+  const sdk = installation(env);
   const all = await projects();
   t.after(async () => all.close());
   const page = await readFile(new URL('../../../docs/upgrades.md', import.meta.url), 'utf8');
@@ -54,18 +54,18 @@ test('gcloud itself takes every command', {
     // gcloud has the flags of direct VPC egress since 558.
     for (const line of ran.calls)
       lines.add(
-        sdk!.release >= 558
+        sdk.release >= 558
           ? line
           : line.replace(/ '--network=net' '--subnet=sub' '--direct-vpc-egress=\S+/, ''),
       );
   }
 
   const wrong = 'gcloud pubsub topics create x --no-such-flag';
-  const { stdout, stderr } = spawnSync(sdk!.python, ['-c', PARSES, sdk!.root], {
+  const { stdout, stderr } = spawnSync(sdk.python, ['-c', PARSES, sdk.root], {
     encoding: 'utf8',
     input: [...lines, wrong].join('\n'),
-    env: { ...process.env, CLOUDSDK_CONFIG: join(all.packages, 'no settings') },
+    env,
   });
   assert.equal(stdout, `${wrong}\n`, `${stdout}${stderr}`);
-  t.diagnostic(`gcloud ${sdk!.release} took ${lines.size} commands`);
+  t.diagnostic(`gcloud ${sdk.release} took ${lines.size} commands`);
 });

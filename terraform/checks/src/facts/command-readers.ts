@@ -57,6 +57,7 @@ export const COMMANDS: readonly CommandReader[] = [
   { prefix: 'pubsub topics add-iam-policy-binding', read: grantOn('topic') },
   { prefix: 'pubsub subscriptions add-iam-policy-binding', read: grantOn('subscription') },
   { prefix: 'tasks queues add-iam-policy-binding', read: grantOn('queue') },
+  { prefix: 'storage buckets add-iam-policy-binding', read: grantOn('bucket') },
   { prefix: 'run services add-iam-policy-binding', read: grantOn('run') },
   {
     prefix: 'firestore databases create',

@@ -14,7 +14,6 @@ const NOT_COMPARED = new Set([
   // gcloud uploads sources to a bucket of its own.
   'google_storage_bucket',
   'google_storage_bucket_object',
-  'google_storage_bucket_iam_member',
   // Once in the life of a project, and not by a script: docs/deploy.md has the command.
   'google_app_engine_application',
   // Part of `gcloud app deploy --promote`.
@@ -52,6 +51,11 @@ const THINGS: Readonly<Record<string, Reader>> = {
     ],
   ],
   google_project_iam_member: (values) => grant('project', values),
+  // Only App Engine's staging bucket is common to both ways of deploying.
+  google_storage_bucket_iam_member: (values) =>
+    text(values['bucket']).startsWith('staging.')
+      ? grant(`bucket gs://${text(values['bucket'])}`, values)
+      : [],
   google_pubsub_topic_iam_member: (values) => grant(`topic ${last(values['topic'])}`, values),
   google_pubsub_subscription_iam_member: (values) =>
     grant(`subscription ${last(values['subscription'])}`, values),

@@ -1,27 +1,33 @@
-# A Google Cloud project that remembers, in place of gcloud: sourced by bash before deploy/gcloud.sh runs (BASH_ENV).
-# What is there is a file of the folder STATE, its text is how it is set; every change is a line of CHANGED.
+# A fast fake of gcloud, for tests that need many runs. Bash sources it before deploy/gcloud.sh (BASH_ENV).
+# Each resource is a file in the folder STATE that holds its settings. Every change is a line in CHANGED, and every
+# command, reads included, is a quoted line in CALLED.
 #
-# It answers as gcloud does with prompts off, as read in its source (api_lib/util/api_enablement.py, command_lib/app/
-# exceptions.py, command_lib/iam/iam_util.py) and in reports of its users:
-# - a project starts with the APIs that a new one has, and what belongs to another API answers SERVICE_DISABLED, for
-#   two more calls even after it was enabled;
-# - an account that was just made is not known to the policies of other APIs at their first call.
+# It behaves like gcloud with prompts off:
+# - every command warns on standard error, as it does under impersonation;
+# - a disabled API fails with SERVICE_DISABLED, and does so twice more after it is enabled;
+# - the first grant to a new account fails, and a command on a missing account fails with 403.
 #
-# Faults: FAIL_AT=n refuses change n; a command that begins with ASKED prints ANSWER, or fails with REFUSAL; the caller
-# does not have the permission LACKING. Every command, reads too, is a quoted line of CALLED.
+# Faults: FAIL_AT=n fails change n. A command that begins with ASKED prints ANSWER, or fails with REFUSAL (only TIMES
+# times, if set). The caller lacks the permissions in LACKING. Commands that match the pattern REAL run the real gcloud.
 #
 # A run makes hundreds of calls, so the frequent ones use builtins alone and start no process.
 
-sleep() { :; }
+sleep() { printf '# slept %s s\n' "$1" >&2; }
 
 curl() {
+  if [ -n "${REAL:-}" ] && [[ curl =~ $REAL ]]; then
+    command curl "$@"
+    return
+  fi
   command cat >/dev/null
   if ! enabled cloudresourcemanager; then
     printf '{"error": {"code": 403, "status": "PERMISSION_DENIED", "message": "%s"}}' "$(refusal cloudresourcemanager)"
     return
   fi
   if [ "${ASKED:-}" = curl ]; then printf '%s' "$ANSWER" && return; fi
-  printf '%s' "${*//\"${LACKING:-}\"/}"
+  local reply="$*" permission
+  for permission in ${LACKING:-}; do reply=${reply//\"$permission\"/}; done
+  printf '%s' "$reply"
 }
 
 refusal() {
@@ -54,7 +60,12 @@ gcloud() {
     esac
   done
   printf 'gcloud %s\n' "${*@Q}" >>"$CALLED"
-  if [ -n "${ASKED:-}" ] && [[ "$all" == "$ASKED"* ]]; then
+  if [ -n "${REAL:-}" ] && [[ "$all" =~ $REAL ]]; then
+    command gcloud "$@"
+    return
+  fi
+  printf 'WARNING: This command is using service account impersonation.\n' >&2
+  if [ -n "${ASKED:-}" ] && [[ "$all" == "$ASKED"* ]] && [ "$(grep -cxF "gcloud ${*@Q}" "$CALLED")" -le "${TIMES:-1000}" ]; then
     [ -z "${REFUSAL:-}" ] || { fail "$REFUSAL"; return; }
     printf '%s\n' "$ANSWER" && return
   fi
@@ -84,9 +95,19 @@ gcloud() {
   fi
   case "$all" in
     'compute networks subnets describe'*) return ;;
+    'iam service-accounts list'*)
+      [ ! -f "$STATE/app" ] || printf 'demo-project@appspot.gserviceaccount.com\n'
+      for api in "$STATE"/account\ *; do [ ! -f "$api" ] || printf '%s@demo-project.iam.gserviceaccount.com\n' "${api##*/account }"; done
+      return
+      ;;
+    'iam service-accounts create'*) ;;
+    'iam service-accounts '*)
+      [ -f "$STATE/account ${4%%@*}" ] || { fail 'PERMISSION_DENIED: Permission denied on resource (or it may not exist).'; return; }
+      ;;
     'app describe'*)
       [ -f "$STATE/app" ] || { fail 'The current Google Cloud project [demo-project] does not contain an App Engine application. Use `gcloud app create` to initialize an App Engine application within the project.'; return; }
-      printf 'europe-west\n' && return
+      if [[ "$all" == *codeBucket* ]]; then printf 'staging.demo-project.appspot.com\n'; else printf 'europe-west\n'; fi
+      return
       ;;
     'app services describe'*)
       [ -f "$STATE/app" ] || fail 'NOT_FOUND: it is not there'
@@ -99,8 +120,8 @@ gcloud() {
       [ -f "$STATE/value ${option[--secret]:-}" ] || { fail 'NOT_FOUND: no version'; return; }
       command cat "$STATE/value ${option[--secret]:-}" && return
       ;;
-    *' policies list'*) word=${all#*\"} && ours "alert ${word%%\"*}" projects/p/alertPolicies && return ;;
-    *' dashboards list'*) ours 'dashboard pubsub-guarantees' projects/p/dashboards && return ;;
+    *' policies list'*) titles alert projects/p/alertPolicies && return ;;
+    *' dashboards list'*) titles dashboard projects/p/dashboards && return ;;
     'functions list'*)
       for api in "$STATE"/functions\ *; do [ ! -f "$api" ] || printf '%s\t%s\n' "${api##*/functions }" "$(grep -oE -- '--entry-point=\S+' "$api" | cut -d= -f2)"; done
       return
@@ -109,6 +130,10 @@ gcloud() {
       thing "$@"
       [ -f "$STATE/$named" ] || { fail "NOT_FOUND: $named: it is not there"; return; }
       case "$all" in
+        'tasks queues describe'*)
+          if [ -f "$STATE/state of $named" ]; then printf 'PAUSED '; else printf 'RUNNING '; fi
+          sed -n 's/^--max-doublings=//p' "$STATE/$named"
+          ;;
         'functions describe'*serviceConfig*) printf 'https://%s.example\n' "$3" ;;
         'pubsub subscriptions describe'*'value(topic'*) topic_of "$STATE/$named" && printf '%s\n' "${topic#*=}" ;;
       esac
@@ -123,7 +148,14 @@ gcloud() {
   change "$@"
 }
 
-ours() { [ ! -f "$STATE/$1" ] || printf '%s/%s\n' "$2" "${1// /_}"; }
+titles() { # kind, parent
+  local file
+  for file in "$STATE/$1 "*; do
+    [ -f "$file" ] || continue
+    file=${file##*/}
+    printf '%s/%s\t%s\n' "$2" "${file// /_}" "${file#* }"
+  done
+}
 
 # The file that stands for what a command is about, in $named.
 thing() {
@@ -194,6 +226,7 @@ change() {
   thing "$@"
   case "$all" in
     *' delete '*)
+      [ -f "$STATE/$named" ] || [ "$1" != run ] || { fail "Service [$4] could not be found."; return; }
       [ -f "$STATE/$named" ] || { fail "NOT_FOUND: $named: it is not there"; return; }
       command rm "$STATE/$named"
       # What it alone had goes with it.
@@ -215,6 +248,7 @@ change() {
       ;;
     # The topic is said once, when the subscription is made.
     'pubsub subscriptions update'*) topic_of "$STATE/$named" && printf '%s\n' "${flags[@]}" "$topic" >"$STATE/$named" ;;
+    'tasks queues update'*) sed -i "s/^--max-doublings=.*/--max-doublings=${option[--max-doublings]}/" "$STATE/$named" ;;
     *' update '*)
       [ -f "$STATE/$named" ] || { fail "NOT_FOUND: $named: it is not there"; return; }
       ;;

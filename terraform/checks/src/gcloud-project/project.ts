@@ -1,5 +1,5 @@
 /**
- * Runs `deploy/gcloud.sh` against a project that is a folder (`gcloud.bash`): what is there is a file each.
+ * Runs `deploy/gcloud.sh` against a fake gcloud (`gcloud.bash`) that keeps a project in a folder, one file per resource.
  */
 import { spawn } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
@@ -25,13 +25,15 @@ export type Ran = Readonly<{
 }>;
 
 /** As the header of gcloud.bash explains them. */
-export type Faults = Readonly<Partial<Record<'ASKED' | 'ANSWER' | 'REFUSAL' | 'LACKING', string>>>;
+export type Faults = Readonly<
+  Partial<Record<'ASKED' | 'ANSWER' | 'REFUSAL' | 'LACKING' | 'TIMES' | 'REAL', string>>
+>;
 
 export type Projects = Readonly<{
   /** `state`: the project to start from; absent, a new one. `failAt`: the change that is refused. */
   run(
     args: readonly string[],
-    options?: Readonly<{ state?: string; failAt?: number; faults?: Faults }>,
+    options?: Readonly<{ state?: string; failAt?: number; faults?: Faults; environment?: NodeJS.ProcessEnv }>,
   ): Promise<Ran>;
   /** A project with these files. */
   project(files: readonly string[]): Promise<string>;
@@ -48,6 +50,7 @@ export async function projects(): Promise<Projects> {
     await mkdir(join(packages, name), { recursive: true });
     await writeFile(join(packages, name, 'package.json'), '{}');
   }
+  await writeFile(join(packages, 'functions/index.js'), '');
   await writeFile(join(packages, 'functions/sagas.js'), 'export default [];\n');
   await writeFile(join(packages, 'republisher/app.yaml'), 'runtime: nodejs22\nservice: republisher\n');
   const programs = join(folder, 'programs');
@@ -65,7 +68,7 @@ export async function projects(): Promise<Projects> {
   return {
     project,
     packages,
-    async run(args, { state: before, failAt, faults } = {}) {
+    async run(args, { state: before, failAt, faults, environment } = {}) {
       const state = await project([]);
       if (before !== undefined) cpSync(before, state, { recursive: true });
       const changed = `${state} changes`;
@@ -79,6 +82,7 @@ export async function projects(): Promise<Projects> {
         CHANGED: changed,
         CALLED: called,
         ...faults,
+        ...environment,
         ...(failAt !== undefined && { FAIL_AT: String(failAt) }),
       });
       return { ...ran, changes: linesOf(changed), calls: linesOf(called), state };

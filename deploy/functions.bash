@@ -1,0 +1,144 @@
+# shellcheck shell=bash
+# Deploys the functions with their subscriptions, sweeps and Eventarc triggers.
+
+# Deploys a function with the caller's `settings` and `reaches`, lets Pub/Sub call it, and sets `uri`.
+serve() { # name, entry point, IDs of the accounts that run and that push, most instances
+  local name=$1
+  run gcloud functions deploy "$name" --gen2 --project="$project" --region="$region" --runtime="$runtime" \
+    --source="$packages/functions" --entry-point="$2" --trigger-http --no-allow-unauthenticated --quiet --format=none \
+    --service-account="$3@$domain" --build-service-account="projects/$project/serviceAccounts/$build_account" \
+    --ingress-settings=internal-only --cpu=1 --memory=512Mi --concurrency=80 --min-instances=0 --max-instances="$5" \
+    --timeout="${function_timeout}s" --set-env-vars="^;^$(joined ';' "${settings[@]}")" "${reaches[@]}"
+  invoker "$name" "$4"
+  run gcloud iam service-accounts add-iam-policy-binding "$4@$domain" --project="$project" \
+    --member="$agent" --role=roles/iam.serviceAccountTokenCreator --format=none
+
+  if [ -n "$dry" ] && [ "$describe" != deployed ]; then
+    uri="https://URL_OF_$name"
+  else
+    uri=$(value gcloud functions describe "$name" --project="$project" --region="$region" --format='value(serviceConfig.uri)')
+    [ -n "$uri" ] || stop "the function $name has no URL"
+  fi
+}
+
+# dedup without an outbox has nothing to sweep.
+is_swept() { [ "${kinds[$1]}" != dedup ] || [ -n "${outbox[$1]:-}" ]; }
+
+sweep() { # function, its URL
+  local name=$1 uri=$2
+  account "$name-sweep" "Calls the sweep of $name"
+  invoker "$name" "$name-sweep"
+  local verb=create
+  ! exists gcloud scheduler jobs describe "$name-sweep" --project="$project" --location="$region" || verb=update
+  run gcloud scheduler jobs "$verb" http "$name-sweep" --project="$project" --location="$region" \
+    --description="Sweeps $name for what is due and no delivery processes" --schedule='* * * * *' --time-zone=Etc/UTC \
+    --attempt-deadline=180s --max-retry-attempts=0 --http-method=POST --uri="$uri/sweep" \
+    --oidc-service-account-email="$name-sweep@$domain" --oidc-token-audience="$uri"
+}
+
+deploy_function() { # name, kind, source, target
+  local name=$1 kind=$2 source=$3 target=$4 uri
+  account "$name-run" "Runs the function $name"
+  account "$name-push" "Pub/Sub calls the function $name as this account"
+  dead_letters "$name" "$name-run"
+  topic_grant "$name-dead-letters" "$agent" roles/pubsub.publisher
+  [ "$kind" = saga ] || topic_grant "$target" "serviceAccount:$name-run@$domain" roles/pubsub.publisher
+
+  local settings=(
+    "CONSUMER=$name" "DEAD_LETTER_TOPIC=$name-dead-letters"
+    "FUNCTION_TIMEOUT=${function_timeout}s" "GOOGLE_CLOUD_PROJECT=$project" "HANDLER_TIMEOUT=${handler_timeout}s"
+    LOG_EXECUTION_ID=true "MAX_BYTES_IN_FLIGHT=$(bytes_in_flight $((512 * 1048576)))" "SOURCE_SUBSCRIPTION=$name-push"
+  )
+  if [ "$kind" = saga ]; then
+    settings+=("SAGA_TOPIC=$source")
+    [[ ";${environment[$name]:-}" == *';SAGA_MODULE='* ]] || settings+=("SAGA_MODULE=$definitions")
+  else
+    settings+=("TARGET_TOPIC=$target")
+  fi
+  local of_redis='' reaches=()
+  [ "$kind" != dedup ] || of_redis=$redis
+  if [ -n "$of_redis" ]; then
+    settings+=(DEDUP_STORE=redis)
+    reach_redis "$name-run"
+  fi
+  if [ -z "$of_redis" ] || [ -n "${outbox[$name]:-}" ]; then
+    database_grant "$name-run" "$name"
+    settings+=("COLLECTION_PREFIX=$prefix" "FIRESTORE_DATABASE=$database")
+  fi
+  if [ -n "${outbox[$name]:-}" ]; then
+    settings+=(OUTBOX=on)
+    local to
+    for to in ${outbox[$name]}; do
+      [ "$to" = "$target" ] || topic_grant "$to" "serviceAccount:$name-run@$domain" roles/pubsub.publisher
+    done
+  fi
+  case "$kind" in dedup | pipeline | saga) settings+=("DEDUP_LEASE=${dedup_lease}s" "DEDUP_RETENTION=${dedup_retention}s") ;; esac
+  case "$kind" in
+    fifo | pipeline)
+      run gcloud tasks queues add-iam-policy-binding "$wake_queue" --project="$project" --location="$region" \
+        --member="serviceAccount:$name-run@$domain" --role=roles/cloudtasks.enqueuer --format=none
+      run gcloud iam service-accounts add-iam-policy-binding "$name-push@$domain" --project="$project" \
+        --member="serviceAccount:$name-run@$domain" --role=roles/iam.serviceAccountUser --format=none
+      settings+=(
+        "ORDER_LEASE=${order_lease}s" "WAKE_QUEUE=projects/$project/locations/$region/queues/$wake_queue"
+        "WAKE_SERVICE_ACCOUNT=$name-push@$domain" "WAKE_URL=https://$name-$number.$region.run.app"
+      )
+      ;;
+  esac
+  case "$kind" in
+    delay | pipeline | saga)
+      queue_grants "$name-run"
+      caller_grants "$name-run"
+      [[ ";${environment[$name]:-}" == *';DELAY_LEDGER='* ]] || settings+=(DELAY_LEDGER=keys)
+      settings+=(DELAY_PAYLOADS=on "DELAY_QUEUES=$queue_names")
+      if [ "$republisher" = app-engine ]; then
+        settings+=("REPUBLISHER_SERVICE=$service")
+      else
+        settings+=("REPUBLISHER_URL=$republisher_url" "REPUBLISHER_SERVICE_ACCOUNT=republisher-caller@$domain")
+      fi
+      ;;
+  esac
+  [ "$kind" != pipeline ] || settings+=("SOURCE_TOPIC=$source")
+  if [ -n "${environment[$name]:-}" ]; then
+    local more
+    IFS=';' read -ra more <<<"${environment[$name]}"
+    settings+=("${more[@]}")
+  fi
+
+  serve "$name" "$kind" "$name-run" "$name-push" 20
+  local limits=(
+    --push-endpoint="$uri" --push-auth-service-account="$name-push@$domain" --push-auth-token-audience="$uri"
+    --ack-deadline="$ack_deadline" --message-retention-duration="${message_retention}s" --expiration-period=never
+    --dead-letter-topic="$name-dead-letters" --max-delivery-attempts="$attempts"
+    --min-retry-delay="${minimum_backoff}s" --max-retry-delay="${maximum_backoff}s"
+  )
+  subscribe "$name-push" "$source" "${limits[@]}"
+  run gcloud pubsub subscriptions add-iam-policy-binding "$name-push" --project="$project" --member="$agent" --role=roles/pubsub.subscriber --format=none
+  run gcloud pubsub subscriptions add-iam-policy-binding "$name-push" --project="$project" \
+    --member="serviceAccount:$name-run@$domain" --role=roles/pubsub.viewer --format=none
+
+  [ -z "$desk" ] || return_topic "$name" "${limits[@]}"
+  ! is_swept "$name" || sweep "$name" "$uri"
+  describe_function "$name" "$source" "$uri" "${settings[@]}"
+}
+
+outbox_trigger() { # function
+  local id="$1-outbox" location verb=create
+  account "$id" "Eventarc calls $1 as this account"
+  invoker "$1" "$id"
+  project_grant "$id" roles/eventarc.eventReceiver
+  # An existing database may be in another location, and its events come from there.
+  location=$(live_value gcloud firestore databases describe --database="$database" --project="$project" --format='value(locationId)')
+  location=${location:-$region}
+  ! exists gcloud eventarc triggers describe "$id" --project="$project" --location="$location" || verb=update
+  run gcloud eventarc triggers "$verb" "$id" --project="$project" --location="$location" \
+    --event-filters="type=google.cloud.firestore.document.v1.created,database=$database" \
+    --event-filters-path-pattern="document=$prefix-outbox-rows/{row}" --event-data-content-type=application/protobuf \
+    --destination-run-service="$1" --destination-run-region="$region" --destination-run-path=/outbox \
+    --service-account="$id@$domain"
+}
+
+for function in "${functions[@]}"; do
+  IFS=: read -r name kind source target <<<"$function"
+  deploy_function "$name" "$kind" "$source" "$target"
+done

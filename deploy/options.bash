@@ -1,0 +1,254 @@
+# shellcheck shell=bash
+# Parses and validates the options of gcloud.sh, and derives the deployment settings from them.
+
+usage() {
+  cat <<'TEXT'
+usage: deploy/gcloud.sh --project P --region R --function NAME:KIND:SOURCE:TARGET … [options]
+
+  --function NAME:KIND:SOURCE:TARGET  a function; KIND is dedup, delay, fifo or pipeline; SOURCE and TARGET are topic IDs.
+                                      May be given several times. NAME:saga:TOPIC:STEP,STEP is an orchestrator of sagas:
+                                      its own topic, and the topics that the steps of its definitions name
+  --packages FOLDER                   what npm run package made (default: build)
+  --queues A,B                        queues for delay, pipeline and saga (default: delay)
+  --wake-queue Q                      queue that wakes streams of fifo and pipeline whose next message failed (default: wake)
+  --republisher app-engine|cloud-run  where the republisher runs (default: app-engine)
+  --app-engine-service S              its service there (default: republisher; the first one of an app must be default)
+  --database D                        Firestore database (default: pubsub-guarantees)
+  --existing-database                 it must be there already, and is not created
+  --existing-topics                   the topics must be there already, and are not created
+  --build-account EMAIL               an account that builds; without it one is made
+  --prefix P                          first part of the collections' names (default: pubsub-guarantees)
+  --redis NETWORK:SUBNETWORK          dedup functions keep their claims in a Memorystore for Redis, which is made and reached
+                                      through this network; the subnetwork is in the region and has /26 or more
+  --outbox NAME:TOPIC,TOPIC           the sweep of the function NAME also publishes what outboxes left behind for these topics
+  --outbox-trigger NAME               Eventarc tells NAME, with --outbox or of kind saga, of each row as it is committed
+  --env NAME:VARIABLE=VALUE           one more variable of the function NAME (docs/reference.md lists them), several times
+  --runtime R                         nodejs22 or nodejs24 (default: nodejs22)
+  --notification-channels A,B         full names of the channels that alerts go to
+  --desk                              a function that stores dead letters and drives the desk's plans, and return topics
+  --job-alerts                        alerts on jobs in Postgres too, whose workers export their metrics to Cloud Monitoring
+  --no-monitoring                     no alerts, no dashboard
+  --enable-services                   enable the APIs that are missing, instead of stopping
+  --describe                          with the options of the deployment: print its guarantees.json, and change nothing;
+                                      with --dry-run before it exists
+  --destroy                           with the options of the deployment: take away what runs and its rights; what may hold
+                                      messages or records is kept, stopped and named
+  --dry-run                           print every command that an empty project would need, and run none; with --destroy,
+                                      every command that would take away
+TEXT
+}
+
+project='' region='' packages=build queues=delay wake_queue=wake republisher=app-engine service=republisher
+database=pubsub-guarantees prefix=pubsub-guarantees runtime=nodejs22 build_account='' channels=''
+new_database=yes new_topics=yes monitoring=yes jobs='' enable='' dry='' redis='' destroy='' desk='' describe=''
+functions=() outboxes=() triggers=() variables=()
+
+while [ $# -gt 0 ]; do
+  case "$1" in --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
+  case "$1" in
+    --project | --region | --function | --packages | --queues | --wake-queue | --republisher | --app-engine-service | --database | \
+      --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env)
+      # What looks like an option is one whose value was forgotten; --dry-run must not get lost so.
+      case "${2:-}" in '' | --*) stop "$1 needs a value" ;; esac
+      case "$1" in
+        --project) project=$2 ;;
+        --region) region=$2 ;;
+        --function) functions+=("$2") ;;
+        --packages) packages=$2 ;;
+        --queues) queues=$2 ;;
+        --wake-queue) wake_queue=$2 ;;
+        --republisher) republisher=$2 ;;
+        --app-engine-service) service=$2 ;;
+        --database) database=$2 ;;
+        --build-account) build_account=$2 ;;
+        --prefix) prefix=$2 ;;
+        --runtime) runtime=$2 ;;
+        --notification-channels) channels=$2 ;;
+        --redis) redis=$2 ;;
+        --outbox) outboxes+=("$2") ;;
+        --outbox-trigger) triggers+=("$2") ;;
+        --env) variables+=("$2") ;;
+      esac
+      shift 2
+      ;;
+    --existing-database) new_database='' && shift ;;
+    --existing-topics) new_topics='' && shift ;;
+    --job-alerts) jobs=yes && shift ;;
+    --no-monitoring) monitoring='' && shift ;;
+    --enable-services) enable=yes && shift ;;
+    --desk) desk=yes && shift ;;
+    --describe) describe=yes && shift ;;
+    --destroy) destroy=yes && shift ;;
+    --dry-run) dry=yes && shift ;;
+    -h | --help) usage && exit 0 ;;
+    *) usage >&2 && stop "unknown option $1" ;;
+  esac
+done
+
+[ -n "$project" ] || stop '--project is not set; accepted: the ID of a project'
+[ -n "$region" ] || stop '--region is not set; accepted: a region such as europe-west1'
+[ ${#functions[@]} -gt 0 ] || stop '--function is not set; accepted: NAME:KIND:SOURCE:TARGET'
+matches "$project" '^[a-z][a-z0-9.:-]{4,62}$' || stop "--project is $project; accepted: the ID of a project"
+matches "$region" '^[a-z]+-[a-z]+[0-9]+$' || stop "--region is $region; accepted: a region such as europe-west1"
+matches "$republisher" '^(app-engine|cloud-run)$' || stop "--republisher is $republisher; accepted: app-engine or cloud-run"
+matches "$runtime" '^nodejs(22|24)$' || stop "--runtime is $runtime; accepted: nodejs22 or nodejs24"
+matches "$database" '^(\(default\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$' || stop "--database is $database; accepted: (default), or 4 to 63 lower-case letters, digits and hyphens"
+matches "$prefix" '^[A-Za-z][A-Za-z0-9-]{0,99}$' || stop "--prefix is $prefix; accepted: letters, digits and hyphens, beginning with a letter"
+matches "$service" '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--app-engine-service is $service; accepted: the ID of a service"
+matches "$queues" '^[A-Za-z0-9-]+(,[A-Za-z0-9-]+)*$' || stop "--queues is $queues; accepted: IDs with commas between"
+matches "$wake_queue" '^[A-Za-z0-9-]{1,80}$' || stop "--wake-queue is $wake_queue; accepted: the ID of a queue"
+[[ ",$queues," != *",$wake_queue,"* ]] || stop "--wake-queue is $wake_queue; accepted: another than --queues, because it stops trying soon"
+
+matches "$queues" '^[^,]{1,100}(,[^,]{1,100})*$' || stop "--queues is $queues; accepted: IDs of at most 100 characters"
+[ -z "$build_account" ] || matches "$build_account" '^[^@/[:space:]]+@[^@/[:space:]]+$' || stop "--build-account is $build_account; accepted: the e-mail of a service account"
+[ -z "$channels" ] || matches "$channels" '^projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+(,projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+)*$' || stop "--notification-channels is $channels; accepted: projects/P/notificationChannels/N, with commas between"
+[ -z "$redis" ] || matches "$redis" '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--redis is $redis; accepted: NETWORK:SUBNETWORK"
+
+names=() topics=() targets=() delayed='' streams=() sagas=() on_redis=''
+declare -A kinds=() outbox=() environment=()
+# The file with the definitions of sagas; --env NAME:SAGA_MODULE=FILE names another one.
+definitions=sagas.js
+unique() { # of the words given, in order
+  local word seen=' '
+  for word in "$@"; do
+    [[ "$seen" == *" $word "* ]] || printf '%s\n' "$word"
+    seen+="$word "
+  done
+}
+topic_id() { matches "$1" '^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$' && ! matches "$1" '^goog'; }
+for function in "${functions[@]}"; do
+  IFS=: read -r name kind source target rest <<<"$function"
+  accepted='accepted: NAME:KIND:SOURCE:TARGET'
+  if [ -z "${target:-}" ] || [ -n "${rest:-}" ]; then stop "--function is $function; $accepted"; fi
+  matches "$name" '^[a-z][a-z0-9-]{1,18}[a-z0-9]$' || stop "--function is $function; the name must have 3 to 20 lower-case letters, digits and hyphens"
+  matches "$kind" '^(dedup|delay|fifo|pipeline|saga)$' || stop "--function is $function; the kind must be dedup, delay, fifo, pipeline or saga"
+  reached=("$target")
+  [ "$kind" != saga ] || IFS=, read -ra reached <<<"$target"
+  for topic in "$source" "${reached[@]}"; do
+    topic_id "$topic" || stop "--function is $function; $topic is not the ID of a topic: 3 to 255 letters, digits and -._~+%, the first a letter, not goog…"
+    [ "$topic" != "$name-dead-letters" ] || stop "--function is $function; $topic is where its own dead letters go"
+  done
+  for topic in "${reached[@]}"; do
+    [ "$source" != "$topic" ] || stop "--function is $function; a message that is published to where it came from comes round for ever"
+  done
+  [[ " ${names[*]:-} " != *" $name "* ]] || stop "--function: the name $name is given twice"
+  names+=("$name")
+  kinds[$name]=$kind
+  topics+=("$source" "${reached[@]}")
+  [ "$kind" != dedup ] || on_redis=$redis
+  case "$kind" in
+    delay) delayed=yes && targets+=("$target") ;;
+    pipeline | saga) delayed=yes && targets+=("$source") ;;
+  esac
+  case "$kind" in
+    fifo | pipeline) streams+=("$name") ;;
+    # Its commands and timers are rows of its commits, and its sweep publishes what is left of them.
+    saga) sagas+=("$name") && outbox[$name]=" $source ${reached[*]} " ;;
+  esac
+done
+mapfile -t topics < <(unique "${topics[@]}")
+[ -z "$delayed" ] || mapfile -t targets < <(unique "${targets[@]}" | LC_ALL=C sort)
+[ -z "$delayed" ] || [ -z "${kinds[republisher]:-}" ] || stop '--function: the name republisher is that of the republisher'
+mapfile -t twins < <(tr , '\n' <<<"$queues" | LC_ALL=C sort | uniq -d)
+[ ${#twins[@]} -eq 0 ] || stop "--queues: ${twins[0]} is given twice"
+[ -z "$redis" ] || [ -n "$on_redis" ] || stop '--redis is for dedup functions, and there is none'
+[ -z "$describe" ] || [ -z "$destroy" ] || stop '--describe and --destroy exclude each other'
+for name in desk desk-worker sweep; do
+  [ -z "$desk" ] || [ -z "${kinds[$name]:-}" ] || stop "--function: --desk needs the name $name for itself"
+done
+for name in "${names[@]}"; do
+  [ -z "$desk" ] || [[ " ${topics[*]} " != *" $name-return "* ]] || stop "--function: --desk needs the topic $name-return for itself"
+done
+
+for each in "${outboxes[@]}"; do
+  name=${each%%:*} list=${each#*:}
+  [ "$name" != "$each" ] || list=''
+  [ -n "${kinds[$name]:-}" ] || stop "--outbox is $each; accepted: NAME:TOPIC,TOPIC with the name of a --function"
+  for topic in ${list//,/ }; do topic_id "$topic" || stop "--outbox is $each; $topic is not the ID of a topic: 3 to 255 letters, digits and -._~+%, the first a letter, not goog…"; done
+  IFS=, read -ra more <<<"$list"
+  read -ra before <<<"${outbox[$name]:-}"
+  mapfile -t several < <(unique "${before[@]}" "${more[@]}")
+  outbox[$name]=" ${several[*]} "
+  # A gap is repaired through the function's own source.
+  case "${kinds[$name]}" in fifo | pipeline)
+    for function in "${functions[@]}"; do
+      IFS=: read -r other kind source target <<<"$function"
+      if [ "$other" = "$name" ] && [[ "${outbox[$name]}" != *" $source "* ]]; then outbox[$name]+="$source "; fi
+    done
+    ;;
+  esac
+done
+for name in "${triggers[@]}"; do
+  [ -n "${outbox[$name]:-}" ] || stop "--outbox-trigger is $name; accepted: the name of a function with --outbox, or of kind saga"
+done
+ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
+accepts() { # variable, the kind of its function: its kinds of function, and its values
+  case "$1" in
+    CHECK_WINDOWS) printf '. ^(on|off|enforce)$' ;;
+    PUBLISHER_REPEATS_WITHIN | OUTBOX_RETENTION) printf '. ^[0-9]+(s|m|h|d)$' ;;
+    DELAY_SPREAD | REPUBLISHER_OUTAGE) printf 'pipeline|saga ^[0-9]+(s|m|h|d)$' ;;
+    STRICT_ATTRIBUTES) printf '. ^(on|off)$' ;;
+    LOG_LEVEL) printf '. ^(info|debug)$' ;;
+    COLD_START) printf '. ^plain$' ;;
+    COUNTER_SCOPE | NODE_OPTIONS | OTEL_*) printf '. .' ;;
+    DEDUP_ON_CONFLICT) if [ "$2" = saga ]; then printf 'saga ^(deadLetter|ack)$'; else printf 'dedup|pipeline ^(deadLetter|ack|process)$'; fi ;;
+    DEDUP_ON_STORE_UNAVAILABLE) printf 'dedup|pipeline ^(retry|process)$' ;;
+    DELAY_LEDGER) printf 'delay|pipeline|saga ^(keys|all|off)$' ;;
+    ORDER_ON_GAP | ORDER_GAP) printf 'fifo|pipeline ^(wait|skip)$' ;;
+    ORDER_GAP_TIMEOUT) printf 'fifo|pipeline ^[0-9]+(s|m|h|d)$' ;;
+    ORDER_MAX_ATTEMPTS) printf 'fifo|pipeline ^[1-9][0-9]*$' ;;
+    ORDER_ON_UNKNOWN_STALE) printf 'fifo|pipeline ^(deadLetter|ack)$' ;;
+    ORDER_ON_POISON) printf 'fifo|pipeline ^(block|skip)$' ;;
+    ORDER_POISON) printf 'fifo|pipeline ^(halt|skip)$' ;;
+    ORDER_SCOPE) printf 'fifo|pipeline ^(source|consumer)$' ;;
+    ORDER_START) printf 'fifo|pipeline ^([1-9][0-9]*|counter)$' ;;
+    OUTBOX_SHARDS) printf '. ^([1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])$' ;;
+    SAGA_MODULE) printf 'saga ^[A-Za-z0-9_-][A-Za-z0-9._/-]*\\.m?js$' ;;
+    REDIS_PREFIX) printf 'dedup ^[^[:space:]]{1,100}$' ;;
+  esac
+}
+for each in "${variables[@]}"; do
+  matches "$each" '^[a-z][a-z0-9-]*:[A-Z][A-Z0-9_]*=[^;[:cntrl:]]*$' || stop "--env is $each; accepted: NAME:VARIABLE=VALUE, without a semicolon or a control character in it"
+  name=${each%%:*} setting=${each#*:}
+  [ -n "${kinds[$name]:-}" ] || stop "--env is $each; there is no --function $name"
+  [[ "$ours" != *" ${setting%%=*} "* ]] || stop "--env is $each; ${setting%%=*} is set by the script itself"
+  read -r of values <<<"$(accepts "${setting%%=*}" "${kinds[$name]}")"
+  [ -n "${values:-}" ] || stop "--env is $each; no function reads ${setting%%=*}; docs/reference.md lists what they read"
+  matches "${kinds[$name]}" "$of" || stop "--env is $each; ${setting%%=*} is for ${of//|/ and }, and $name is ${kinds[$name]}"
+  matches "${setting#*=}" "$values" || stop "--env is $each; accepted: a value like $values"
+  environment[$name]+="$setting;"
+done
+# ORDER_POISON and ORDER_GAP are deprecated names of ORDER_ON_POISON and ORDER_ON_GAP. The functions read both.
+for policy in POISON GAP; do
+  warning=''
+  for name in "${names[@]}"; do
+    matches ";${environment[$name]:-}" ".*;ORDER_$policy=([a-z]+);" || continue
+    old=${BASH_REMATCH[1]} warning="ORDER_$policy is deprecated; use ORDER_ON_$policy"
+    if matches ";${environment[$name]}" ".*;ORDER_ON_$policy=([a-z]+);" && [ "${BASH_REMATCH[1]}" != "${old/halt/block}" ]; then
+      stop "--env: ORDER_$policy=$old and ORDER_ON_$policy=${BASH_REMATCH[1]} of $name disagree; remove ORDER_$policy, which is deprecated"
+    fi
+  done
+  [ -z "$warning" ] || warn "$warning"
+done
+
+module_of() { # a function saga
+  local file=$definitions
+  if [[ ";${environment[$1]:-}" == *';SAGA_MODULE='* ]]; then
+    file=${environment[$1]#*SAGA_MODULE=}
+    file=${file%%;*}
+  fi
+  printf '%s' "$file"
+}
+
+# Limits that fit each other: terraform/modules/policy says which must fit which.
+handler_timeout=60 function_timeout=70 ack_deadline=90 attempts=20 minimum_backoff=10 maximum_backoff=600
+message_retention=604800 dedup_lease=30 dedup_retention=691200 order_lease=60
+
+services=(artifactregistry cloudbuild cloudfunctions cloudresourcemanager cloudscheduler cloudtasks firestore iam logging monitoring pubsub run storage)
+[ -z "$delayed" ] || [ "$republisher" = cloud-run ] || services+=(appengine)
+[ -z "$redis" ] || services+=(redis secretmanager)
+[ ${#triggers[@]} -eq 0 ] || services+=(eventarc eventarcpublishing)
+
+# A domain-scoped project, example.com:name, is written name.example.com in account addresses.
+case "$project" in *:*) dotted_project=${project#*:}.${project%%:*} ;; *) dotted_project=$project ;; esac
+domain=$dotted_project.iam.gserviceaccount.com

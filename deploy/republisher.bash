@@ -1,0 +1,88 @@
+# shellcheck shell=bash
+# Deploys the queues and the republisher.
+
+# App Engine builds in its staging bucket, as the version's account and as the App Engine default account.
+staging_grants() {
+  local bucket member default_account=$dotted_project@appspot.gserviceaccount.com
+  bucket=$(live_value gcloud app describe --project="$project" --format='value(codeBucket)')
+  for member in "republisher-run@$domain" "$default_account"; do
+    if [ "$member" = "$default_account" ] && [ -z "$dry" ] && ! has_account "$member"; then
+      warn "the App Engine default account $member does not exist, so it gets no access to the staging bucket"
+      continue
+    fi
+    run gcloud storage buckets add-iam-policy-binding "gs://${bucket:-staging.$project.appspot.com}" --project="$project" \
+      --member="serviceAccount:$member" --role=roles/storage.admin --condition=None --format=none
+  done
+}
+
+# A lost wake-up costs only time: this queue stops trying after five attempts.
+if [ ${#streams[@]} -gt 0 ]; then
+  queue "$wake_queue" --max-dispatches-per-second=500 --max-concurrent-dispatches=100 --max-attempts=5 \
+    --min-backoff=1s --max-backoff=10s --max-doublings=3
+fi
+
+if [ -n "$delayed" ]; then
+  for id in ${queues//,/ }; do
+    queue "$id" --max-dispatches-per-second=500 --max-concurrent-dispatches=1000 --max-attempts=-1 \
+      --min-backoff=1s --max-backoff=300s --max-doublings=8 --log-sampling-ratio=0.01
+  done
+
+  account republisher-run 'Runs the republisher'
+  dead_letters republisher republisher-run
+  for name in "${targets[@]}"; do
+    topic_grant "$name" "serviceAccount:republisher-run@$domain" roles/pubsub.publisher
+  done
+  database_grant republisher-run republisher
+  queue_grants republisher-run
+  settings=(
+    "ALLOWED_TOPICS=$(joined , "${targets[@]}")" "COLLECTION_PREFIX=$prefix" DEAD_LETTER_TOPIC=republisher-dead-letters
+    "DELAY_QUEUES=$queue_names" "FIRESTORE_DATABASE=$database"
+  )
+  # An F1 has 384 MB.
+  if [ "$republisher" = app-engine ]; then memory=384000000; else memory=$((512 * 1048576)); fi
+  settings+=("MAX_BYTES_IN_FLIGHT=$(bytes_in_flight "$memory")")
+  if [ "$republisher" = app-engine ]; then
+    # What making a task for App Engine takes: no role of Google's is as small.
+    exists gcloud iam roles describe republisher_tasks --project="$project" ||
+      run gcloud iam roles create republisher_tasks --project="$project" --title='Makes tasks for the republisher' \
+        --permissions=appengine.applications.get --format=none
+    caller_grants republisher-run
+    build_grants republisher-run
+    staging_grants
+    # App Engine takes variables from app.yaml alone: a copy of the packed folder gets them.
+    if [ -n "$dry" ]; then
+      copy=REPUBLISHER_COPY
+      version=version
+      printf '# app.yaml: service: %s\n' "$service"
+      printf '# app.yaml: %s\n' "${settings[@]}"
+    else
+      copy=$scratch/republisher
+      mkdir "$copy"
+      cp -R "$packages/republisher/." "$copy"
+      sed -i.orig -e "s/^service: .*/service: $service/" -e "s/^runtime: .*/runtime: $runtime/" "$copy/app.yaml"
+      rm "$copy/app.yaml.orig"
+      {
+        printf 'env_variables:\n'
+        for setting in "${settings[@]}"; do printf '  %s: "%s"\n' "${setting%%=*}" "${setting#*=}"; done
+      } >>"$copy/app.yaml"
+      version=v$(cd "$copy" && find . -type f -print0 | sort -z | xargs -0 cat | sha256sum | cut -c1-12)
+    fi
+    if exists gcloud app versions describe "$version" --service="$service" --project="$project"; then
+      run gcloud app services set-traffic "$service" --splits="$version=1" --project="$project" --quiet
+    else
+      run gcloud app deploy "$copy/app.yaml" --project="$project" --version="$version" --promote --no-stop-previous-version --quiet \
+        --service-account="republisher-run@$domain"
+    fi
+  else
+    account republisher-caller 'Cloud Tasks calls the republisher as this account'
+    caller_grants republisher-run
+    settings+=("GOOGLE_CLOUD_PROJECT=$project" "OIDC_AUDIENCE=$republisher_url" "OIDC_SERVICE_ACCOUNT=republisher-caller@$domain")
+    run gcloud run deploy republisher --project="$project" --region="$region" --source="$packages/republisher" --quiet \
+      --build-service-account="projects/$project/serviceAccounts/$build_account" \
+      --service-account="republisher-run@$domain" --no-allow-unauthenticated --ingress=internal \
+      --concurrency=80 --cpu=1 --memory=512Mi --min-instances=0 --max-instances=10 --timeout=120s \
+      --set-custom-audiences="$republisher_url" --set-env-vars="^;^$(joined ';' "${settings[@]}")"
+    invoker republisher republisher-caller
+  fi
+  describe_republisher "${settings[@]}"
+fi

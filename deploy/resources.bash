@@ -1,0 +1,103 @@
+# shellcheck shell=bash
+# Creates or updates the kinds of resource that several parts of a deployment use: accounts, grants, topics and queues.
+
+# Accounts are listed, because describing a missing or deleted account can return 403 instead of 404.
+existing_accounts=''
+list_accounts() { existing_accounts=$(list gcloud iam service-accounts list --project="$project" --format='value(email)'); }
+has_account() { [[ $'\n'"$existing_accounts"$'\n' == *$'\n'"$1"$'\n'* ]]; }
+
+account() { # ID, display name
+  accounts+=("$1@$domain")
+  if [ -z "$dry" ] && has_account "$1@$domain"; then return 0; fi
+  run gcloud iam service-accounts create "$1" --project="$project" --display-name="$2"
+}
+
+project_grant() { # account's ID, role, perhaps the title and expression of a condition
+  local condition=None
+  [ -z "${4:-}" ] || condition="title=$3,expression=$4"
+  run gcloud projects add-iam-policy-binding "$project" --member="serviceAccount:$1@$domain" --role="$2" --condition="$condition" --format=none
+}
+
+build_grants() { # account's ID
+  project_grant "$1" roles/artifactregistry.writer
+  project_grant "$1" roles/logging.logWriter
+}
+
+database_grant() { # account's ID, first part of the title
+  run gcloud projects add-iam-policy-binding "$project" --member="serviceAccount:$1@$domain" --role=roles/datastore.user --format=none \
+    --condition="title=$2-database,expression=resource.name == \"projects/$project/databases/$database\""
+}
+
+topic_grant() { # topic, member, role
+  run gcloud pubsub topics add-iam-policy-binding "$1" --project="$project" --member="$2" --role="$3" --format=none
+}
+
+topic() {
+  exists gcloud pubsub topics describe "$1" --project="$project" ||
+    run gcloud pubsub topics create "$1" --project="$project"
+}
+
+subscribe() { # subscription, topic, flags
+  if exists gcloud pubsub subscriptions describe "$1" --project="$project"; then
+    run gcloud pubsub subscriptions update "$1" --project="$project" "${@:3}"
+  else
+    run gcloud pubsub subscriptions create "$1" --project="$project" --topic="$2" "${@:3}"
+  fi
+}
+
+dead_letters() { # first part of the names, account's ID
+  topic "$1-dead-letters"
+  subscribe "$1-dead-letters" "$1-dead-letters" --ack-deadline=60 --message-retention-duration=2678400s --expiration-period=never
+  topic_grant "$1-dead-letters" "serviceAccount:$2@$domain" roles/pubsub.publisher
+}
+
+# Queues have no labels, so --destroy marks a queue that it pauses with this --max-doublings, and a deployment resets it.
+# --max-backoff caps the backoff, so the mark does no harm if an operator resumes the queue.
+paused_by_destroy=99
+
+# Leaves the queue's state and --max-doublings in $output, such as "RUNNING 8". Returns 1 if there is no such queue.
+read_queue() { # ID
+  query gcloud tasks queues describe "$1" --project="$project" --location="$region" --format='value[separator=" "](state,retryConfig.maxDoublings)'
+}
+
+# An existing queue loses the settings that would drop tasks or send them elsewhere.
+queue() { # ID, flags
+  local verb=create more=() id=$1
+  shift
+  if [ -z "$dry" ] && read_queue "$id"; then
+    verb=update
+    case "$output" in
+      "PAUSED $paused_by_destroy") run gcloud tasks queues resume "$id" --project="$project" --location="$region" ;;
+      PAUSED*) warn "the queue $id stays paused; to resume it, run: gcloud tasks queues resume $id --project=$project --location=$region" ;;
+    esac
+    more=(
+      --clear-max-retry-duration --clear-routing-override --clear-http-uri-override --clear-http-method-override
+      --clear-http-header-override --clear-http-oidc-service-account-email-override --clear-http-oidc-token-audience-override
+    )
+  fi
+  run gcloud tasks queues "$verb" "$id" --project="$project" --location="$region" "$@" "${more[@]}"
+}
+
+queue_grants() { # account's ID
+  for queue in ${queues//,/ }; do
+    run gcloud tasks queues add-iam-policy-binding "$queue" --project="$project" --location="$region" \
+      --member="serviceAccount:$1@$domain" --role=roles/cloudtasks.enqueuer --format=none
+  done
+}
+
+caller_grants() { # account's ID: what making a task takes besides
+  if [ "$republisher" = app-engine ]; then
+    project_grant "$1" "projects/$project/roles/republisher_tasks"
+  else
+    run gcloud iam service-accounts add-iam-policy-binding "republisher-caller@$domain" --project="$project" \
+      --member="serviceAccount:$1@$domain" --role=roles/iam.serviceAccountUser --format=none
+  fi
+}
+
+invoker() { # service, account's ID
+  run gcloud run services add-iam-policy-binding "$1" --project="$project" --region="$region" \
+    --member="serviceAccount:$2@$domain" --role=roles/run.invoker --format=none
+}
+
+# How many bytes of messages fit an instance at once: terraform/modules/policy has the reasons.
+bytes_in_flight() { printf '%s' $((($1 - 160 * 1048576) / 5)); }

@@ -1,0 +1,112 @@
+/**
+ * `deploy/gcloud.sh` when a command fails: it retries for a bounded time while a change propagates, skips resources
+ * that are already gone, and stops on everything else. The fake gcloud does not really sleep.
+ */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { WITH_APIS } from './gcloud-project/kinds.ts';
+import { contents, type Faults, projects, type Ran } from './gcloud-project/project.ts';
+
+const ARGS = '--function pay:pipeline:payments:ready --outbox pay:payments --outbox-trigger pay'.split(' ');
+
+const all = await projects();
+after(async () => all.close());
+const ready = await all.project(WITH_APIS);
+const deploy = async (faults: Faults, state = ready): Promise<Ran> => all.run(ARGS, { state, faults });
+const destroy = async (state: string, faults: Faults = {}): Promise<Ran> =>
+  all.run([...ARGS, '--destroy'], { state, faults });
+const deployed = await deploy({ LACKING: 'datastore.indexes.update' });
+const destroyed = await destroy(deployed.state);
+
+test('either permission for indexes is enough, but one is required', async () => {
+  assert.equal(deployed.code, 0, deployed.err);
+  assert.equal((await deploy({ LACKING: 'datastore.schemas.update' })).code, 0);
+  const { code, err, changes } = await deploy({
+    LACKING: 'datastore.schemas.update datastore.indexes.update',
+  });
+  assert.deepEqual([code, changes], [1, []]);
+  assert.match(err, /you lack permissions on demo-project: datastore\.schemas\.update \(or /);
+});
+
+const DELAYS: readonly (readonly [command: string, error: string])[] = [
+  [
+    'functions deploy',
+    'Could not build the function due to a missing permission on the build service account.',
+  ],
+  ['app deploy', 'Failed to create cloud build: the service account does not have access to the bucket.'],
+  [
+    'eventarc triggers create',
+    'FAILED_PRECONDITION: Permission denied while using the Eventarc Service Agent.',
+  ],
+  [
+    'iam service-accounts add-iam-policy-binding',
+    "PERMISSION_DENIED: Permission 'iam.serviceAccounts.getIamPolicy' denied on resource (or it may not exist).",
+  ],
+  ['projects add-iam-policy-binding', 'ABORTED: There were concurrent policy changes.'],
+];
+for (const [ASKED, REFUSAL] of DELAYS) {
+  test(`${ASKED} is retried while a change propagates`, async () => {
+    const { code, err, state } = await deploy({ ASKED, REFUSAL, TIMES: '8' });
+    assert.equal(code, 0, err);
+    assert.deepEqual(Object.keys(await contents(state)), Object.keys(await contents(deployed.state)));
+  });
+}
+
+test('retries end after ten minutes, with the command and its error', async () => {
+  const faults = {
+    ASKED: 'eventarc triggers create',
+    REFUSAL: 'Denied while using the Eventarc Service Agent.',
+  };
+  const { code, err } = await deploy(faults);
+  assert.equal(code, 1);
+  assert.equal(err.match(/Eventarc Service Agent\.\n# slept 10 s/g)?.length, 60);
+  assert.match(err, /gcloud\.sh: gcloud eventarc triggers create .*Eventarc Service Agent\.\n$/);
+});
+
+const FAILURES: readonly (readonly [command: string, error: string])[] = [
+  ['config get-value', 'The configuration cannot be read.'],
+  ['alpha monitoring policies list', 'NOT_FOUND: The metrics scope was not found.'],
+  ['monitoring dashboards list', 'UNAVAILABLE: Try again.'],
+  ['iam service-accounts list', 'PERMISSION_DENIED: Denied.'],
+  ['tasks queues describe', 'SERVICE_DISABLED: An API has not been used in project 456 before.'],
+];
+for (const [ASKED, REFUSAL] of FAILURES) {
+  test(`a failure of ${ASKED} stops a deployment and --destroy`, async () => {
+    for (const { code, err } of [
+      await deploy({ ASKED, REFUSAL }, deployed.state),
+      await destroy(deployed.state, { ASKED, REFUSAL }),
+    ]) {
+      assert.equal(code, 1);
+      assert.ok(err.endsWith(`${REFUSAL}\n`), err.slice(-300));
+    }
+  });
+}
+
+test('an account that exists but is not listed yet does not stop a deployment', async () => {
+  const { code, err } = await deploy({ ASKED: 'iam service-accounts list', ANSWER: '' }, deployed.state);
+  assert.equal(code, 0, err);
+  assert.match(err, /warning: the App Engine default account .* does not exist/);
+});
+
+const pausedQueues = async ({ state }: Ran): Promise<readonly string[]> =>
+  Object.keys(await contents(state)).filter((name) => name.startsWith('state of'));
+
+test('a deployment resumes only the queues that --destroy paused', async () => {
+  const resumed = await deploy({}, destroyed.state);
+  assert.deepEqual(await pausedQueues(resumed), []);
+  await writeFile(join(resumed.state, 'state of tasks queues delay'), 'paused');
+  const again = await deploy({}, resumed.state);
+  assert.match(again.err, /warning: the queue delay stays paused/);
+  const afterDestroy = await deploy({}, (await destroy(again.state)).state);
+  for (const ran of [again, afterDestroy]) {
+    assert.deepEqual(await pausedQueues(ran), ['state of tasks queues delay']);
+  }
+});
+
+test('a second --destroy succeeds and changes nothing, also for a republisher on Cloud Run', async () => {
+  const second = await all.run([...ARGS, '--destroy', '--republisher=cloud-run'], { state: destroyed.state });
+  assert.equal(second.code, 0, second.err);
+  assert.deepEqual(await contents(second.state), await contents(destroyed.state));
+});

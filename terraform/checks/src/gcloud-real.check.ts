@@ -1,0 +1,160 @@
+/**
+ * Runs `deploy/gcloud.sh` with the real gcloud against a loopback stand-in for Google's APIs. A gcloud call costs about
+ * a second, so the whole life cycle only runs with TEST_GCLOUD=full.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { factsOfDryRun } from './facts/of-commands.ts';
+import { APP_ACCOUNT, failure, type Resources, STAGING_BUCKET } from './gcloud-project/apis.ts';
+import { WITH_APIS } from './gcloud-project/kinds.ts';
+import { type Projects, projects } from './gcloud-project/project.ts';
+import { type GoogleApis, googleApis, needsGcloud } from './gcloud-project/server.ts';
+
+/** The display names of the stored alert policies and dashboards. */
+const monitoringTitles = (resources: Resources): readonly string[] =>
+  [...resources]
+    .filter(([key]) => key.startsWith('monitoring/'))
+    .map(([, { displayName }]) => displayName as string)
+    .toSorted();
+
+/** The display names of the alert policies and the dashboard in a dry run, which other tests compare with Terraform. */
+async function plannedTitles(all: Projects, args: readonly string[]): Promise<readonly string[]> {
+  const { out } = await all.run([...args, '--dry-run']);
+  return [...factsOfDryRun(out).keys()]
+    .flatMap((name) => /(?<=^(alert|dashboard) ).*/.exec(name)?.[0] ?? [])
+    .toSorted();
+}
+
+type Binding = Readonly<{ role: string; members?: readonly string[] }>;
+
+const grants = (resources: Resources): readonly string[] =>
+  [...resources]
+    .flatMap(([key, { bindings = [] }]) =>
+      (bindings as readonly Binding[]).flatMap(({ role, members = [] }) =>
+        members.map((member) => `${key} ${role} ${member}`),
+      ),
+    )
+    .toSorted();
+
+test('a new project gets every alert and the dashboard, and only once', needsGcloud, async (t) => {
+  const [all, apis] = await Promise.all([projects(), googleApis()]);
+  t.after(async () => Promise.all([all.close(), apis.close()]));
+  const args = ['--function', 'once:dedup:orders:unique'];
+  const expected = await plannedTitles(all, args);
+  assert.equal(expected.length, 4);
+  const options = {
+    state: await all.project(WITH_APIS),
+    faults: { REAL: '^(alpha )?monitoring ' },
+    environment: apis.environment,
+  };
+  for (const run of ['first', 'second']) {
+    const { code, err } = await all.run(args, options);
+    assert.equal(code, 0, err);
+    assert.deepEqual(monitoringTitles(apis.resources), expected, `${run} run`);
+  }
+  assert.deepEqual(apis.strays, []);
+});
+
+const keys = ({ resources }: GoogleApis, pattern: RegExp): readonly string[] =>
+  [...resources.keys()].filter((key) => pattern.test(key)).toSorted();
+
+/** Every resource and every grant. Alerts and dashboards appear by title, because their IDs vary. */
+const inventory = (apis: GoogleApis): readonly string[] => [
+  ...keys(apis, /^(?!monitoring|.*\/operations\/)/),
+  ...monitoringTitles(apis.resources),
+  ...grants(apis.resources),
+];
+
+const QUEUES = 'cloudtasks/projects/demo-project/locations/europe-west1/queues';
+const queueStates = ({ resources }: GoogleApis): readonly unknown[] =>
+  ['delay', 'wake'].map((id) => resources.get(`${QUEUES}/${id}`)?.['state']);
+
+const STAGING_GRANT = `storage/b/${STAGING_BUCKET}:policy roles/storage.admin serviceAccount:`;
+const PIPELINE =
+  '--function pay:pipeline:payments:ready --outbox pay:payments --outbox-trigger pay --job-alerts --enable-services'.split(
+    ' ',
+  );
+
+const isFull = process.env['TEST_GCLOUD'] === 'full';
+const lifeCycle = {
+  skip: needsGcloud.skip || (!isFull && 'set TEST_GCLOUD=full; it takes about ten minutes'),
+};
+
+test('the life cycle of a deployment', { ...lifeCycle, concurrency: 2 }, async (t) => {
+  // The first POST to each of these paths fails, as it does in a new project.
+  const delays = new Map([
+    [
+      '/pay-push@demo-project.iam.gserviceaccount.com:getIamPolicy',
+      failure(
+        403,
+        'PERMISSION_DENIED',
+        "Permission 'iam.serviceAccounts.getIamPolicy' denied on resource (or it may not exist).",
+      ),
+    ],
+    [
+      '/functions',
+      failure(
+        400,
+        'FAILED_PRECONDITION',
+        'Could not build the function due to a missing permission on the build service account.',
+      ),
+    ],
+    [
+      '/triggers',
+      failure(400, 'FAILED_PRECONDITION', 'Permission denied while using the Eventarc Service Agent.'),
+    ],
+  ]);
+  const project = await googleApis(({ method, path }) => {
+    const [end = '', reply] =
+      [...delays].find(([suffix]) => method === 'POST' && path.endsWith(suffix)) ?? [];
+    delays.delete(end);
+    return reply;
+  });
+  const [all, copy] = await Promise.all([projects(), googleApis()]);
+  t.after(async () => Promise.all([all.close(), project.close(), copy.close()]));
+  const run = async (apis: GoogleApis, ...more: readonly string[]): Promise<void> => {
+    const { code, err } = await all.run([...PIPELINE, ...more], {
+      faults: { REAL: '.' },
+      environment: apis.environment,
+    });
+    assert.deepEqual(apis.strays, []);
+    assert.equal(code, 0, err.slice(-2_000));
+  };
+
+  await t.test('the first run creates every alert and the dashboard', async (step) => {
+    await run(project);
+    assert.deepEqual([...delays.keys()], []);
+    assert.deepEqual(monitoringTitles(project.resources), await plannedTitles(all, PIPELINE));
+    for (const account of [APP_ACCOUNT, 'republisher-run@demo-project.iam.gserviceaccount.com']) {
+      assert.ok(grants(project.resources).includes(STAGING_GRANT + account), account);
+    }
+    step.diagnostic(
+      `${keys(project, /alertPolicies/).length} alerts, ${keys(project, /dashboards/).length} dashboard`,
+    );
+  });
+  const deployed = inventory(project);
+  // An operator pauses one queue.
+  project.resources.set(`${QUEUES}/wake`, { ...project.resources.get(`${QUEUES}/wake`), state: 'PAUSED' });
+  const deployAgain = async (apis: GoogleApis): Promise<void> => {
+    await run(apis);
+    assert.deepEqual(inventory(apis), deployed);
+    assert.deepEqual(queueStates(apis), ['RUNNING', 'PAUSED']);
+  };
+
+  // The second run uses a copy of the project, so that it can run beside the other steps.
+  for (const [key, resource] of project.resources) copy.resources.set(key, resource);
+  const secondRun = t.test('a second run changes nothing', async () => deployAgain(copy));
+  for (const title of ['--destroy removes everything that runs', 'a second --destroy succeeds']) {
+    await t.test(title, async () => {
+      await run(project, '--destroy');
+      assert.deepEqual(
+        keys(project, /^monitoring|^run|\/(functions|jobs|triggers|versions)\/|\.iam\.gserviceaccount/),
+        [],
+      );
+      assert.deepEqual(grants(project.resources), [STAGING_GRANT + APP_ACCOUNT]);
+      assert.deepEqual(queueStates(project), ['PAUSED', 'PAUSED']);
+    });
+  }
+  await t.test('a redeployment restores everything', async () => deployAgain(project));
+  await secondRun;
+});
