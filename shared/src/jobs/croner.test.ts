@@ -75,3 +75,34 @@ test('what is no expression, never fires or has no time zone is refused with its
   cronTimes('r', '0 0 29 2 *', 'UTC');
   cronTimes('r', '@daily', 'Europe/Warsaw');
 });
+
+test('steps from a start, ranges that wrap around and full names are accepted', () => {
+  for (const [spelling, plain] of [
+    ['0/15 * * * *', '*/15 * * * *'],
+    ['5/20 3 * * *', '5,25,45 3 * * *'],
+    ['0 0 1/10 * *', '0 0 1,11,21,31 * *'],
+    ['0 22-2 * * *', '0 22,23,0,1,2 * * *'],
+    ['0 0 * * FRI-MON', '0 0 * * 5,6,0,1'],
+    ['0 0 * * 5-0', '0 0 * * 5,6,0'],
+    ['0 0 1 November-feb *', '0 0 1 11,12,1,2 *'],
+    ['0 0 9 * * Monday,wednesday', '0 9 * * 1,3'],
+  ] as const) {
+    const from = '2030-01-01T00:00Z';
+    assert.deepEqual(timesOf(spelling, 'UTC', from, 8), timesOf(plain, 'UTC', from, 8), spelling);
+  }
+});
+
+test('an invalid expression is rejected with its field and the cause', () => {
+  for (const [cron, message] of [
+    ['0 9 *', /it has 3 fields$/],
+    ['0 24 * * *', /hour field, "24" is not a value or range from 0 to 23$/],
+    ['0 0 0 * *', /day-of-month field, "0" is not a value or range from 1 to 31$/],
+    ['0 0 * * 1,Mondy', /day-of-week field, "Mondy" .* or a name such as SUN$/],
+    ['*/90 * * * * *', /second field, the step of "\*\/90" is not an integer from 1 to 60$/],
+    ['0 22-2/3 * * *', /hour field, schedulers disagree on the meaning of "22-2\/3"/],
+    ['1,,2 * * * *', /minute field, a list has an empty item$/],
+    ['@every 5m', /the only shortcuts are @hourly/],
+  ] as const) {
+    assert.throws(() => cronTimes('r', cron, 'UTC'), { code: 'INVALID_OPTION', message });
+  }
+});

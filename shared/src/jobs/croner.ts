@@ -8,6 +8,7 @@
  */
 import { Cron } from 'croner';
 import { refused } from '../errors.ts';
+import { findCronProblem, normalizeCron } from './cron-fields.ts';
 
 /** Milliseconds since the epoch, whole seconds. */
 export type DueTimes = Readonly<{
@@ -28,9 +29,11 @@ export function cronTimes(path: string, cron: string, timeZone: string): DueTime
   } catch {
     throw refused(`${path}.timeZone`, timeZone, 'a time zone of IANA, for example "Europe/Warsaw"');
   }
-  const found = parsed(cron, timeZone);
-  // Without a pattern it was read as one date.
-  if (found?.getPattern() === undefined) throw refused(`${path}.cron`, cron, EXPRESSION);
+  const found = parsed(cron, timeZone) ?? parsed(normalizeCron(cron), timeZone);
+  if (found === undefined) {
+    const problem = findCronProblem(cron, (one) => parsed(one, timeZone) !== undefined);
+    throw refused(`${path}.cron`, cron, `${EXPRESSION}, but ${problem}`);
+  }
   if (found.nextRun(ANY_TIME) === null) throw refused(`${path}.cron`, cron, 'an expression that ever fires');
   return {
     after: (ms) => found.nextRun(new Date(ms))?.getTime(),
@@ -40,7 +43,9 @@ export function cronTimes(path: string, cron: string, timeZone: string): DueTime
 
 function parsed(cron: string, timezone: string): Cron | undefined {
   try {
-    return new Cron(cron, { timezone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
+    const found = new Cron(cron, { timezone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
+    // Without a pattern, croner has read the string as a single date.
+    return found.getPattern() === undefined ? undefined : found;
   } catch {
     return undefined;
   }

@@ -1,0 +1,95 @@
+/**
+ * Rewrites the common cron spellings that `croner` rejects, and finds the field that makes an expression invalid.
+ * Spellings that `croner` accepts are left unchanged.
+ */
+
+type Field = Readonly<{ name: string; min: number; max: number; names?: readonly string[] }>;
+
+const MONTHS = 'january february march april may june july august september october november december';
+const DAYS = 'sunday monday tuesday wednesday thursday friday saturday';
+
+const FIELDS: readonly Field[] = [
+  { name: 'second', min: 0, max: 59 },
+  { name: 'minute', min: 0, max: 59 },
+  { name: 'hour', min: 0, max: 23 },
+  { name: 'day-of-month', min: 1, max: 31 },
+  { name: 'month', min: 1, max: 12, names: MONTHS.split(' ') },
+  { name: 'day-of-week', min: 0, max: 7, names: DAYS.split(' ') },
+];
+
+const splitFields = (cron: string): string[] => cron.split(/\s+/).filter((text) => text !== '');
+
+/** Pairs each field with its text. Empty if the expression has neither five nor six fields. */
+function pairFields(cron: string): readonly Readonly<{ field: Field; text: string }>[] {
+  const texts = splitFields(cron);
+  if (texts.length !== 5 && texts.length !== 6) return [];
+  return FIELDS.slice(-texts.length).map((field, index) => ({ field, text: texts[index] ?? '' }));
+}
+
+/** Rewrites full names (`Monday`), steps from a start (`0/15`) and ranges that wrap around (`22-2`, `FRI-MON`). */
+export function normalizeCron(cron: string): string {
+  const fields = pairFields(cron);
+  return fields.length === 0 ? cron : fields.map(({ field, text }) => normalizeField(field, text)).join(' ');
+}
+
+const normalizeField = (field: Field, text: string): string =>
+  text
+    .replaceAll(/[a-z]{4,}/gi, (word) =>
+      field.names?.includes(word.toLowerCase()) ? word.slice(0, 3) : word,
+    )
+    .split(',')
+    .map((item) => normalizeItem(field, item))
+    .join(',');
+
+function normalizeItem(field: Field, item: string): string {
+  const [, start = '', separator, end = ''] = /^(\w+)([-/])(\w+)$/.exec(item) ?? [];
+  const from = valueOf(field, start);
+  if (from === undefined) return item;
+  // Schedulers disagree on whether a step through the week reaches day 7.
+  if (separator === '/') return field.max === 7 ? item : `${from}-${field.max}/${end}`;
+  const to = valueOf(field, end);
+  if (to === undefined || from <= to) return item;
+  return `${from}-${field.max},${field.min}-${to}`;
+}
+
+function valueOf({ min, max, names = [] }: Field, text: string): number | undefined {
+  const index = names.findIndex((name) => name.slice(0, 3) === text.toLowerCase());
+  const value = index >= 0 ? min + index : /^\d+$/.test(text) ? Number(text) : NaN;
+  return value >= min && value <= max ? value : undefined;
+}
+
+/** The cause of an invalid expression. `isValid` tests a normalized expression with six fields. */
+export function findCronProblem(cron: string, isValid: (cron: string) => boolean): string {
+  const fields = pairFields(cron);
+  if (fields.length === 0) {
+    if (cron.trimStart().startsWith('@'))
+      return 'the only shortcuts are @hourly, @daily, @weekly, @monthly and @yearly';
+    const { length } = splitFields(cron);
+    return `it has ${length} ${length === 1 ? 'field' : 'fields'}`;
+  }
+  for (const { field, text } of fields) {
+    for (const item of text.split(',')) {
+      const alone = FIELDS.map((other) => (other === field ? normalizeField(field, item) : '*'));
+      if (item === '' || !isValid(alone.join(' ')))
+        return `in the ${field.name} field, ${describeProblem(field, item)}`;
+    }
+  }
+  return 'its fields cannot be combined';
+}
+
+function describeProblem(field: Field, item: string): string {
+  if (item === '') return 'a list has an empty item';
+  const shown = JSON.stringify(item.slice(0, 40));
+  const { min, max, names } = field;
+  const [range = '', step] = item.split('/');
+  const isValue = (text: string): boolean => valueOf(field, normalizeField(field, text)) !== undefined;
+  const ends = range.split('-');
+  if (range !== '*' && (ends.length > 2 || !ends.every(isValue))) {
+    const orNames = names === undefined ? '' : ` or a name such as ${names[0]?.slice(0, 3).toUpperCase()}`;
+    return `${shown} is not a value or range from ${min} to ${max}${orNames}`;
+  }
+  const maxStep = names?.length ?? max - min + 1;
+  if (step === undefined || !/^\d+$/.test(step) || Number(step) < 1 || Number(step) > maxStep)
+    return `the step of ${shown} is not an integer from 1 to ${maxStep}`;
+  return `schedulers disagree on the meaning of ${shown}, so list its values instead`;
+}
