@@ -16,7 +16,9 @@ export type Invariant =
   | 'a poison hits an innocent once'
   | 'a retry waits for its time'
   | 'a cancelled job does not start'
-  | 'a crash has a cause';
+  | 'a crash has a cause'
+  | 'no healthy job is dead'
+  | 'jobs end soon after a fault';
 
 export type Violation = Readonly<{ invariant: Invariant; text: string }>;
 

@@ -25,6 +25,8 @@ import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
 import { inTurn } from '../../../shared/src/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { type Process, startProcess } from '../../../shared/src/testing/engine/process.ts';
+import { mutateStore } from './mutate-store.ts';
+import { interrupter } from './interruptions.ts';
 import { type Invariant, type SeenRun, type Violation, violations } from './invariants.ts';
 import {
   type Kind,
@@ -48,6 +50,8 @@ export type Way = Readonly<{
   judgesAtOnce?: true;
   /** The store forgets the claims of its last seconds when it goes away. */
   forgets?: true;
+  /** The store judges leases although the worker asks it not to. */
+  ignoresGrace?: true;
 }>;
 
 export const asBuilt: Way = {};
@@ -80,6 +84,7 @@ export async function play(
   const hasFaults = (): boolean => clock.monotonic() < FAULTS_END_MS;
   const due = plannedDeaths(schedule.deaths, died);
   const nextFault = inTurn(schedule.faults);
+  const interruptions = interrupter(clock, schedule);
   const runs: SeenRun[] = [];
   const seen: Violation[] = [];
   const confirmed: Readonly<{ id: string; key: number | undefined }>[] = [];
@@ -237,11 +242,11 @@ export async function play(
     const skewed: Clock = { ...process.clock, now: () => clock.now() + wrong };
     const store = memoryJobsBy(watched, {
       clock: way.storeClock?.(clock, skewed) ?? clock,
-      network: (request, send) => process.call(request as Request, send),
+      network: interruptions.wrap((request, send) => process.call(request as Request, send)),
       table,
       startedMs,
     });
-    const seenStore = way.renews === false ? withoutRenewals(store) : store;
+    const seenStore = mutateStore(store, way);
     const handle = (job: Job, context: JobContext<MemoryJobTransaction>) => worked(process, job, context);
     const role = {
       lease: `${LEASE_MS}ms`,
@@ -307,16 +312,5 @@ export async function play(
   await clock.advance(FAULTS_END_MS + 60_000);
   while (table.jobs.size > 0 && seen.length === 0 && clock.monotonic() < LIMIT_MS)
     await clock.advance(60_000);
-  return violations(table, { runs, confirmed, violations: seen });
-}
-
-/** A worker of this store thinks that it has renewed. */
-function withoutRenewals<Store extends ReturnType<typeof memoryJobsBy>>(store: Store): Store {
-  return {
-    ...store,
-    async exchange(owner: string, call: number, what: Parameters<Store['exchange']>[2]) {
-      const answer = await store.exchange(owner, call, { ...what, renew: [] });
-      return { ...answer, renewed: what.renew.map(() => ({ kind: 'renewed', cancelAsked: false })) };
-    },
-  };
+  return violations(table, { runs, confirmed, violations: [...seen, ...interruptions.violations(table)] });
 }

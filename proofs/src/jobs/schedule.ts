@@ -52,7 +52,15 @@ export type PlannedJob = Readonly<{
   cancelMs: number | undefined;
 }>;
 
+export type Interruptions = Readonly<{
+  /** The first such request from `at` on never returns. */
+  hang: Readonly<{ at: number; request: Request; isApplied: boolean }>;
+  /** No process reaches the store, which keeps running. If `isSilent`, calls hang instead of failing. */
+  partition: Readonly<{ at: number; milliseconds: number; isSilent: boolean }> | undefined;
+}>;
+
 export type Schedule = Readonly<{
+  interruptions?: Interruptions;
   jobs: readonly PlannedJob[];
   faults: readonly (NetworkFault | undefined)[];
   /** The store is away, and starts again after it. */
@@ -125,3 +133,42 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
     fc.constant(0),
   ),
 });
+
+const plainJobs = (count: number, everyMs: number, workMs: number): PlannedJob[] =>
+  Array.from({ length: count }, (_, index) => ({
+    at: 1_000 + index * everyMs,
+    seat: index % 3,
+    kind: 'plain',
+    key: 3,
+    workMs,
+    maxAttempts: 20,
+    cancelMs: undefined,
+  }));
+
+const calm = { faults: [undefined], outage: undefined, pauses: [], deaths: [], skews: [0, 0, 0] } as const;
+
+/** Narrow windows that random schedules rarely hit. */
+export const directedSchedules: Schedule[] = [
+  // Every seventh reply arrives just before the worker abandons its call.
+  {
+    ...calm,
+    jobs: plainJobs(12, 9_000, 25_000),
+    faults: [{ kind: 'none', afterMs: 27_000 }, ...Array.from({ length: 6 }, () => undefined)],
+  },
+  // The processes are paused while the reply to a claim is on its way.
+  {
+    ...calm,
+    jobs: plainJobs(12, 1_000, 0),
+    faults: [{ kind: 'none', afterMs: 2_000 }],
+    pauses: [0, 1, 2].map((paused) => ({ at: 10_500, seat: paused, milliseconds: 40_000 })),
+  },
+  // A process starts as the store restarts, so it has not seen the outage.
+  {
+    ...calm,
+    jobs: [
+      ...plainJobs(6, 0, 100_000),
+      ...plainJobs(1, 0, 0).map((job) => ({ ...job, at: 5_000, kind: 'poison' as const, workMs: 28_000 })),
+    ],
+    outage: { at: 7_000, milliseconds: 26_500 },
+  },
+];

@@ -209,6 +209,39 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.ok(BigInt(third!.token) > BigInt(second!.token));
     });
 
+    test('consecutive uncounted failures are counted until a failure counts, and show in the vitals', async () => {
+      const failing = async (): Promise<number> => (await store.vitals(60_000)).failing ?? 0;
+      const others = await failing();
+      let job = await running({ maxAttempts: 3 });
+      const seen: (number | undefined)[][] = [];
+      const uncounted = Array.from({ length: 5 }, () => fail(0, false));
+      for (const ending of [...uncounted, { kind: 'released' } as const, fail(0)]) {
+        await settle(job, ending);
+        job = (await claim(job.role))[0]!;
+        seen.push([job.uncountedFailures, (await failing()) - others]);
+      }
+      assert.deepEqual(
+        seen.map(([count]) => count),
+        [1, 2, 3, 4, 5, 5, undefined],
+      );
+      assert.deepEqual(
+        seen.map(([, jobs]) => jobs),
+        [0, 0, 0, 0, 1, 1, 0],
+      );
+    });
+
+    test('a rescue can leave expired leases alone, and names the jobs that it makes dead', async () => {
+      const [finished, crashed] = [await running({ maxAttempts: 1 }), await running({ maxAttempts: 1 })];
+      await subject.age(LEASE_MS + 1_000);
+      await store.rescue(1_000, { judgeLeases: false });
+      assert.deepEqual(await settle(finished, { kind: 'done' }), { kind: 'settled', state: 'done' });
+      const dead = new Map<string, unknown>();
+      await store.rescue(1_000, {
+        onDead: ({ id, role, kind, attempt }) => void dead.set(id, [role, kind, attempt]),
+      });
+      assert.deepEqual([dead.get(crashed.id), dead.has(finished.id)], [[crashed.role, 'k', 1], false]);
+    });
+
     test('T10: a claim takes at most one suspect, and none where none is asked for', async () => {
       const role = roleOf();
       await enqueue(...[1, 2, 3].map((payload) => ({ role, kind: 'k', payload })));

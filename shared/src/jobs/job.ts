@@ -8,7 +8,8 @@
  * `maxAttempts`, `crashes` those that ended with their lease. A job with a crash is a **suspect**. The **token** grows with every claim of a job.
  */
 import { type Duration, DURATION_FORM, parseDuration } from '../duration.ts';
-import { PermanentError } from '../errors.ts';
+import { PermanentError, textOf } from '../errors.ts';
+import { encodeJson } from '../input/json.ts';
 import { byteLength, type OutgoingMessage } from '../message.ts';
 import { shownValue } from '../shown-value.ts';
 import { activeTraceparent } from '../telemetry/trace-context.ts';
@@ -199,14 +200,14 @@ function checkKey(path: string, key: unknown, most: number): void {
 }
 
 function checkPayload(path: string, payload: unknown): void {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(payload);
-  } catch {
-    // A circle, or a bigint: no JSON.
-  }
-  if (text === undefined || payload instanceof Promise)
+  if (payload === undefined || payload instanceof Promise)
     throw invalid(path, payload, 'a value that JSON can hold');
+  let text: string;
+  try {
+    text = encodeJson(payload, path);
+  } catch (error) {
+    throw new PermanentError('INVALID_JOB', textOf(error));
+  }
   // jsonb refuses U+0000 and half a surrogate pair: https://www.postgresql.org/docs/current/datatype-json.html
   if (/(?<!\\)(?:\\\\)*\\u(?:0000|d[89a-f])/i.test(text)) {
     throw new PermanentError('INVALID_JOB', `${path} holds U+0000 or half a surrogate pair`);

@@ -19,8 +19,7 @@ import type { WorkerSettings } from './worker-options.ts';
 export type MaintenancePorts = Readonly<{
   /** After this, no new pass starts. */
   stop: AbortSignal;
-  /** After this, open store calls are no longer awaited. */
-  abandoned: AbortSignal;
+
   outages: OutageTracker;
   shortestLeaseMs: number;
   /** Whether the worker holds jobs that it has not been able to renew or settle. */
@@ -39,9 +38,9 @@ export async function maintenance<Tx>(
   ports: MaintenancePorts,
 ): Promise<void> {
   const { clock, log, random, pollMs } = settings;
-  const { stop, abandoned, outages } = ports;
+  const { stop, outages } = ports;
   const bounded = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_LIMIT_MS): Promise<Value> =>
-    callStore(clock, limitMs, call, abandoned);
+    callStore(clock, limitMs, call);
   const recurring = recurringJobs(
     RECURRENCE_RULES,
     {
@@ -101,7 +100,6 @@ export async function maintenance<Tx>(
   const startUnlessOpen = (task: () => Promise<void>): void => {
     if (open.has(task)) return;
     const pass = task().catch((error: unknown) => {
-      if (abandoned.aborted) return;
       const fields = { event: 'job_rescue_failed', code: codeOf(error), error: textOf(error) };
       log.warn('a pass over due jobs failed', fields);
     });

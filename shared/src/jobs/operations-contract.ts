@@ -138,7 +138,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
       assert.deepEqual(payload, ['1970-01-01T00:00:00.000Z', null, {}]);
       (payload as unknown[]).pop();
     };
-    const run = await running({ payload: [new Date(0) as never, Number.NaN, { absent: undefined }] });
+    const run = await running({ payload: [new Date(0) as never, null, { absent: undefined }] });
     spoil(run.payload);
     await settle(run, { kind: 'dead', error: ERROR });
     spoil((await opened().store.dead({ role: run.role, limit: 1 })).items[0]?.payload);

@@ -1,5 +1,5 @@
 /** Time limits for a worker's store calls. They back up the store's own `callTimeout`, which a custom store may lack. */
-import { unlessAborted, withTimeLimit } from '../async/time-limit.ts';
+import { withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../clock.ts';
 import { storeUnavailable } from '../errors.ts';
 
@@ -7,18 +7,34 @@ import { storeUnavailable } from '../errors.ts';
 export const MIN_CALL_LIMIT_MS = 10_000;
 
 /** A call that holds leases is abandoned just before they end, which leaves time to release its jobs. */
-export const callLimitMs = (leaseMs: number): number => Math.max(MIN_CALL_LIMIT_MS, leaseMs * 0.975);
+export const callLimitMs = (leaseMs: number): number =>
+  Math.max(MIN_CALL_LIMIT_MS, Math.floor(leaseMs * 0.975));
 
-/**
- * Rejects with `STORE_UNAVAILABLE` after `limitMs`, or with the reason of `abandoned` when it is aborted. In both cases the
- * store may still apply the call.
- */
-export const callStore = <Value>(
-  clock: Clock,
-  limitMs: number,
-  call: () => Promise<Value>,
-  abandoned?: AbortSignal,
-): Promise<Value> =>
-  withTimeLimit(clock, limitMs, abandoned === undefined ? call : () => unlessAborted(abandoned, call), () =>
+/** Rejects with `STORE_UNAVAILABLE` after `limitMs`. The store may still apply the call. */
+export const callStore = <Value>(clock: Clock, limitMs: number, call: () => Promise<Value>): Promise<Value> =>
+  withTimeLimit(clock, limitMs, call, () =>
     storeUnavailable(`The job store did not respond within ${limitMs} ms.`),
   );
+
+/** A clock whose timers can all be cancelled, so that the time limit of a hung call does not keep a process alive. */
+export function cancellableClock(clock: Clock): Clock & Readonly<{ cancelAll(): void }> {
+  const timers = new Set<() => void>();
+  return {
+    now: () => clock.now(),
+    monotonic: () => clock.monotonic(),
+    after(milliseconds, callback) {
+      const cancel = clock.after(milliseconds, () => {
+        timers.delete(cancel);
+        callback();
+      });
+      timers.add(cancel);
+      return () => {
+        if (timers.delete(cancel)) cancel();
+      };
+    },
+    cancelAll() {
+      for (const cancel of timers) cancel();
+      timers.clear();
+    },
+  };
+}

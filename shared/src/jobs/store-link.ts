@@ -24,8 +24,7 @@ export type LinkPorts = Readonly<{
   random: () => number;
   outages: OutageTracker;
   shortestLeaseMs: number;
-  /** Aborted when the worker has stopped. */
-  abandoned: AbortSignal;
+
   /** Called when `readyAtMs` may have changed. */
   wakeLoop(): void;
 }>;
@@ -91,7 +90,7 @@ export class StoreLink {
 
   /** Never rejects. */
   async send<Response>(request: StoreRequest<Response>): Promise<void> {
-    const { clock, log, outages, shortestLeaseMs, abandoned } = this.#ports;
+    const { clock, log, outages, shortestLeaseMs } = this.#ports;
     const sent = momentOf(clock);
     const waiting: LinkState = { name: 'waiting' };
     const leaveWaiting = (next: LinkState): void => {
@@ -105,13 +104,12 @@ export class StoreLink {
       leaveWaiting({ name: 'ready' });
     });
     try {
-      const response = await callStore(clock, callLimitMs(shortestLeaseMs), () => request.call(), abandoned);
+      const response = await callStore(clock, callLimitMs(shortestLeaseMs), () => request.call());
       if (request.keepsBackoff !== true) this.#consecutiveFailures = 0;
       outages.recordResponse();
       request.onResponse(response, sent);
       leaveWaiting({ name: 'ready' });
     } catch (error) {
-      if (abandoned.aborted) return;
       reportUnanswered(log, error);
       this.#consecutiveFailures += 1;
       this.#recordUnanswered(sent);

@@ -5,13 +5,14 @@
  * `transaction` are committed once.
  */
 import { randomUUID } from 'node:crypto';
-import { inTime } from '../async/time-limit.ts';
+import { sleep } from '../clock.ts';
 import { port } from '../options.ts';
 import { drainOnSigterm } from '../receive/drain-on-sigterm.ts';
 import { JobExchange, type WorkerRules } from './exchange.ts';
 import type { JobStore } from './job-store.ts';
 import { maintenance } from './maintenance.ts';
 import { OutageTracker } from './outage.ts';
+import { cancellableClock } from './store-calls.ts';
 import { StoreLink } from './store-link.ts';
 import {
   type RoleOptions,
@@ -94,20 +95,21 @@ class WorkerLifecycle<Tx> {
   readonly #exchange: JobExchange<Tx>;
   /** Ends maintenance, the listener and the reserved connection. */
   readonly #stopped = new AbortController();
-  /** Ends the wait for store calls that are still open. */
-  readonly #abandoned = new AbortController();
+  /** Has the timers of store calls and maintenance, which are cancelled when the worker has stopped. */
+  readonly #callClock: ReturnType<typeof cancellableClock>;
   readonly #finished: Promise<void>;
   #state: WorkerState = { name: 'running' };
   #endSleep = (): void => {};
 
   constructor(rules: WorkerRules, store: JobStore<Tx>, settings: WorkerSettings<Tx>) {
-    const { clock, log, random, roles } = settings;
+    const { log, random, roles } = settings;
+    const clock = cancellableClock(settings.clock);
     const shortestLeaseMs = Math.min(...[...roles.values()].map(({ leaseMs }) => leaseMs));
     const outages = new OutageTracker(clock, shortestLeaseMs);
-    const [stop, abandoned] = [this.#stopped.signal, this.#abandoned.signal];
+    const stop = this.#stopped.signal;
     const wakeLoop = (): void => this.#endSleep();
     const isStopping = (): boolean => this.#state.name !== 'running';
-    const link = new StoreLink({ clock, log, random, outages, shortestLeaseMs, abandoned, wakeLoop });
+    const link = new StoreLink({ clock, log, random, outages, shortestLeaseMs, wakeLoop });
     const exchange = new JobExchange({
       rules,
       store,
@@ -118,18 +120,22 @@ class WorkerLifecycle<Tx> {
       wakeLoop,
     });
     this.#settings = settings;
+    this.#callClock = clock;
     this.#link = link;
     this.#exchange = exchange;
 
-    const maintaining = maintenance(store, settings, {
-      stop,
-      abandoned,
-      outages,
-      shortestLeaseMs,
-      mustSettleFirst: () => link.isFailing() && exchange.holdsJobs(),
-      onJobsReady: () => exchange.requestClaim(),
-      runningKinds: () => [...exchange.runs].map(({ job }) => job.kind),
-    });
+    const maintaining = maintenance(
+      store,
+      { ...settings, clock },
+      {
+        stop,
+        outages,
+        shortestLeaseMs,
+        mustSettleFirst: () => link.isFailing() && exchange.holdsJobs(),
+        onJobsReady: () => exchange.requestClaim(),
+        runningKinds: () => [...exchange.runs].map(({ job }) => job.kind),
+      },
+    );
     const listening = store.listen?.((role) => {
       if (role === undefined || roles.has(role)) exchange.requestClaim();
     }, stop);
@@ -174,13 +180,14 @@ class WorkerLifecycle<Tx> {
         Math.min(this.#sendAtMs(), this.#stateEndsAtMs(), clock.monotonic() + MAX_SLEEP_MS),
       );
     }
-    const leftMs = this.#state.name === 'aborting' ? this.#state.untilMs - clock.monotonic() : Infinity;
+    const leftMs =
+      this.#stateEndsAtMs() - clock.monotonic() + (this.#state.name === 'draining' ? ABORT_MS : 0);
     this.#state = { name: 'stopped' };
     this.#stopped.abort();
     process.off('SIGTERM', this.#abortRuns);
     removeSigtermHandler?.();
-    await inTime(clock, Math.min(leftMs, BACKGROUND_MS), this.#abandoned.signal, background);
-    this.#abandoned.abort();
+    await Promise.race([background, sleep(this.#callClock, Math.min(leftMs, BACKGROUND_MS))]);
+    this.#callClock.cancelAll();
   }
 
   #sendAtMs(): number {

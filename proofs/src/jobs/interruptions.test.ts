@@ -1,0 +1,29 @@
+/** After a hung store call or a network outage, every job is done within `RECOVERY_MS`. */
+import { catchMutants } from '../engine/catch-mutants.ts';
+import { interruptedSchedules } from './interruptions.ts';
+import type { Mutant } from './mutants.ts';
+import { asBuilt, play } from './play.ts';
+
+const mutants: readonly Mutant[] = [
+  {
+    name: 'leases are judged as soon as an outage ends',
+    breaks: 'no healthy job is dead',
+    way: { ignoresGrace: true },
+  },
+  {
+    name: 'a retry becomes ready five minutes late',
+    breaks: 'jobs end soon after a fault',
+    way: {
+      store: {
+        promote: (record, nowMs) =>
+          record.state === 'waiting' && nowMs > record.runAtMs + 300_000
+            ? { ...record, state: 'ready' }
+            : undefined,
+      },
+    },
+  },
+];
+
+const numRuns = Math.max(60, Math.ceil(Number(process.env['TEST_SCHEDULES'] ?? 300) / 5));
+
+catchMutants({ asBuilt, mutants, schedules: interruptedSchedules, play }, { seed: 20_260_101, numRuns });

@@ -1,0 +1,200 @@
+/** A worker whose store hangs or is unreachable, and whose handlers call services that fail. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sleep } from '../clock.ts';
+import { storeUnavailable, TransientError } from '../errors.ts';
+import type { LogFields } from '../log.ts';
+import { ack } from '../outcome.ts';
+import { virtualClock } from '../testing/index.ts';
+import type { NewJob } from './job.ts';
+import type { JobStore } from './job-store.ts';
+import { jobs } from './jobs.ts';
+import { memoryJobs, type MemoryJobTransaction } from './memory.ts';
+import { memoryJobTable } from './memory-table.ts';
+import { complete, type JobHandler } from './outcome.ts';
+import { worker } from './worker.ts';
+import type { RoleOptions } from './worker-options.ts';
+
+type Store = JobStore<MemoryJobTransaction>;
+
+const never = (): Promise<never> => new Promise(() => {});
+const unavailable = (status: number): Error => Object.assign(new Error('Service Unavailable'), { status });
+
+function setUp() {
+  const clock = virtualClock();
+  const table = memoryJobTable();
+  const direct = memoryJobs({ clock, table });
+  const queue = jobs(direct, { clock });
+  const lines: LogFields[] = [];
+  const line = (_text: string, fields: LogFields = {}): void => void lines.push(fields);
+  const net: { fault: (request: string) => Promise<never> | undefined } = { fault: () => undefined };
+  const store = memoryJobs({ clock, table, network: (request, send) => net.fault(request) ?? send() });
+  const start = (
+    k: JobHandler<MemoryJobTransaction>,
+    role: Partial<RoleOptions<MemoryJobTransaction>> = {},
+    changes: Partial<Store> = {},
+  ) =>
+    worker(
+      { ...store, ...changes },
+      { r: { runTimeout: '10m', handle: { k }, ...role } },
+      {
+        clock,
+        log: { info: line, warn: line, error: line },
+        random: () => 0,
+        drainOnSigterm: false,
+        concurrency: 4,
+      },
+    );
+  const submit = (...list: readonly Partial<NewJob>[]) =>
+    queue.submit(list.map((job) => ({ role: 'r', kind: 'k', payload: 0, ...job })));
+  const ends = (): string[] =>
+    table.log.map(({ state, attempts, crashes }) => `${state} ${attempts} ${crashes}`);
+  const logged = (name: string): LogFields[] => lines.filter(({ event }) => event === name);
+  /** Works for as many milliseconds as the payload gives. */
+  const work: JobHandler = ({ payload }) => sleep(clock, Number(payload)).then(() => ack());
+  return { clock, table, direct, queue, net, start, submit, ends, logged, work };
+}
+
+test('a hung exchange costs no job its lease, and other jobs are claimed beside it', async () => {
+  const { clock, net, start, submit, ends, work } = setUp();
+  await submit({ payload: 60_000 });
+  start(work);
+  await clock.advance(9_000);
+  net.fault = (request) => {
+    if (request === 'exchange') net.fault = () => undefined;
+    return request === 'exchange' ? never() : undefined;
+  };
+  await submit({});
+  await clock.advance(7_000);
+  assert.deepEqual(ends(), ['done 1 0']);
+  await clock.advance(45_000);
+  assert.deepEqual(ends(), ['done 1 0', 'done 1 0']);
+});
+
+for (const hung of ['exchange', 'begin', 'commit', 'rescue', 'tidy']) {
+  test(`stop resolves within closeTimeout plus 7 s while every ${hung} call hangs`, async () => {
+    const { clock, net, start, submit } = setUp();
+    await submit({});
+    const running = start(
+      async (_job, { transaction }) => {
+        await sleep(clock, 62_000);
+        await transaction();
+        return ack();
+      },
+      { lease: '1h' },
+      { listen: never },
+    );
+    await clock.advance(1_000);
+    net.fault = (request) => (request === hung ? never() : undefined);
+    await clock.advance(62_000);
+    await clock.until(running.stop(), 60_000);
+    assert.ok(clock.monotonic() <= 63_000 + 32_000, `${clock.monotonic()} ms`);
+  });
+}
+
+for (const [how, fault] of [
+  ['rejects every call', () => Promise.reject(storeUnavailable('down'))],
+  ['is silent', never],
+] as const) {
+  test(`if the store ${how} for longer than the lease, no job counts a crash`, async () => {
+    const { clock, net, start, submit, ends } = setUp();
+    const handle: JobHandler = async ({ payload }) => {
+      await sleep(clock, Number(payload));
+      return payload === 3_000 ? complete({ enqueue: [{ role: 'other', kind: 'k', payload: 0 }] }) : ack();
+    };
+    await submit(...[2_000, 3_000, 50_000].map((payload) => ({ payload, maxAttempts: 1 })));
+    start(handle);
+    await clock.advance(300);
+    start(handle);
+    await clock.advance(700);
+    net.fault = fault;
+    await clock.advance(70_000);
+    net.fault = () => undefined;
+    await clock.advance(90_000);
+    assert.deepEqual(ends(), ['done 1 0', 'done 1 0', 'done 1 0']);
+  });
+}
+
+test('a real crash is judged after the grace period, and the dead job is logged', async () => {
+  const { clock, direct, net, start, submit, ends, logged, work } = setUp();
+  await submit({ maxAttempts: 1 });
+  const claim = { roles: [{ role: 'r', leaseMs: 30_000 }], limit: 1, suspect: false, ageingMs: 0 };
+  await direct.exchange('a process that dies', 1, { renew: [], settle: [], claim });
+  start(work);
+  net.fault = () => Promise.reject(storeUnavailable('down'));
+  await clock.advance(40_000);
+  net.fault = () => undefined;
+  await clock.advance(29_000);
+  assert.deepEqual(ends(), []);
+  await clock.advance(10_000);
+  assert.deepEqual(
+    logged('job_dead').map(({ job, role, kind, code }) => [job, role, kind, code]),
+    [['1', 'r', 'k', 'CRASHED']],
+  );
+});
+
+test('backoff grows with failures that use no attempt, and health warns until the job succeeds', async () => {
+  const { clock, queue, start, submit, ends } = setUp();
+  const starts: number[] = [];
+  await submit({ maxAttempts: 1 });
+  start(async () => {
+    if (starts.push(clock.monotonic()) <= 5) throw unavailable(503);
+    return ack();
+  });
+  await clock.advance(140_000);
+  assert.equal((await queue.health()).ok, true);
+  await clock.advance(60_000);
+  assert.deepEqual(
+    (await queue.health()).problems.map(({ code }) => code),
+    ['FAILING'],
+  );
+  await clock.advance(120_000);
+  const pauses = starts.slice(1).map((atMs, index) => Math.floor((atMs - (starts[index] ?? 0)) / 1_000));
+  assert.deepEqual([pauses, ends(), (await queue.health()).ok], [[10, 20, 40, 80, 160], ['done 1 0'], true]);
+});
+
+test('countRemoteFailures makes HTTP errors count, but not a store outage or a missing handler', async () => {
+  const { clock, table, start, submit, ends } = setUp();
+  await submit({ payload: 403 }, { payload: 503 }, { payload: 0 }, { kind: 'unknown' });
+  start(
+    ({ payload }) => Promise.reject(payload === 0 ? storeUnavailable('down') : unavailable(Number(payload))),
+    { countRemoteFailures: true },
+  );
+  await clock.advance(60_000);
+  assert.deepEqual(ends(), ['dead 3 0', 'dead 3 0']);
+  assert.deepEqual(
+    [...table.jobs.values()].map(({ attempts }) => attempts),
+    [0, 0],
+  );
+});
+
+test('a settlement that meets contention is sent again, and the handler does not run again', async () => {
+  const { clock, direct, start, submit, ends } = setUp();
+  let [runs, conflicts] = [0, 3];
+  const exchange: Store['exchange'] = async (owner, call, what) => {
+    if (what.settle.length === 0 || (conflicts -= 1) < 0) return direct.exchange(owner, call, what);
+    const error = new TransientError('TRANSACTION_CONTENTION', 'locked');
+    return { renewed: [], claimed: [], settled: [{ kind: 'refused', error }] };
+  };
+  await submit({ maxAttempts: 1 });
+  start(
+    async () => {
+      runs += 1;
+      return ack();
+    },
+    {},
+    { exchange },
+  );
+  await clock.advance(2_500);
+  assert.deepEqual(ends(), []);
+  await clock.advance(1_000);
+  assert.deepEqual([runs, ends()], [1, ['done 1 0']]);
+});
+
+test('a payload that JSON would change is rejected with the path of the value', async () => {
+  const { submit } = setUp();
+  for (const value of [new Map([[1, 2]]), new Set([1]), NaN]) {
+    const submitting = submit({ payload: { items: [value] } as never });
+    await assert.rejects(submitting, { code: 'INVALID_JOB', message: /^jobs\[0\]\.payload\.items\[0\] is / });
+  }
+});
