@@ -3,6 +3,7 @@
  * cannot start (one line on standard error says why) or cannot stop in time. A task that is cut off is sent again.
  */
 import { ConfigError, jsonLog, systemClock } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import { readConfig } from './config.ts';
 import { shutdownLimits } from './shutdown.ts';
 import { start } from './start.ts';
@@ -27,7 +28,7 @@ async function main(): Promise<void> {
     // The timers are nested so that a process that got no CPU in the first period still has all of the second.
     setTimeout(() => setTimeout(tooLate, respondMs).unref(), finishMs).unref();
     running.close().catch((error: unknown) => {
-      log.error('did not stop cleanly', { error: String(error) });
+      log.error('did not stop cleanly', { error: describeError(error) });
       process.exitCode = 1;
     });
   };
@@ -38,7 +39,7 @@ async function main(): Promise<void> {
 try {
   await main();
 } catch (error) {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = describeError(error);
   console.error(
     error instanceof ConfigError ? `cannot start: ${text}` : `cannot start: ${text.split('\n', 1)[0]}`,
   );

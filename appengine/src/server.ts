@@ -7,6 +7,7 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Log } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { republish } from 'pubsub-guarantees/delay';
 import type { BytesInFlight } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
@@ -57,7 +58,7 @@ export async function startServer(ports: ServerPorts, { port, host }: ServerOpti
       if (closing) setImmediate(() => server.closeIdleConnections());
     });
     answer(ports, request, response).catch((error: unknown) => {
-      ports.log.error('a request failed', { error: error instanceof Error ? error.message : String(error) });
+      ports.log.error('a request failed', { error: describeError(error) });
       send(response, 409, 'failed');
     });
   });

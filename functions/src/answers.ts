@@ -1,6 +1,7 @@
 /** What every function answers alike: a body within the limits on memory, a sweep, and a request while it stops. */
 import type { IncomingMessage } from 'node:http';
 import type { Log } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { BytesInFlight, HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { bodyOf, MAX_BODY_BYTES } from './requests.ts';
 import type { Stopping } from './stopping.ts';
@@ -31,7 +32,7 @@ export async function answerBody(
   try {
     rawBody = await bodyOf(request, room.take);
   } catch (error) {
-    log.warn('a request ended early', { error: error instanceof Error ? error.message : String(error) });
+    log.warn('a request ended early', { error: describeError(error) });
     return { status: 400, body: JSON.stringify({ error: 'the request ended before its body' }) };
   }
   if (rawBody === 'no room') return FULL;
@@ -47,7 +48,7 @@ export async function answerSweep(sweep: () => Promise<object>, log: Log): Promi
   try {
     return { status: 200, body: JSON.stringify(await sweep()) };
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = describeError(error);
     log.error('the sweep failed', { error: message });
     return { status: 503, body: JSON.stringify({ error: message }) };
   }

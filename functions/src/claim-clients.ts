@@ -1,6 +1,7 @@
 /** The store of `once` with its client: Firestore's, which the function shares, or one of its own for Redis or Postgres. */
 import type { Firestore } from '@google-cloud/firestore';
 import type { Log } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { redisNames } from 'pubsub-guarantees/internal/environment';
 import type { Config, DedupConfig } from './config.ts';
@@ -36,7 +37,7 @@ export async function claimStore(
   const policy = Promise.withResolvers<string | undefined>();
   const connection = connectRedis(dedup.redisUrl, {
     callTimeout: claimCall(dedup.lease),
-    onError: (error) => log.warn('Redis is not reachable', { error: error.message }),
+    onError: (error) => log.warn('Redis is not reachable', { error: describeError(error) }),
     onReady(redis) {
       policy.resolve(evictionPolicy(redis));
       // A flush deletes the marker with the records, which is how the doctor detects it. No delivery depends on it.

@@ -7,6 +7,7 @@
  * sweep would hide. Nothing depends on an answer: the sweep publishes what no event has led to.
  */
 import { type Log, PermanentError } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { DocumentEvent, Tailed } from 'pubsub-guarantees/outbox';
 import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 
@@ -20,7 +21,7 @@ export async function answerCreated(
     const outcome = await created(request);
     return { status: outcome === 'failed' ? 503 : 200, body: JSON.stringify({ outcome }) };
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = describeError(error);
     const status = error instanceof PermanentError ? 400 : 503;
     if (status === 400) log.error('refused an event', { event: 'outbox_event_refused', error: text });
     else log.warn('outbox: a row was not looked at; it is delivered again', { error: text });

@@ -6,6 +6,7 @@ import { GoogleAuth } from 'google-auth-library';
 import { Pool } from 'pg';
 import { parseIntoClientConfig } from 'pg-connection-string';
 import { type Duration, type Log, toMilliseconds } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { postgresClaims } from 'pubsub-guarantees/dedup/postgres';
 import type { PostgresConfig } from './postgres-config.ts';
@@ -28,7 +29,7 @@ export function claimsInPostgres(
     keepAlive: true,
   });
   // Of idle connections. Without a listener one that breaks would end the process; a call answers with its own error.
-  pool.on('error', (error: Error) => log.warn('Postgres is not reachable', { error: error.message }));
+  pool.on('error', (error: Error) => log.warn('Postgres is not reachable', { error: describeError(error) }));
   return postgresClaims(pool, { schema, callTimeout, log });
 }
 

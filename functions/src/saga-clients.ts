@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Clock, ConfigError } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { InboxStore } from 'pubsub-guarantees/dedup';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { SagaDefinition, SagaStore } from 'pubsub-guarantees/sagas';
@@ -52,7 +53,7 @@ async function definitionsIn(module: string): Promise<readonly SagaDefinition[]>
   try {
     loaded = (await import(pathToFileURL(resolve(module)).href)) as typeof loaded;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = describeError(error);
     const value = `${JSON.stringify(module)}, which cannot be loaded: ${reason}`;
     const option = { path: 'SAGA_MODULE', value, accepted: ACCEPTED };
     throw new ConfigError('INVALID_OPTION', `SAGA_MODULE is ${value}; accepted: ${ACCEPTED}`, {

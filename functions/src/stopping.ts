@@ -17,6 +17,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { inspect } from 'node:util';
 import type { Handler, Log } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Long enough for a publish, which is what a delivery takes longest for. */
@@ -56,7 +57,7 @@ export function stopOnSignal(log: Log): Stopping {
     try {
       await work();
     } catch (error) {
-      log.warn('work before the end failed', { error: String(error) });
+      log.warn('work before the end failed', { error: describeError(error) });
     } finally {
       done(work);
     }

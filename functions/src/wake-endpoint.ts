@@ -6,6 +6,7 @@
  * answered with 200 and the error, whatever limit the queue has: nothing is lost by it, the sweep finds what is due.
  */
 import { identifierHash, type Log, PermanentError } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import { readWake, type WakeStream, type Woken } from 'pubsub-guarantees/order';
 import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
@@ -45,7 +46,7 @@ export async function answerWake(
     }
     return { status: 200, body: JSON.stringify(woken) };
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = describeError(error);
     return refused(error instanceof PermanentError ? 400 : 409, text);
   }
 }

@@ -7,6 +7,7 @@
  * stays without an answer: later deliveries ask again, a few times. Only `CHECK_WINDOWS=enforce` makes the start wait.
  */
 import type { Middleware } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import { checkWindows, type SubscriptionWindows, type Windows } from 'pubsub-guarantees/dedup';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { Ports } from './clients.ts';
@@ -24,7 +25,7 @@ export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
 
   const quietly = (work: () => Promise<void>): void =>
     void work().catch((error: unknown) =>
-      ports.log.warn('the windows could not be checked', { error: String(error) }),
+      ports.log.warn('the windows could not be checked', { error: describeError(error) }),
     );
   const warn = (windows: Windows): void => {
     for (const { code, text } of checkWindows(windows)) {

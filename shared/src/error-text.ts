@@ -27,17 +27,21 @@ function describe(error: unknown, seen: Set<unknown>): string {
   seen.add(error);
   const own = ownText(error);
   const inner = innerErrors(error)
-    .map((cause) => describeCause(cause, seen))
-    .filter((text) => !own.includes(text));
+    .map((cause) => describeCause(cause, seen, own))
+    .filter((text) => text !== '');
   const causes = [...new Set(inner)].join('; ');
   if (own !== '' && causes !== '') return `${own}: ${causes}`;
   return own || causes || fallbackText(error);
 }
 
-function describeCause(cause: unknown, seen: Set<unknown>): string {
+function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): string {
   if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
   try {
-    return describe(cause, seen);
+    const text = describe(cause, seen);
+    if (outerText.includes(text)) return '';
+    // A wrapper often quotes the message of its cause, but not the rest of the chain.
+    const quoted = cause instanceof Error && outerText.endsWith(cause.message) ? `${cause.message}: ` : '';
+    return text.startsWith(quoted) ? text.slice(quoted.length) : text;
   } catch {
     return '';
   }

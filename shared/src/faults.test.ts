@@ -3,6 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MongoServerError } from 'mongodb';
 import { translate } from './tasks/cloud-tasks-errors.ts';
 import { unavailable } from './firestore/errors.ts';
 import {
@@ -90,6 +91,30 @@ test('a failure is the one of what caused it, and what nothing is known of is th
   for (const own of [new Error('x'), new TransientError('MINE', 'x'), 'text', undefined]) {
     assert.deepEqual([faultOf(own), countsAsAttempt(own)], ['message', true]);
   }
+});
+
+test('a numeric code is a gRPC status only in an error from a gRPC client', () => {
+  const thrown = (fields: object): Error => Object.assign(new Error('failed'), fields);
+  const own = [
+    thrown({ name: 'MongoServerError', code: 14 }),
+    thrown({ code: 7, cmd: 'curl' }),
+    thrown({ status: 16, pid: 1 }),
+    new DOMException('failed', 'NamespaceError'),
+  ];
+  assert.deepEqual(own.map(faultOf), ['message', 'message', 'message', 'message']);
+  // The REST transport of google-gax throws this class, without `details` or `metadata`.
+  class GoogleError extends Error {}
+  assert.equal(faultOf(Object.assign(new GoogleError('failed'), { code: 14 })), 'target');
+});
+
+test('contention in a statement of the handler uses no attempt, but an expired transaction does', () => {
+  const mongo = (code: number): Error =>
+    new MongoServerError({ message: 'failed', code, errorLabels: ['TransientTransactionError'] });
+  const deadlock = Object.assign(new Error('deadlock detected'), { code: '40P01', severity: 'ERROR' });
+  assert.deepEqual(
+    [mongo(112), deadlock, mongo(251)].map((error) => countsAsAttempt(error, true)),
+    [false, false, true],
+  );
 });
 
 for (const [what, status] of [

@@ -5,6 +5,7 @@
  * A form is answered with a redirect, so that a reload repeats nothing. What is refused is said on the page.
  */
 import type { Desk, DeskPorts } from 'pubsub-guarantees-emulator';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import { parseJsonDocument } from 'pubsub-guarantees/internal/input';
 import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import { type Frame, type Html, type Notice, page } from '../page.ts';
@@ -175,7 +176,7 @@ async function formOf(request: Request): Promise<FormData> {
 
 const failure = (error: unknown): Notice => ({
   kind: 'failed',
-  text: error instanceof Error ? error.message : String(error),
+  text: describeError(error),
 });
 
 function textIn(form: FormData, name: string): string {

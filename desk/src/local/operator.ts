@@ -4,6 +4,7 @@
  */
 import type { Hono } from 'hono';
 import { jsonLog, systemClock } from 'pubsub-guarantees/internal';
+import { describeError } from 'pubsub-guarantees/internal/error-text';
 import { type Desk, keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees/desk';
 import { httpEndpoint } from 'pubsub-guarantees/receive';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
@@ -62,7 +63,7 @@ function startSweeping(desk: Desk): () => Promise<void> {
   const running = new Set<Promise<unknown>>();
   const timer = setInterval(() => {
     const sweep = sweepPlans(desk, { deadline: Infinity, signal: stop.signal })
-      .catch((error: unknown) => desk.log.warn('the sweep of plans failed', { error: String(error) }))
+      .catch((error: unknown) => desk.log.warn('the sweep of plans failed', { error: describeError(error) }))
       .finally(() => running.delete(sweep));
     running.add(sweep);
   }, SWEEP_EVERY_MS);

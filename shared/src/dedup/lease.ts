@@ -7,7 +7,7 @@
  * One write is in flight at a time, and renewals stop before a claim is completed or released.
  */
 import { type Clock, elapsedMs, type Moment, momentOf } from '../clock.ts';
-import { leaseLost, TransientError } from '../errors.ts';
+import { leaseLost, textOf, TransientError } from '../errors.ts';
 import type { Log } from '../log.ts';
 import type { ClaimStore, HeldClaim } from './claim-store.ts';
 import { deadlineSignal } from './deadline-signal.ts';
@@ -86,7 +86,7 @@ export function holdLease(store: ClaimStore, clock: Clock, options: LeaseOptions
       guard.moveTo(end());
       return Math.max(writtenAt.monotonicMs + leaseMs / 3 - clock.monotonic(), pauseMs);
     } catch (error) {
-      log.warn('a claim could not be renewed', { event: 'dedup_renewal_failed', key, error: String(error) });
+      log.warn('a claim could not be renewed', { event: 'dedup_renewal_failed', key, error: textOf(error) });
       return pauseMs;
     }
   };

@@ -9,7 +9,7 @@ import type { Cluster, Redis } from 'ioredis';
 import { budget } from '../async/time-limit.ts';
 import { turnBatch } from '../async/turn-batch.ts';
 import { type Clock, sleep } from '../clock.ts';
-import { storeUnavailable, TransientError } from '../errors.ts';
+import { storeUnavailable, textOf, TransientError } from '../errors.ts';
 import type { Script } from './redis-scripts.ts';
 
 type Call = Readonly<{
@@ -154,7 +154,7 @@ export function unavailable(error: unknown): TransientError {
   if (error instanceof TransientError) return error;
   const code = codeOf(error);
   const hint = code === undefined ? undefined : HINTS.get(code);
-  const text = error instanceof Error ? error.message : String(error);
+  const text = textOf(error);
   return storeUnavailable(`Redis: ${text}${hint === undefined ? '' : ` (${hint})`}`, error);
 }
 

@@ -9,6 +9,7 @@ import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import type { Cluster, Redis, RedisOptions } from 'ioredis';
 import { type Clock, systemClock } from '../clock.ts';
 import { type Duration, toMilliseconds } from '../duration.ts';
+import { textOf } from '../errors.ts';
 import { consoleLog } from '../log.ts';
 import { claimBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
@@ -193,7 +194,7 @@ function reportOutages(redis: Redis | Cluster): void {
     // A name with several addresses fails with an error that has no text of its own.
     const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
     consoleLog().error('no connection to Redis: start it, or correct the client’s URL', {
-      error: String(cause),
+      error: textOf(cause),
     });
   });
 }

@@ -5,7 +5,7 @@
  * unknown outcome is neither: it may still arrive, and until then the claim lapses by itself.
  */
 import { type Clock, elapsedMs, type Moment, sleep } from '../clock.ts';
-import { ConfigError, leaseLost } from '../errors.ts';
+import { ConfigError, leaseLost, textOf } from '../errors.ts';
 import type { Context, Handler } from '../handler.ts';
 import type { Message } from '../message.ts';
 import { type Outcome, outcomeOf, retry } from '../outcome.ts';
@@ -130,7 +130,7 @@ async function release(store: ClaimStore, held: HeldClaim, context: Context): Pr
     context.log.warn('a claim could not be released', {
       event: 'dedup_release_failed',
       key,
-      error: String(error),
+      error: textOf(error),
     });
   }
 }
