@@ -4,15 +4,20 @@ import type { Pool } from 'pg';
 import { systemClock } from '../../../shared/src/clock.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { inbox } from '../../../shared/src/dedup/inbox.ts';
-import { migrateClaims, postgresClaims } from '../../../shared/src/dedup/postgres.ts';
-import { migrateInbox, postgresInbox } from '../../../shared/src/dedup/postgres-inbox.ts';
+import { migrateClaims, type PostgresClaims, postgresClaims } from '../../../shared/src/dedup/postgres.ts';
+import { migrateInbox, type PostgresInbox, postgresInbox } from '../../../shared/src/dedup/postgres-inbox.ts';
 import type { Duration } from '../../../shared/src/duration.ts';
 import type { Handler } from '../../../shared/src/handler.ts';
 import { silent } from '../../../shared/src/log.ts';
-import { migrateOutbox, postgresOutbox } from '../../../shared/src/outbox/postgres.ts';
+import { migrateOutbox, type PostgresOutbox, postgresOutbox } from '../../../shared/src/outbox/postgres.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { ack } from '../../../shared/src/outcome.ts';
-import { migrateSagas, postgresSagas, postgresStepRecords } from '../../../shared/src/sagas/postgres.ts';
+import {
+  migrateSagas,
+  type PostgresSagas,
+  postgresSagas,
+  postgresStepRecords,
+} from '../../../shared/src/sagas/postgres.ts';
 import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
 import { anInstance, aRecord } from '../../../shared/src/testing/saga-samples.ts';
@@ -25,7 +30,15 @@ export async function migrateAll(pool: Pool, schema: string, grants: readonly st
   await pool.query(`grant all on "${schema}".effect, "${schema}".effect_id_seq to public`);
 }
 
-export function storesIn(pool: Pool, schema: string, callTimeout: Duration = '60s') {
+type Stores = Readonly<{
+  claims: PostgresClaims;
+  inbox: PostgresInbox;
+  outbox: PostgresOutbox;
+  sagas: PostgresSagas;
+  records: ReturnType<typeof postgresStepRecords>;
+}>;
+
+export function storesIn(pool: Pool, schema: string, callTimeout: Duration = '60s'): Stores {
   const options = { schema, callTimeout, log: silent };
   const outbox = postgresOutbox(pool, { ...options, projectId: 'shop' });
   return {

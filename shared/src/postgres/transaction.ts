@@ -44,9 +44,13 @@ export async function inTransaction<Result>(
     let result: Result;
     try {
       result = await work(lent.tx);
-    } finally {
+    } catch (error) {
       lent.close();
+      // Wait for statements that are still running. A rollback would destroy their connection and reject them.
+      await query('rollback', 'select 1').catch(() => {});
+      throw error;
     }
+    lent.close();
     lent.assertNoneRefused();
     // This also fails in an aborted transaction, where COMMIT would roll back without an error.
     await query('commit', `select ${shortenIdleSql}`);
