@@ -52,7 +52,7 @@ function typedValue(type: string, value: unknown): unknown {
       return typeof value === 'string' ? readTimestamp(value) : undefined;
     case 'bytesValue':
       // Buffer.from skips the characters that are not base64.
-      return typeof value === 'string' && /^[\w\s+/-]*[=\s]*$/.test(value)
+      return typeof value === 'string' && /^[\w\s+/-]*={0,2}$/.test(value.trimEnd())
         ? Buffer.from(value, 'base64')
         : undefined;
     case 'referenceValue':

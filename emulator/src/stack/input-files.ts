@@ -6,6 +6,7 @@ import { parseDefinitions } from '../firestore/index-definitions.ts';
 import {
   type Document,
   InputError,
+  lineOfError,
   parseJsonDocument,
   parseYamlOrJson,
   readBytes,
@@ -68,8 +69,7 @@ function checked(document: Document, file: string, check: (value: unknown) => un
     return value;
   } catch (error) {
     const problem = messageOf(error).replace(/^firestore\./, '');
-    const path = /^\S*/.exec(problem)?.[0].match(/\w+/g) ?? [];
-    throw new InputError(file, document.lineOf(path), problem);
+    throw new InputError(file, lineOfError(document, problem), problem);
   }
 }
 

@@ -4,10 +4,17 @@
  */
 import { hostname, userInfo } from 'node:os';
 import { type Clock, systemClock } from '../clock.ts';
-import { parseDescription } from '../desk/core/description.ts';
+import { type Description, parseDescription } from '../desk/core/description.ts';
 import { type Environment, optional } from '../environment.ts';
-import { textOf } from '../errors.ts';
-import { InputError, parseJsonDocument, readBytes, readText } from '../input/index.ts';
+import { ConfigError, textOf } from '../errors.ts';
+import {
+  type Document,
+  InputError,
+  lineOfError,
+  parseJsonDocument,
+  readBytes,
+  readText,
+} from '../input/index.ts';
 import { readDeskLine } from './desk-command.ts';
 import { runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
@@ -23,7 +30,7 @@ export async function deskCommand(args: readonly string[], environment: Environm
     stdout.write(`${line}\n`);
     return 0;
   }
-  const description = parseDescription(await descriptionText(line.config, environment));
+  const description = await readDescription(line.config, environment);
   const { openDesk } = await import('../desk/firestore.ts');
   const desk = openDesk(description, { environment, clock: await clockOf(description.localStack) });
   const name = `${userName()}@${hostname()}`;
@@ -51,23 +58,32 @@ function userName(): string {
   }
 }
 
-/** Parses the file once here, so that a syntax error names the file and the line. */
-function readDescription(file: string): string {
-  const text = readText(file);
-  parseJsonDocument(text, file);
-  return text;
-}
-
-async function descriptionText(file: string | undefined, environment: Environment): Promise<string> {
+async function readDescription(file: string | undefined, environment: Environment): Promise<Description> {
   const control = file === undefined ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
   const place = control === undefined ? (file ?? 'guarantees.json') : `${control}/guarantees.json`;
+  let text: string;
+  let document: Document;
   try {
-    if (control === undefined) return readDescription(place);
-    return await (await fetch(place, { signal: AbortSignal.timeout(30_000) })).text();
+    text =
+      control === undefined
+        ? readText(place)
+        : await (await fetch(place, { signal: AbortSignal.timeout(30_000) })).text();
+    document = parseJsonDocument(text, place);
+    if (document.value === undefined) throw new InputError(place, 1, 'the file is empty');
   } catch (error) {
     if (error instanceof InputError && error.line !== undefined) throw new CommandLineError(error.message);
+    const cause = error instanceof InputError ? error.problem : textOf(error);
     throw new CommandLineError(
-      `${place} cannot be read (${error instanceof InputError ? error.problem : textOf(error)}); accepted: --config FILE, or the variables that the local stack prints`,
+      `${place} cannot be read (${cause}); accepted: --config FILE, or the variables that the local stack prints`,
     );
+  }
+  try {
+    return parseDescription(text);
+  } catch (error) {
+    if (error instanceof ConfigError) {
+      const line = lineOfError(document, error.message.replace(/^description\./, ''));
+      error.message = `${place}:${line}: ${error.message}`;
+    }
+    throw error;
   }
 }

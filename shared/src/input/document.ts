@@ -1,5 +1,6 @@
 /** The result, limits and rules that JSON and YAML files share. */
 import { isRoundedInteger } from './json.ts';
+import { InputError } from './text.ts';
 
 /** Levels of lists and objects. Google's JSON APIs have the same limit. */
 export const MAX_DOCUMENT_DEPTH = 100;
@@ -32,6 +33,16 @@ export function documentOf(value: unknown, lines: MemberLines): Document {
     return line;
   };
   return { value, lineOf };
+}
+
+/** Returns the line for an error message that starts with a path such as `rules[0].service`. */
+export const lineOfError = (document: Document, message: string): number =>
+  document.lineOf(/^\S*/.exec(message)?.[0].match(/\w+/g) ?? []);
+
+/** Text that was copied from a chat or a README often keeps its fence, which the parsers report as something else. */
+export function rejectCodeFence(text: string, name: string, line = 1): void {
+  if (!text.trimStart().startsWith('```')) return;
+  throw new InputError(name, line, 'the text is wrapped in a Markdown code fence. Remove the ``` lines');
 }
 
 export const duplicateKey = (key: string, firstLine: number): string =>

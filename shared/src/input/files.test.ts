@@ -61,6 +61,8 @@ const REJECTED: readonly (readonly [
   ['curly quotes', '{\n“a”: 1}', /^f\.json:2: not JSON \(column 1: use straight double quotes/, 'f.json'],
   ["Python's None", '{"a": None}', /^f\.json:1: not JSON \(column 7: expected a string/, 'f.json'],
   ['no-break spaces', 'a:\n\u00a0\u00a0b: 1', /^f:2: a no-break space/],
+  ['a no-break space after a key', 'a:\u00a01\nb: 2', /^f:1: a no-break space/],
+  ['a Markdown fence', '```json\n{}\n```', /^f:1: .*Markdown code fence/],
   ['a YAML set', 'a: !!set { b }', /^f:1: YAML timestamps, binary values, sets/],
   ['an unknown alias', 'a: 1\nb: *.png', /^f:2: the alias \*\.png has no anchor/],
   ['a circular alias', 'a: &a [*a]', /^f:1: .*nested more than 100 levels/],
@@ -93,7 +95,8 @@ test('JSON lines skip comments and blank lines, and keep their line numbers', ()
       [[2], 5],
     ],
   );
-  assert.throws(() => [...jsonLines('1\n{', 'f')], { message: /^f:2: not JSON/ });
+  assert.throws(() => [...jsonLines('1\n{"a"', 'f')], { message: /^f:2: not JSON/ });
+  assert.throws(() => [...jsonLines('[\n1\n]', 'f')], { message: /^f:1: .*each object on one line/ });
 });
 
 test('reads a file up to its size limit', (t) => {

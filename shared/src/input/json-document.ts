@@ -8,6 +8,7 @@ import {
   MAX_DOCUMENT_VALUES,
   type MemberLines,
   numberProblem,
+  rejectCodeFence,
   TOO_DEEP,
   TOO_MANY_VALUES,
 } from './document.ts';
@@ -20,6 +21,7 @@ export class JsonSyntaxError extends InputError {}
 export function parseJsonDocument(source: string, name: string, firstLine = 1): Document {
   // A JSON string cannot span lines, so a line that starts with # is never part of one.
   const text = normalize(source).replaceAll(/(?<=^|\n)[ \t]*#[^\n]*/g, '');
+  rejectCodeFence(text, name, firstLine);
   const root: unknown[] = [];
   const open: object[] = [root];
   const lines: MemberLines = new Map();
@@ -95,6 +97,13 @@ export function* jsonLines(text: string, name: string): Generator<readonly [valu
   for (const [content] of normalize(text).matchAll(/[^\n]*\n|[^\n]+/g)) {
     line += 1;
     if (content.trim() === '') continue;
+    if (/^[[{]$/.test(content.trim())) {
+      throw new InputError(
+        name,
+        line,
+        'the JSON continues on the next line. Put each object on one line, without a surrounding array',
+      );
+    }
     const { value } = parseJsonDocument(content.trimEnd(), name, line);
     if (value !== undefined) yield [value, line];
   }

@@ -10,6 +10,7 @@ import {
   MAX_DOCUMENT_VALUES,
   type MemberLines,
   numberProblem,
+  rejectCodeFence,
   TOO_DEEP,
   TOO_MANY_VALUES,
 } from './document.ts';
@@ -26,13 +27,14 @@ const maxYamlTokens = (): number =>
 /** Throws an InputError that names the line. */
 export function parseYamlOrJson(source: string, name: string): Document {
   const text = normalize(source);
+  rejectCodeFence(text, name);
   const start = /^[ \t]*([^#\s].?)/m.exec(text)?.[1] ?? '';
   if (/^(?:[[{]|\/[/*])/.test(start)) {
     try {
       return parseJsonDocument(text, name);
     } catch (error) {
       // YAML would read many mistakes in JSON as strings: None, curly quotes, or a comment before a key.
-      const isJson = /\.jsonc?$/i.test(name) || /^\s*\/[/*]/m.test(text);
+      const isJson = /\.jsonc?$/i.test(name) || /^[ \t]*\/[/*]/m.test(text);
       if (isJson || !(error instanceof JsonSyntaxError)) throw error;
     }
   }
@@ -56,6 +58,7 @@ function parseYaml(text: string, name: string): Document {
   // The library's own check for duplicate keys takes quadratic time.
   const composer = new yaml.Composer({ merge: true, stringKeys: true, uniqueKeys: false });
   const [document, second] = composer.compose(tokensOf(text, counter, source));
+  if (document !== undefined) checkSpaces(document, text, source);
   const [problem] = [...(document?.errors ?? []), ...(document?.warnings ?? [])];
   if (problem !== undefined) reject(problem.pos[0], problem.message.replaceAll(/\s+/g, ' '));
   if (second !== undefined && !(yaml.isScalar(second.contents) && second.contents.source === '')) {
@@ -107,8 +110,9 @@ function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): 
       if (isObject || /:(?:set|omap|pairs)$/.test(node.tag ?? '')) {
         reject(offset, 'YAML timestamps, binary values, sets and ordered maps are not supported');
       }
-      const problem = yaml.isScalar(node) ? scalarProblem(node) : undefined;
-      if (problem !== undefined) reject(offset, problem);
+      const problem =
+        yaml.isScalar(node) && typeof node.value === 'number' && numberProblem(node.source ?? '', node.value);
+      if (problem) reject(offset, problem);
       if (!yaml.isMap(node)) return;
       const firstLines = new Map<string, number>();
       for (const key of node.items.map((pair) => pair.key).filter(yaml.isScalar)) {
@@ -121,10 +125,16 @@ function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): 
   });
 }
 
-function scalarProblem({ type, value, source = '' }: Yaml.Scalar): string | undefined {
-  if (typeof value === 'number') return numberProblem(source, value);
-  const isIndented = type === 'PLAIN' && /^[\p{Zs}\u200B]/u.test(source);
-  return isIndented ? 'a no-break space or another invisible character is used as a space' : undefined;
+/** A no-break space after a colon or a dash, or as indentation, joins the structure around it into one string. */
+function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: Source): void {
+  yaml.visit(document, {
+    Scalar(_key, { type, range }) {
+      if (type !== 'PLAIN' || !range) return;
+      const at = text.slice(range[0], range[1]).search(/^ *(?:-|[^\s:]+:)?(?! )[\p{Zs}\u200B]/mu);
+      if (at >= 0)
+        reject(range[0] + at, 'a no-break space or another invisible character is used as a space');
+    },
+  });
 }
 
 /** Walks the value beside its nodes. Aliases are expanded here, so this also limits their depth and ends their cycles. */
