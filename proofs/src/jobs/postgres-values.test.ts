@@ -159,6 +159,18 @@ describe('values of jobs in Postgres', {
     await assert.rejects(store.submit([{ role: 'other', kind: 'k', payload: 1 }]), { code: 'STORE_DENIED' });
   });
 
+  test('expired leases are rescued although the service withholds the WAL functions', async (t) => {
+    await pool.query('create role managed login; revoke execute on function pg_walfile_name from public');
+    await migrate(pool, { grants: { managed: ['managed'] } });
+    const store = postgresJobs(connect(t, { user: 'managed' }), { rescueAfterStart: '0s' });
+    for (const payload of [1, 2]) {
+      await store.submit([{ role: 'managed', kind: 'k', payload, maxAttempts: 1 }]);
+      await claim(store, 'managed');
+      await pool.query(`update jobs.job set lease_until = '2000-01-01' where role = 'managed'`);
+      assert.equal((await store.rescue(10)).dead, 1);
+    }
+  });
+
   test('version 4 works unmigrated, and its migration keeps jobs and makes every table publishable', async (t) => {
     await pool.query('create database published');
     await connect(t, { database: 'published' }).query(readRecording('postgres/schema.sql'));

@@ -38,11 +38,13 @@ export function startHeartbeat(
     pending += 1;
     return transaction.own.query(text, values).finally(() => (pending -= 1));
   };
-  const isServerProcessGone = async (): Promise<boolean> => {
+  const isSilent = async (): Promise<boolean> => {
     const known = await pid;
     if (known === undefined) return false;
-    const text = 'select 1 from pg_stat_activity where pid = $1';
-    return (await elsewhere('a connection check', text, [known]).catch(ignore))?.length === 0;
+    // A failed statement reverts SET LOCAL, so the server does not end that transaction. It only stays idle.
+    const text = `select 1 from pg_stat_activity where pid = $1
+      and (state like 'idle%' and state_change < clock_timestamp() - $2::float8 * interval '1 ms') is not true`;
+    return (await elsewhere('a connection check', text, [known, leaseMs]).catch(ignore))?.length === 0;
   };
   const beat = async (): Promise<void> => {
     for (;;) {
@@ -50,7 +52,7 @@ export function startHeartbeat(
       if (stopped.signal.aborted) return;
       // An empty statement takes no snapshot, and also works after a failed statement.
       if (pending === 0) send('/* heartbeat */').catch(ignore);
-      else if (await isServerProcessGone()) return transaction.rollback();
+      else if (await isSilent()) return transaction.rollback();
     }
   };
   void beat();

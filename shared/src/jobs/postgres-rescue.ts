@@ -34,10 +34,16 @@ const primaryStatement = (s: string): string => `
       select from ${s}.job t where t.state = 1 and t.lease_until < statement_timestamp()))::text as answer
   from (select left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline) w`;
 
+/** A rejected timeline check is retried about every ten minutes, so that it does not flood the server's log. */
+const PASSES_AFTER_REJECTION = 600;
+
 export function rescueOf(s: string, query: Statement, graceMs: number): JobStore<unknown>['rescue'] {
   let firstSeen: Primary | undefined;
+  let passesToSkip = 0;
 
   const shouldJudgeLeases = async (): Promise<boolean> => {
+    passesToSkip -= 1;
+    if (passesToSkip >= 0) return true;
     let primary: Primary;
     try {
       const [row] = await query('a timeline check', primaryStatement(s), [graceMs]);
@@ -45,6 +51,7 @@ export function rescueOf(s: string, query: Statement, graceMs: number): JobStore
     } catch (error) {
       if (mayRunAgain(error)) throw error;
       // This service withholds the WAL functions. The rescue statement still checks the server's start time.
+      passesToSkip = PASSES_AFTER_REJECTION;
       return true;
     }
     if (firstSeen?.timeline !== primary.timeline) firstSeen = primary;

@@ -80,7 +80,7 @@ export type MigrateOptions = Readonly<{
 const SCHEMA = 'jobs';
 const LIMIT_MS = 5_000;
 /** Renewals wait behind a blocked exchange, however long the call timeout is. */
-const MAX_LOCK_WAIT_MS = 2_500;
+const MAX_LOCK_WAIT_MS = 1_500;
 /** For a caller of `begin` that does not give the limits of its run. */
 const DEFAULT_RUN_LIMITS = { leaseMs: 30_000, runTimeoutMs: 86_400_000 };
 
@@ -159,7 +159,8 @@ export function postgresJobs(
   const exchangePorts = {
     schema: s,
     levels: claimLevels(clock),
-    lockTimeoutMs: Math.ceil(Math.min(limitMs / 2, MAX_LOCK_WAIT_MS)),
+    // The limit applies to each wait, and a row that has other waiters takes two.
+    lockTimeoutMs: Math.ceil(Math.min(limitMs / 3, MAX_LOCK_WAIT_MS)),
     storable: tables.storable,
     monotonic: () => clock.monotonic(),
   };
