@@ -113,7 +113,7 @@ suite('sagas on the local stack', () => {
     assert.equal(code, 0);
     assert.match(out, /^saga +trip, version 1\nid +t1\nstate +running\n/);
     assert.match(out, /\ndata +\{"city":"Ulm"\}\n/);
-    assert.match(out, /\nhotel +compensable +doing +1 +20.*\nflight +pivot +idle +0\n/);
+    assert.match(out, /\nhotel +compensable +doing +1 +20.*\nflight +pivot +idle +0 +not started\n/);
     const object = JSON.parse((await run('inspect', 'trip', 't1', '--json')).out) as { state: string };
     assert.equal(object.state, 'running');
     assert.deepEqual(await run('inspect', 'trip', 'none'), {

@@ -15,12 +15,12 @@ function setUp(options: StreamOptions) {
   return {
     clock,
     errors,
-    deliver(handler: Handler, sequence = '1') {
+    deliver: (handler: Handler, sequence = '1') => {
       const attributes = { sequenceKey: 'k', sequence };
       const message = { id: sequence, data: Buffer.from('x'), attributes, publishTime: new Date(0) };
       return clock.until(compose(handler, [streams.middleware])(message, context()));
     },
-    async sweep(handler: Handler, times: number, everyMs: number) {
+    sweep: async (handler: Handler, times: number, everyMs: number) => {
       for (let round = 0; round < times; round += 1) {
         await clock.advance(everyMs);
         await clock.until(streams.sweep(handler)(context()));

@@ -86,6 +86,14 @@ test('settle takes an open step without a problem only where its instance is nam
   assert.equal(progressOf(await ask('sagas settle', { instances: 'trip/a', ...TICKET_DONE })), '1 pending');
 });
 
+test('the list shows a step that has not started', async () => {
+  const { ask } = await afterRefusals(trip.retriable('letter', { topic: 'letter', do: () => ({}) }), {
+    a: 'ticket',
+  });
+  const { instances } = await ask<{ instances: { steps: string[] }[] }>('sagas list');
+  assert.deepEqual(instances[0]?.steps, ['flight: done', 'ticket: doing', 'letter: not started']);
+});
+
 test('an editor settles with a reply, which neither the plan nor the audit shows', async () => {
   const keeping = defineSaga('trip', { version: 1 })
     .pivot('flight', { topic: 'flight', do: () => ({}) })
