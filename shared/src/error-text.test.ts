@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { textOf } from './errors.ts';
+import { decodeJson } from './input/json.ts';
 
 const refusal = (host = '127.0.0.1'): Error => new Error(`connect ECONNREFUSED ${host}`);
 
@@ -37,4 +38,11 @@ test('circular, very long and unreadable chains end', () => {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
   assert.equal(textOf(new Error('outer', { cause: proxy })), 'outer');
+});
+
+test('the text of an error about invalid JSON does not quote the data', () => {
+  assert.throws(
+    () => decodeJson('secret', 'the body'),
+    (error) => /^the body is not[\w ]* JSON$/.test(textOf(error)),
+  );
 });

@@ -1,4 +1,5 @@
 /** Turns a thrown value into one line that names its cause, for stored reasons and logs. */
+import { JsonError } from './input/json.ts';
 import { propertyOf, shownValue } from './shown-value.ts';
 
 /** Limits the work for a long or circular chain, and for an AggregateError with many members. */
@@ -48,6 +49,8 @@ function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): s
 }
 
 function innerErrors(error: object): readonly unknown[] {
+  // The parser's own message quotes the data, which JsonError keeps out of logs.
+  if (error instanceof JsonError) return [];
   const isPlain = !(error instanceof Error);
   const members = isPlain || error instanceof AggregateError ? propertyOf(error, 'errors') : undefined;
   return [

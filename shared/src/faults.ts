@@ -153,14 +153,14 @@ export function faultOfStatus(error: unknown): Fault | undefined {
  * Whether an error of unknown origin comes from grpc-js or google-gax. A small numeric `code` is not enough: child processes,
  * DOMException and database drivers have one too.
  */
-export function isGrpcError(error: unknown): boolean {
+function isGrpcError(error: unknown): boolean {
   if (typeof propertyOf(error, 'code') !== 'number') return false;
   const isServiceError =
     typeof propertyOf(error, 'details') === 'string' && typeof propertyOf(error, 'metadata') === 'object';
   return isServiceError || propertyOf(propertyOf(error, 'constructor'), 'name') === 'GoogleError';
 }
 
-function isMongoError(error: unknown): boolean {
+export function isMongoError(error: unknown): boolean {
   const name = propertyOf(error, 'name');
   return typeof name === 'string' && (name.startsWith('Mongo') || MONGO_UNREACHABLE.has(name));
 }

@@ -162,6 +162,8 @@ export const directedSchedules: Schedule[] = [
     faults: [{ kind: 'none', afterMs: 2_000 }],
     pauses: [0, 1, 2].map((paused) => ({ at: 10_500, seat: paused, milliseconds: 40_000 })),
   },
+  // An outage begins just after a claim and ends before its first renewal.
+  { ...calm, jobs: plainJobs(3, 0, 25_000), outage: { at: 3_000, milliseconds: 3_000 } },
   // A process starts as the store restarts, so it has not seen the outage.
   {
     ...calm,

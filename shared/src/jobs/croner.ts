@@ -32,7 +32,7 @@ export function cronTimes(path: string, cron: string, timeZone: string): DueTime
   const found = parsed(cron, timeZone) ?? parsed(normalizeCron(cron), timeZone);
   if (found === undefined) {
     const problem = findCronProblem(cron, (one) => parsed(one, timeZone) !== undefined);
-    throw refused(`${path}.cron`, cron, `${EXPRESSION}, but ${problem}`);
+    throw refused(`${path}.cron`, cron, `${EXPRESSION}. This one is invalid: ${problem}`);
   }
   if (found.nextRun(ANY_TIME) === null) throw refused(`${path}.cron`, cron, 'an expression that ever fires');
   return {

@@ -102,7 +102,7 @@ export function startRun<Tx>(
   claimSent: Moment,
   settings: RunSettings<Tx>,
 ): Run {
-  const { store, clock, random } = ports;
+  const { clock, random } = ports;
   const { leaseMs, backoff, handler } = settings;
   const jobLog = withFields(ports.log, { job: job.id, role: job.role, kind: job.kind, attempt: job.attempt });
   const held: HeldJob = { id: job.id, token: job.token };

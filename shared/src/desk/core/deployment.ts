@@ -6,6 +6,7 @@ import type { Clock } from '../../clock.ts';
 import type { Duration } from '../../duration.ts';
 import { duration } from '../../environment.ts';
 import { codeOf, PermanentError } from '../../errors.ts';
+import { isMongoError } from '../../faults.ts';
 import { oneOf } from '../../options.ts';
 import type { CounterStart } from '../../order/options.ts';
 import type { StreamAdmin, StreamStore } from '../../order/stream-store.ts';
@@ -69,7 +70,8 @@ export const isNotReadable = (error: unknown): boolean =>
   propertyOf(error, 'code') === INSUFFICIENT_PRIVILEGE ||
   // The first word of an error of Redis is its code.
   (error instanceof Error && error.message.startsWith('NOPERM ')) ||
-  propertyOf(error, 'code') === PERMISSION_DENIED ||
+  // In MongoDB, 7 is HostNotFound.
+  (propertyOf(error, 'code') === PERMISSION_DENIED && !isMongoError(error)) ||
   (error instanceof Error && isNotReadable(error.cause));
 
 /** The last part of a resource's name. */
