@@ -78,7 +78,11 @@ async function answer(line: CommandLine): Promise<Printed> {
 async function closing(close: () => Promise<void>, work: () => Promise<Printed>): Promise<Printed> {
   const printed = await work();
   // A client waits for its open calls when it closes. A silent server must not hold back the result.
-  await inTime(systemClock(), 10_000, new AbortController().signal, close());
+  const closed = close().then(() => true);
+  if ((await inTime(systemClock(), 10_000, new AbortController().signal, closed)) === undefined) {
+    // The client would keep the process alive. Exit after the result has been printed.
+    setImmediate(() => process.stdout.write('', () => process.exit()));
+  }
   return printed;
 }
 
@@ -95,8 +99,6 @@ try {
     const line = readCommandLine(args, process.env);
     if (line === 'help') console.log(HELP);
     else print(await answer(line), line.json);
-    // The timer fires only if a client that did not close keeps the process alive.
-    process.stdout.write('', () => setTimeout(() => process.exit(), 1_000).unref());
   }
 } catch (error) {
   const text = shown(textOf(error).split('\n')[0] ?? '');

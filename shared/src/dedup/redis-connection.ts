@@ -15,7 +15,7 @@ export { evictionPolicy } from './redis.ts';
 
 type Client = Redis | Cluster;
 
-export type RedisConnectionOptions = Readonly<{
+type RedisConnectionOptions = Readonly<{
   /** The limit on a wait for the connection, and on each call of the claim store. */
   callTimeout: Duration;
   /** How long a server may leave a command without any reply before its connection is replaced. Default `5s`. */
@@ -26,7 +26,7 @@ export type RedisConnectionOptions = Readonly<{
   clock?: Clock;
 }>;
 
-export type RedisConnection = Readonly<{
+type RedisConnection = Readonly<{
   /** Waits until the client is ready, or rejects with `STORE_UNAVAILABLE`. The client keeps reconnecting. */
   client(): Promise<Client>;
   claims(prefix: string): ClaimStore;
