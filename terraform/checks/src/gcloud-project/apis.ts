@@ -141,7 +141,7 @@ function handleSpecial(
   finish: Finish,
 ): Reply | undefined {
   const { api, path, body } = call;
-  switch (verb) {
+  switch (verb ?? '') {
     case 'testIamPermissions':
       // Google's roles have datastore.schemas.update in place of this permission.
       return [
