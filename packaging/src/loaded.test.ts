@@ -122,8 +122,8 @@ test('saga runs the definitions that are packed beside it, and loads no Redis', 
   t.after(running.close);
   const order = JSON.stringify({ id: 'o1', total: 1, to: 'here', dish: 'rice' });
   const body = push(order, { saga: 'food-order', sagaId: 'o1', sagaAction: 'start', sagaVersion: '1' });
-  // It is committed, and its command has no topic here: it stays in the outbox, and the delivery comes again.
-  assert.equal((await running.post('/', body)).status, 503);
+  // It is committed, and its command has no topic here: it stays in the outbox for the relay.
+  assert.equal((await running.post('/', body)).status, 204);
   assertLoaded(await running.loaded(), [...FIRESTORE, '@google-cloud/tasks'], ['ioredis']);
 });
 
