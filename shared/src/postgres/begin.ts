@@ -2,7 +2,7 @@
  * The one way to open a transaction. The server enforces its time limits, so a client that is stopped or cut off loses
  * its locks. The limits use `SET LOCAL`, which works through PgBouncer in transaction mode.
  */
-import type { Connection, PostgresPool, PostgresQueries, Statement } from './connection.ts';
+import type { Connection, PostgresPool, PostgresQueries, Statement } from './client-types.ts';
 
 export type TransactionLimits = Readonly<{
   /** Limit for each statement, and for each idle period between statements. */

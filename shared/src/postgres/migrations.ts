@@ -95,7 +95,7 @@ export async function migrateBy(
 }
 
 export type MigrateStoreOptions = Readonly<{
-  /** The schema, which is created if it does not exist. */
+  /** The schema, which is created if it does not exist (default: the store's name, such as `outbox`). */
   schema?: string;
   /** Database accounts that may use the tables without owning them (default: none). */
   grants?: readonly string[];

@@ -1,6 +1,6 @@
 /** Prepares a caller's pool for network failures that `pg` does not handle by default. */
 import { port } from '../options.ts';
-import type { PostgresClient, PostgresPool } from './connection.ts';
+import type { PostgresClient, PostgresPool } from './client-types.ts';
 
 /** Time limit for opening or closing a connection. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
