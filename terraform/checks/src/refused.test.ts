@@ -72,8 +72,8 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
   ],
   'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must have durations/],
   'jobs-schema': [
-    { ...deskWith({}), web: undefined, jobs_schema: 'a.b' },
-    /jobs_schema must be a plain name/,
+    { ...deskWith({}), web: undefined, jobs_schema: 'a;b' },
+    /jobs_schema must have at most 63 characters/,
   ],
   'public-desk': [deskWith({ viewers: ['allUsers'] }), /the desk is never public/],
   'unknown-role': [

@@ -114,8 +114,8 @@ variable "jobs_schema" {
   nullable    = false
 
   validation {
-    condition     = can(regex("^[A-Za-z_][A-Za-z0-9_]{0,62}$", var.jobs_schema))
-    error_message = "jobs_schema must be a plain name: letters, digits and _, at most 63."
+    condition     = can(regex("^[\\p{L}\\p{N}_][\\p{L}\\p{M}\\p{N}_.@+-]{0,62}$", var.jobs_schema))
+    error_message = "jobs_schema must have at most 63 characters: letters, digits, _ and, after the first character, -.@+."
   }
 }
 

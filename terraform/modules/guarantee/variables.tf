@@ -100,8 +100,8 @@ variable "postgres" {
   }
 
   validation {
-    condition     = var.postgres == null ? true : can(regex("^[A-Za-z_][A-Za-z0-9_]{0,62}$", var.postgres.schema))
-    error_message = "postgres.schema must have at most 63 letters, digits and underscores, and not begin with a digit."
+    condition     = var.postgres == null ? true : can(regex("^[\\p{L}\\p{N}_][\\p{L}\\p{M}\\p{N}_.@+-]{0,62}$", var.postgres.schema))
+    error_message = "postgres.schema must have at most 63 characters: letters, digits, _ and, after the first character, -.@+."
   }
 
   validation {
