@@ -247,7 +247,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'S17: a second start begins again',
-    breaks: 'all or nothing',
+    breaks: 'every saga ends',
     way: {
       rules: (rules) => (definition, found, event, nowMs) =>
         rules(definition, event.kind === 'start' ? undefined : found, event, nowMs),

@@ -189,7 +189,7 @@ function applied(definition: SagaDefinition, found: Instance, event: SagaEvent, 
 
 /**
  * Decides an event in a process that lacks the instance's definition. Returns undefined if the event must wait for
- * another process. The sweep's tick never waits, because every sweep sends a new one: it parks the instance with `problem`
+ * another process. The sweep's tick must not wait for long, because every sweep sends a new one: it parks the instance with `problem`
  * and postpones the next sweep tick. The instance's own timer stays valid.
  */
 export function decideWithoutDefinition(

@@ -71,7 +71,14 @@ test('after a rollback, the sweep parks the instance and its ticks become rare',
   for (let minute = 0; minute < 120; minute += 1) {
     await clock.advance(MINUTE_MS);
     const { done } = await sweep(context());
-    if (done > 0) assert.equal(await result(ticks.published.at(-1)!, 1), 'ack handled');
+    if (done === 0) continue;
+    const tick = ticks.published.at(-1)!;
+    assert.equal(await result(tick, 1), 'retry SAGA_VERSION_UNKNOWN');
+    const originPublishTime = new Date(clock.now() - MINUTE_MS).toISOString();
+    assert.equal(
+      await result({ ...tick, attributes: { ...tick.attributes, originPublishTime } }, 1),
+      'ack handled',
+    );
   }
   assert.ok(ticks.published.length < 20, `${ticks.published.length} ticks`);
   assert.match(problemsOf(store.instances()[0]!).join(), /does not know version 2/);

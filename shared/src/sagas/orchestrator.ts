@@ -7,7 +7,7 @@
  */
 import type { InboxContext, InboxHandler } from '../dedup/inbox-run.ts';
 import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { backoffByAge } from '../delay/age-backoff.ts';
+import { ageOf, backoffByAge } from '../delay/age-backoff.ts';
 import { codeOf, PermanentError, textOf, TransientError, refused } from '../errors.ts';
 import type { Context } from '../handler.ts';
 import { identifierHash } from '../hash.ts';
@@ -25,6 +25,12 @@ import { ownTopic } from './own-topics.ts';
 import { observe, reportCommitted } from './report.ts';
 import type { SagaStore } from './saga-store.ts';
 import { checkStartData } from './size.ts';
+
+/**
+ * A sweep tick for an unknown version is retried for this long before it parks the instance. During a rolling deployment,
+ * the retries let it reach a process that has the version.
+ */
+const HAND_ON_MS = 50_000;
 
 export type OrchestratorOptions = Readonly<{
   /** Its own topic: where replies and ticks come to, and what participants have on their list. */
@@ -90,7 +96,10 @@ export function orchestratorBy<Tx>(
       definition === undefined
         ? found && decideWithoutDefinition(found, event, nowMs, unknownVersion(to.saga, version))
         : rules(definition, found, event, nowMs);
-    if (decision === undefined) return retry(unknownVersion(to.saga, version), backoffByAge(message, nowMs));
+    const isHandedOn =
+      definition === undefined && decision?.answer === 'failed' && ageOf(message, nowMs) < HAND_ON_MS;
+    if (decision === undefined || isHandedOn)
+      return retry(unknownVersion(to.saga, version), backoffByAge(message, nowMs));
     if (decision.answer === 'conflict') {
       const text = `${to.saga} ${identifierHash(to.id)} was started before, with other data or more than 32 days ago`;
       throw new PermanentError('SAGA_ID_CONFLICT', `${text}; accepted: another sagaId`);
