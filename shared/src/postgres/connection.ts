@@ -22,7 +22,7 @@ import { isTooSlow, isUnknown, translate } from './errors.ts';
 import { destroySocket, preparePool } from './pool.ts';
 import { checkParameters } from './text.ts';
 
-export type { Connection, PostgresClient, PostgresPool, PostgresQueries, PostgresRow, Statement };
+export type { PostgresClient, PostgresPool, PostgresQueries, PostgresRow, Statement };
 
 export type Connections = Readonly<{
   /** One call on any connection. */
