@@ -53,7 +53,8 @@ async function claimFreely(
     const chosen = await chosenOf(db, by, rest);
     const won = (await mapAtOnce(chosen, (one) => take(db, deadline, one))).flat();
     claimed.push(...won);
-    if (won.length === chosen.length) break;
+    // Every round waits for a durable write. On a slow server, competing workers would time out in each exchange.
+    if (won.length === chosen.length || deadline.isHalfOver()) break;
   }
   return claimed;
 }
