@@ -368,6 +368,18 @@ function suites(): void {
     }
   });
 
+  test('a claim that keeps losing its job to other workers returns before its time limit', async () => {
+    const role = roleOf();
+    await enqueue(jobOf(role));
+    let nowMs = 0;
+    const db = databaseOf(subject.db, 'jobs', { ...systemClock(), monotonic: () => nowMs }, 60_000);
+    const replace = async (): Promise<boolean> => {
+      nowMs += 20_000;
+      return false;
+    };
+    assert.deepEqual(await claim(role, {}, leasesOf({ ...db, replace }, 0)), []);
+  });
+
   for (const [does, slow, stepMs, limits, expected] of [
     ['takes no job after its time', 'primary', 60_000, undefined, 0],
     ['commits nothing after its time', 'replace', 60_000, { running: 9 }, 0],
