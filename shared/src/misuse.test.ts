@@ -37,6 +37,8 @@ for (const [path, { source }] of entries) {
   // The modules in public/ add deprecated aliases to an `./internal` entry point.
   if (source.startsWith('./src/public/')) continue;
   const entry = path.replace('/internal', '');
+  // An internal entry point without a public counterpart serves only the deployables.
+  if (!entries.some(([other]) => other === entry)) continue;
   const module = (await import(new URL(`../${source}`, import.meta.url).href)) as Record<string, unknown>;
   for (const [name, value] of Object.entries(module)) {
     if (typeof value === 'function') functions.set(`${entry} ${name}`, value as Callable);
