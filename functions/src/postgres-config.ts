@@ -4,13 +4,15 @@ import {
   badSecret,
   choice,
   type Environment,
-  IDENTIFIER_RULE,
-  isIdentifier,
   optional,
-  parsePostgresUrl,
-  POSTGRES_URL_FORMS,
   required,
 } from 'pubsub-guarantees/internal/environment';
+import {
+  IDENTIFIER_RULE,
+  isIdentifier,
+  parsePostgresUrl,
+  POSTGRES_URL_FORMS,
+} from 'pubsub-guarantees/internal/postgres';
 
 export type PostgresConfig = Readonly<{
   /** May hold a password: never shown. */

@@ -302,6 +302,3 @@ function memoryBytes(environment: Environment): number {
   // Without a limit the answer is a number beyond all memory, or 0.
   return limit > 0 && limit < Number.MAX_SAFE_INTEGER ? limit : DEFAULT_MEMORY_BYTES;
 }
-
-export { IDENTIFIER_RULE, isIdentifier } from './postgres/names.ts';
-export { parsePostgresUrl, POSTGRES_URL_FORMS } from './postgres/url.ts';
