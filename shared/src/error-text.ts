@@ -1,5 +1,4 @@
 /** Turns a thrown value into one line that names its cause, for stored reasons and logs. */
-import { JsonError } from './input/json.ts';
 import { propertyOf, shownValue } from './shown-value.ts';
 
 /** Limits the work for a long or circular chain, and for an AggregateError with many members. */
@@ -37,6 +36,8 @@ function describe(error: unknown, seen: Set<unknown>): string {
 
 function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): string {
   if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
+  // A parser's message quotes the data, which must stay out of logs.
+  if (cause instanceof SyntaxError && outerText !== '') return '';
   try {
     const text = describe(cause, seen);
     if (outerText.includes(text)) return '';
@@ -49,8 +50,6 @@ function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): s
 }
 
 function innerErrors(error: object): readonly unknown[] {
-  // The parser's own message quotes the data, which JsonError keeps out of logs.
-  if (error instanceof JsonError) return [];
   const isPlain = !(error instanceof Error);
   const members = isPlain || error instanceof AggregateError ? propertyOf(error, 'errors') : undefined;
   return [
