@@ -54,10 +54,14 @@ export function grantStatements(
 export const MIGRATION_TIMEOUT_MS = 600_000;
 /** A migration holds exclusive locks, so a stalled migrator must lose them quickly. */
 const IDLE_MS = 10_000;
-const LOCK_MS = 2_000;
+/**
+ * Statements queue behind a waiting migration, so this is below the 1.5 s that a job worker waits for a lock. It is above
+ * the default `deadlock_timeout`, after which Postgres cancels an autovacuum that holds the lock.
+ */
+const LOCK_MS = 1_100;
 const PAUSE_MS = 500;
 /** Ten minutes of a transaction in the way. */
-const TRIES = 240;
+const TRIES = 375;
 
 /**
  * Answers the version that there is now. Rejects with TransientError `TRANSACTION_CONTENTION` when others never release
