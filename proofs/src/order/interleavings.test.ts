@@ -202,7 +202,8 @@ test('W9: only takeovers, and failures of the message, count as its attempts', a
   for (let round = 0; round < 3; round += 1) {
     await sweep();
     assert.equal(state().attempts, 1, 'the takeover');
-    await clock.advance(1_000);
+    // The backoff also grows with failures that don't count.
+    await clock.advance(10_000);
   }
   await sweep();
   assert.deepEqual([runs.length, state().last, state().attempts], [4, 1, 0]);

@@ -62,7 +62,7 @@ for (const [error, level, event, fault] of [
   });
 }
 
-test('a task whose topic is missing is answered 503 and logged as the deployment’s fault', async () => {
+test('a task whose topic is missing is answered 409 and logged as the deployment’s fault', async () => {
   const clock = virtualClock(Date.UTC(2030, 0, 1));
   const { lines, log } = logOf();
   const topic = 'projects/p/topics/out';
@@ -76,7 +76,7 @@ test('a task whose topic is missing is answered 503 and logged as the deployment
   );
   const at = clock.now();
   const task = { key: 'k', topic, dueTimeMs: at, scheduleTimeMs: at, attempt: 0, hop: 0, message };
-  assert.deepEqual(await clock.until(run({ body: encodeDelayed(task) })), { status: 503 });
+  assert.deepEqual(await clock.until(run({ body: encodeDelayed(task) })), { status: 409 });
   assert.deepEqual(
     lines.map((line) => [line.level, line.fields['event'], line.fields['code']]),
     [['error', 'deployment_fault', 'TOPIC_NOT_FOUND']],
