@@ -36,9 +36,9 @@ function describe(error: unknown, seen: Set<unknown>): string {
 
 function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): string {
   if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
-  // A parser's message quotes the data, which must stay out of logs.
-  if (cause instanceof SyntaxError && outerText !== '') return '';
   try {
+    // A parser's message quotes the data, which must stay out of logs.
+    if (cause instanceof SyntaxError && outerText !== '') return '';
     const text = describe(cause, seen);
     if (outerText.includes(text)) return '';
     // A wrapper often quotes the message of its cause, but not the rest of the chain.
