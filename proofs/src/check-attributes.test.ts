@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { checkAttributes, type CheckAttributesOptions } from '../../shared/src/check-attributes.ts';
-import { codeOf, textOf } from '../../shared/src/errors.ts';
-import type { Context } from '../../shared/src/handler.ts';
-import { silent } from '../../shared/src/log.ts';
-import type { Message } from '../../shared/src/message.ts';
-import { ack, type Outcome } from '../../shared/src/outcome.ts';
+import { checkAttributes, type CheckAttributesOptions } from '../../shared/src/attributes/check.ts';
+import { codeOf, textOf } from '../../shared/src/core/errors.ts';
+import type { Context } from '../../shared/src/core/handler.ts';
+import { silent } from '../../shared/src/core/log.ts';
+import type { Message } from '../../shared/src/core/message.ts';
+import { ack, type Outcome } from '../../shared/src/core/outcome.ts';
 import { registerSdk } from './telemetry/sdk.ts';
 import { virtualClock } from '../../shared/src/testing/index.ts';
-import { refusal } from '../../shared/src/testing/refusal.ts';
+import { refusal } from '../../shared/src/fixtures/refusal.ts';
 
 function world(options: Partial<CheckAttributesOptions> = {}) {
   const clock = virtualClock();

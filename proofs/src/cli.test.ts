@@ -8,20 +8,20 @@ import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { startStack } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../shared/src/clock.ts';
+import { systemClock } from '../../shared/src/core/clock.ts';
 import { readCommandLine } from '../../shared/src/cli/command-line.ts';
 import { runStreams } from '../../shared/src/cli/run-streams.ts';
 import { CommandLineError } from '../../shared/src/cli/usage.ts';
-import { PermanentError } from '../../shared/src/errors.ts';
-import { compose } from '../../shared/src/handler.ts';
-import { silent } from '../../shared/src/log.ts';
-import type { Message } from '../../shared/src/message.ts';
-import { deadLetter } from '../../shared/src/outcome.ts';
-import { firestoreStreams } from '../../shared/src/order/firestore.ts';
+import { PermanentError } from '../../shared/src/core/errors.ts';
+import { compose } from '../../shared/src/core/handler.ts';
+import { silent } from '../../shared/src/core/log.ts';
+import type { Message } from '../../shared/src/core/message.ts';
+import { deadLetter } from '../../shared/src/core/outcome.ts';
+import { firestoreStreams } from '../../shared/src/order/firestore/index.ts';
 import { orderedDelivery } from '../../shared/src/order/in-order.ts';
 import { memoryStreams } from '../../shared/src/order/memory.ts';
 import { freshStream } from '../../shared/src/order/stream-state.ts';
-import { CONSUMER, made, patchOf } from '../../shared/src/testing/stream-samples.ts';
+import { CONSUMER, made, patchOf } from '../../shared/src/fixtures/stream-samples.ts';
 
 const messageOf = (number: number): Message => ({
   id: `k-${number}`,

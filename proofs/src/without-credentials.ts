@@ -6,19 +6,19 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { CloudTasksClient } from '@google-cloud/tasks';
-import { firestoreClaims, firestoreInbox } from '../../shared/src/dedup/firestore.ts';
+import { firestoreClaims, firestoreInbox } from '../../shared/src/dedup/firestore/index.ts';
 import { cloudTasksQueue } from '../../shared/src/tasks/cloud-tasks.ts';
 import {
   firestoreCounters,
   firestoreCounterStart,
   firestoreStreams,
-} from '../../shared/src/order/firestore.ts';
-import { firestoreOutbox } from '../../shared/src/outbox/firestore.ts';
-import { ack } from '../../shared/src/outcome.ts';
-import { firestorePayloads } from '../../shared/src/payload/firestore.ts';
+} from '../../shared/src/order/firestore/index.ts';
+import { firestoreOutbox } from '../../shared/src/outbox/firestore/index.ts';
+import { ack } from '../../shared/src/core/outcome.ts';
+import { firestorePayloads } from '../../shared/src/payload/firestore/index.ts';
 import { pubsubPublisher } from '../../shared/src/publish/pubsub.ts';
 import { receive, subscriptionWindows } from '../../shared/src/receive/pubsub.ts';
-import { firestoreLedger } from '../../shared/src/schedules/firestore.ts';
+import { firestoreLedger } from '../../shared/src/schedules/firestore/index.ts';
 
 const projectId = 'test-project';
 // Nothing listens there, and no test traffic leaves the machine; for a server that is no emulator the client needs

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
 import { type BodySchema, withBody } from './body-schema.ts';
-import type { Context } from './handler.ts';
-import { ack } from './outcome.ts';
+import type { Context } from './core/handler.ts';
+import { ack } from './core/outcome.ts';
 
 async function bodyOf(schema: BodySchema<unknown>, json: string): Promise<unknown> {
   let seen: unknown;

@@ -5,11 +5,11 @@
  * Data that does not fit can never succeed, so it is a dead letter. On the way the data stays bytes: only the handler
  * sees the value.
  */
-import { PermanentError, textOf } from './errors.ts';
-import type { Context, Handler } from './handler.ts';
+import { PermanentError, textOf } from './core/errors.ts';
+import type { Context, Handler } from './core/handler.ts';
 import { decodeJson } from './input/json.ts';
-import type { Message } from './message.ts';
-import type { Outcome } from './outcome.ts';
+import type { Message } from './core/message.ts';
+import type { Outcome } from './core/outcome.ts';
 
 /** What this needs of a Standard Schema, version 1. `Body` is what the schema makes of valid data. */
 export type BodySchema<Body> = Readonly<{

@@ -10,8 +10,8 @@ import { runOutbox } from './cli/run-outbox.ts';
 import { runStreams } from './cli/run-streams.ts';
 import { readUpgradeLine, UPGRADE_HELP } from './cli/upgrade-command.ts';
 import { CommandLineError, outputOf, type Printed, shown } from './cli/usage.ts';
-import { systemClock } from './clock.ts';
-import { codeOf, textOf } from './errors.ts';
+import { systemClock } from './core/clock.ts';
+import { codeOf, textOf } from './core/errors.ts';
 
 function print(printed: Printed, isJson: boolean): void {
   console.log(outputOf(printed, isJson));

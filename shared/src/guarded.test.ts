@@ -6,12 +6,12 @@ import { z } from 'zod';
 import type { BodySchema, TypedHandler } from './body-schema.ts';
 import { dedup } from './dedup/dedup.ts';
 import { memoryClaims } from './dedup/memory.ts';
-import { contextFor } from './context.ts';
-import { ConfigError, PermanentError } from './errors.ts';
+import { contextFor } from './core/context.ts';
+import { ConfigError, PermanentError } from './core/errors.ts';
 import { guarded, type GuardedOptions } from './guarded.ts';
-import type { Context, Handler, Middleware } from './handler.ts';
-import type { Message } from './message.ts';
-import { ack } from './outcome.ts';
+import type { Context, Handler, Middleware } from './core/handler.ts';
+import type { Message } from './core/message.ts';
+import { ack } from './core/outcome.ts';
 import { memoryPublisher, virtualClock } from './testing/index.ts';
 
 const message = (data: string | Buffer, parts: Partial<Message> = {}): Message => ({

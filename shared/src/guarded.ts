@@ -8,10 +8,10 @@
  * not: there the policy for poison messages decides whether a failing message keeps its place in the stream.
  */
 import { type BodySchema, type TypedHandler, withBody } from './body-schema.ts';
-import { checkAttributes } from './check-attributes.ts';
+import { checkAttributes } from './attributes/check.ts';
 import { deadLettering } from './dead-letter/dead-lettering.ts';
-import { refused } from './errors.ts';
-import { compose, type Handler, type Middleware } from './handler.ts';
+import { refused } from './core/errors.ts';
+import { compose, type Handler, type Middleware } from './core/handler.ts';
 import {
   callable,
   type Check,
@@ -20,10 +20,10 @@ import {
   required,
   type Shape,
   text,
-} from './options.ts';
+} from './core/options.ts';
 import type { Publisher } from './publish/publisher.ts';
 import { publishing } from './publish/publishing.ts';
-import { propertyOf } from './shown-value.ts';
+import { propertyOf } from './core/shown-value.ts';
 
 export type GuardedOptions = Readonly<{
   /** Publishes dead letters and what the handler returns, as `pubsubPublisher(client)` makes it. */

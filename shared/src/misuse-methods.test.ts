@@ -4,20 +4,20 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { contextFor } from './context.ts';
-import { memoryInbox } from './dedup/inbox-memory.ts';
+import { contextFor } from './core/context.ts';
+import { memoryInbox } from './dedup/inbox/memory.ts';
 import { jobs } from './jobs/jobs.ts';
-import { memoryJobs } from './jobs/memory.ts';
-import { ack } from './outcome.ts';
+import { memoryJobs } from './jobs/memory/index.ts';
+import { ack } from './core/outcome.ts';
 import { orderedDelivery } from './order/in-order.ts';
 import { memoryStreams } from './order/memory.ts';
-import { memoryOutbox } from './outbox/memory.ts';
+import { memoryOutbox } from './outbox/memory/index.ts';
 import { outbox } from './outbox/outbox.ts';
 import { relay } from './outbox/relay.ts';
 import { outboxSender } from './outbox/sender.ts';
 import { sagas } from './sagas/sagas.ts';
-import { memorySagas } from './sagas/memory.ts';
-import { memoryTraces } from './sagas/memory-traces.ts';
+import { memorySagas } from './sagas/memory/index.ts';
+import { memoryTraces } from './sagas/memory/traces.ts';
 import { sweepSagas } from './sagas/sweep.ts';
 import { sagaTraces } from './sagas/traces.ts';
 import { memoryLedger } from './schedules/memory.ts';

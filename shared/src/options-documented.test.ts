@@ -18,7 +18,8 @@ const options: Option[] = [];
 
 before(async () => {
   for (const file of await readdir(SOURCES, { recursive: true })) {
-    if (!file.endsWith('.ts') || /\.test\.ts$|(?:^|\/)(?:testing|cli|legacy)\//.test(file)) continue;
+    if (!file.endsWith('.ts') || /\.test\.ts$|(?:^|\/)(?:testing|cli|legacy|contracts|fixtures)\//.test(file))
+      continue;
     const source = await readFile(new URL(file, SOURCES), 'utf8');
     const types = source.matchAll(
       /export type (\w*(?:Options|RetryPauses|Windows)|RepublishPorts)(?:<\w+>)? =((?:(?!\nexport )[\s\S])*?)\n *\}>;/g,

@@ -7,12 +7,12 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { CALL_CODES, MESSAGE_CODES } from './codes.ts';
+import { CALL_CODES, MESSAGE_CODES } from './core/codes.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 /** What users deploy or import. `packaging` has the code that runs before everything else in a packed process. */
 const FOLDERS = ['shared/src', 'functions/src', 'appengine/src', 'packaging/src/prelude'];
-const NOT_SHIPPED = /(?:^|\/)testing\/|\.test\.ts$|contract\.ts$|(?:^|\/)host\.ts$/;
+const NOT_SHIPPED = /(?:^|\/)(?:testing|contracts|fixtures)\/|\.test\.ts$|(?:^|\/)host\.ts$/;
 
 /** An example makes errors of its reader's own. */
 const withoutComments = (text: string): string => text.replace(/^ *\* .*$/gm, '');

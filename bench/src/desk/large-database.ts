@@ -5,15 +5,15 @@
 import { type DocumentData, Timestamp } from '@google-cloud/firestore';
 import { deadLetterWrites, groupOf } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
 import { fieldsOf as recordFields } from '../../../shared/src/desk/firestore-records.ts';
-import { hashOf } from '../../../shared/src/hash.ts';
-import { newStreamFields } from '../../../shared/src/order/firestore-documents.ts';
-import { shardOf } from '../../../shared/src/order/firestore-lists.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
+import { newStreamFields } from '../../../shared/src/order/firestore/documents.ts';
+import { shardOf } from '../../../shared/src/order/firestore/lists.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import { entryId } from '../../../shared/src/schedules/entry.ts';
-import { fieldsOf as entryFields } from '../../../shared/src/schedules/firestore-entries.ts';
+import { fieldsOf as entryFields } from '../../../shared/src/schedules/firestore/entries.ts';
 import { LEDGER_TIMES } from '../../../shared/src/schedules/ledger.ts';
-import { SHARDS } from '../../../shared/src/shards.ts';
-import { encodeMessage } from '../../../shared/src/stored-message.ts';
+import { SHARDS } from '../../../shared/src/core/shards.ts';
+import { encodeMessage } from '../../../shared/src/core/stored-message.ts';
 
 const PREFIX = 'pubsub-guarantees';
 const DATABASE = 'projects/demo-project/databases/(default)';

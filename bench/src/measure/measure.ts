@@ -25,7 +25,7 @@ type Counted = Readonly<{
 }>;
 
 const isSource = (file: string): boolean =>
-  file.endsWith('.ts') && !/\.test\.ts$|contract\.ts$|(^|\/)testing\//.test(file);
+  file.endsWith('.ts') && !/\.test\.ts$|(^|\/)(testing|contracts|fixtures)\//.test(file);
 
 async function sourcesOf(root: string, folder: string): Promise<readonly Source[]> {
   const files = (await readdir(join(root, folder), { recursive: true })).filter(isSource).toSorted();

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Firestore, Timestamp } from '@google-cloud/firestore';
-import { hashOf } from '../../../shared/src/hash.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
 import { limits } from '../limits.ts';
 import { startEmbedded } from '../servers/start.ts';
 

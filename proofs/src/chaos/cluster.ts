@@ -1,13 +1,13 @@
 /** The servers and worker processes of a chaos run. Each worker reaches each database through a network of its own. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { MongoClient } from 'mongodb';
-import { migrateInbox } from '../../../shared/src/dedup/postgres-inbox.ts';
-import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
-import { collectionsOf } from '../../../shared/src/jobs/mongodb-documents.ts';
-import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { migrateOutbox } from '../../../shared/src/outbox/postgres.ts';
-import { migrateSagas } from '../../../shared/src/sagas/postgres.ts';
+import { migrateInbox } from '../../../shared/src/dedup/postgres-inbox/index.ts';
+import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb/index.ts';
+import { collectionsOf } from '../../../shared/src/jobs/mongodb/documents.ts';
+import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres/index.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { migrateOutbox } from '../../../shared/src/outbox/postgres/index.ts';
+import { migrateSagas } from '../../../shared/src/sagas/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { end, heard } from '../servers/child-processes.ts';
 import { startMongodb } from '../servers/mongodb-server.ts';

@@ -1,6 +1,6 @@
 /** One chaos run: start the cluster, submit jobs while faults are injected, then wait for recovery and collect the evidence. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { TransientError } from '../../../shared/src/errors.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
 import type { JobStore, NewJob } from '../../../shared/src/jobs/index.ts';
 import { type Cluster, startCluster } from './cluster.ts';
 import { type FaultOptions, injectFaults } from './faults.ts';

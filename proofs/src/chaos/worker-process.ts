@@ -4,19 +4,23 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { PubSub } from '@google-cloud/pubsub';
 import { MongoClient } from 'mongodb';
 import pg from 'pg';
-import { inbox } from '../../../shared/src/dedup/inbox.ts';
-import { postgresInbox } from '../../../shared/src/dedup/postgres-inbox.ts';
+import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
+import { postgresInbox } from '../../../shared/src/dedup/postgres-inbox/index.ts';
 import { complete, type JobHandler, type JobStore, worker } from '../../../shared/src/jobs/index.ts';
-import { mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
-import { jobOutbox, postgresJobs, type PostgresTransaction } from '../../../shared/src/jobs/postgres.ts';
-import { consoleLog, silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { mongodbJobs } from '../../../shared/src/jobs/mongodb/index.ts';
+import {
+  jobOutbox,
+  postgresJobs,
+  type PostgresTransaction,
+} from '../../../shared/src/jobs/postgres/index.ts';
+import { consoleLog, silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { outbox, relay } from '../../../shared/src/outbox/index.ts';
-import { postgresOutbox } from '../../../shared/src/outbox/postgres.ts';
+import { postgresOutbox } from '../../../shared/src/outbox/postgres/index.ts';
 import { pubsubPublisher } from '../../../shared/src/publish/pubsub.ts';
 import { receive } from '../../../shared/src/receive/pubsub.ts';
 import { done, orchestrator, participant, refused, undone } from '../../../shared/src/sagas/index.ts';
-import { postgresSagas, postgresStepRecords } from '../../../shared/src/sagas/postgres.ts';
+import { postgresSagas, postgresStepRecords } from '../../../shared/src/sagas/postgres/index.ts';
 import { mongodbUrl } from '../servers/mongodb-server.ts';
 import {
   hasMessage,

@@ -5,12 +5,12 @@ import { after, before, suite, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { startFirestore, systemClock as serverClock } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
-import { firestoreClaims } from '../../../shared/src/dedup/firestore.ts';
-import { compose, type Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
+import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
 import { CommandLineError } from '../../../shared/src/cli/usage.ts';
 

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { runClaims } from '../../../shared/src/cli/claims-command.ts';
 import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
 import { openClaims } from '../../../shared/src/cli/postgres-claims.ts';
-import { request } from '../../../shared/src/dedup/contract.ts';
-import { postgresClaims } from '../../../shared/src/dedup/postgres.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { request } from '../../../shared/src/contracts/dedup/store.ts';
+import { postgresClaims } from '../../../shared/src/dedup/postgres/index.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 

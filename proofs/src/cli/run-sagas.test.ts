@@ -11,12 +11,12 @@ import { PubSub } from '@google-cloud/pubsub';
 import { startStack, until } from 'pubsub-guarantees-emulator';
 import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
 import { CommandLineError } from '../../../shared/src/cli/usage.ts';
-import { firestoreInbox } from '../../../shared/src/dedup/firestore.ts';
-import { inbox } from '../../../shared/src/dedup/inbox.ts';
+import { firestoreInbox } from '../../../shared/src/dedup/firestore/index.ts';
+import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
 import { pubsubPublisher } from '../../../shared/src/publish/pubsub.ts';
 import { receive } from '../../../shared/src/receive/pubsub.ts';
 import { defineSaga } from '../../../shared/src/sagas/definition.ts';
-import { firestoreSagas } from '../../../shared/src/sagas/firestore.ts';
+import { firestoreSagas } from '../../../shared/src/sagas/firestore/index.ts';
 import { orchestrator } from '../../../shared/src/sagas/orchestrator.ts';
 import { sagas } from '../../../shared/src/sagas/sagas.ts';
 

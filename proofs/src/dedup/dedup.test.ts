@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { codeOf, PermanentError, storeUnavailable, textOf } from '../../../shared/src/errors.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { codeOf, PermanentError, storeUnavailable, textOf } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/index.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { documentClaims } from '../../../shared/src/dedup/document-claims.ts';
-import { aContext, aMessage, memoryLog } from '../../../shared/src/testing/deliveries.ts';
+import { aContext, aMessage, memoryLog } from '../../../shared/src/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { memoryClaims, memoryDocuments } from '../../../shared/src/dedup/memory.ts';
 import type { DedupOptions } from '../../../shared/src/dedup/settings.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 type Options = Partial<DedupOptions> & { store?: ClaimStore };
 

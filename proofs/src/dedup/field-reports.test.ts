@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Redis } from 'ioredis';
 import { freePort } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { compose } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
-import { claimed, request } from '../../../shared/src/dedup/contract.ts';
+import { claimed, request } from '../../../shared/src/contracts/dedup/store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { memoryClaims } from '../../../shared/src/dedup/memory.ts';
-import { evictionWarning, redisClaims } from '../../../shared/src/dedup/redis.ts';
+import { evictionWarning, redisClaims } from '../../../shared/src/dedup/redis/index.ts';
 import type { DedupOptions } from '../../../shared/src/dedup/settings.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
 test('B10: copies that a publisher’s retries made run once by their dedupId, and not without one', async () => {

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { Firestore, Timestamp } from '@google-cloud/firestore';
 import { createFaults, type FaultRule, startFirestore } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { claimed, request } from '../../../shared/src/dedup/contract.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { claimed, request } from '../../../shared/src/contracts/dedup/store.ts';
 import { isWriteRefused } from '../../../shared/src/firestore/errors.ts';
-import { firestoreClaims } from '../../../shared/src/dedup/firestore.ts';
+import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
 import { documentTurns } from '../../../shared/src/firestore/turns.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';

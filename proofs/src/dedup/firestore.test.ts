@@ -3,16 +3,16 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type DocumentData, FieldValue, Firestore, Timestamp } from '@google-cloud/firestore';
 import { freePort, startFirestore, turnsDuring } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { codeOf, storeUnavailable } from '../../../shared/src/errors.ts';
-import { compose } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { codeOf, storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
-import { claimed, claimStoreContract, request } from '../../../shared/src/dedup/contract.ts';
+import { claimed, claimStoreContract, request } from '../../../shared/src/contracts/dedup/store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { isWriteRefused } from '../../../shared/src/firestore/errors.ts';
-import { firestoreClaims } from '../../../shared/src/dedup/firestore.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 
 type Server = Readonly<{ address: string; close(): Promise<void> }>;
 

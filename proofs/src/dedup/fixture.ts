@@ -1,8 +1,8 @@
 /**
  * For the tests of this folder: documents that fail on request the way a network does.
  */
-import type { Clock } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import { type NetworkFault, send } from '../../../shared/src/testing/engine/faults.ts';
 import type { ClaimDocuments } from '../../../shared/src/dedup/document-claims.ts';
 

@@ -3,20 +3,20 @@
  * requests are lost, delayed or repeated, and which are paused, or die at any await. Deliveries come back until they are
  * acked. After a while nothing fails any more, and then everything must come to an end.
  */
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import { PermanentError, storeUnavailable } from '../../../shared/src/errors.ts';
-import { compose } from '../../../shared/src/handler.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { PermanentError, storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import type { Publisher } from '../../../shared/src/publish/publisher.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
-import { documentInbox, type InboxDocuments } from '../../../shared/src/dedup/document-inbox.ts';
-import { inbox } from '../../../shared/src/dedup/inbox.ts';
-import { memoryInboxDocuments, type MemoryTransaction } from '../../../shared/src/dedup/inbox-memory.ts';
-import type { InboxHandler } from '../../../shared/src/dedup/inbox-run.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { documentInbox, type InboxDocuments } from '../../../shared/src/dedup/inbox/documents.ts';
+import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
+import { memoryInboxDocuments, type MemoryTransaction } from '../../../shared/src/dedup/inbox/memory.ts';
+import type { InboxHandler } from '../../../shared/src/dedup/inbox/run.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 import { inTurn, type NetworkFault, send } from '../../../shared/src/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { faultyDocuments } from './fixture.ts';

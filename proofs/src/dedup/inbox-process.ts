@@ -1,16 +1,16 @@
 /**
  * A process of the inbox's simulation: its store, its publisher, its handler and the row of its transaction are requests.
  */
-import type { Clock } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import type { Publisher } from '../../../shared/src/publish/publisher.ts';
 import type { VirtualClock } from '../../../shared/src/testing/index.ts';
-import type { InboxDocuments } from '../../../shared/src/dedup/document-inbox.ts';
-import type { MemoryTransaction } from '../../../shared/src/dedup/inbox-memory.ts';
-import type { InboxHandler } from '../../../shared/src/dedup/inbox-run.ts';
+import type { InboxDocuments } from '../../../shared/src/dedup/inbox/documents.ts';
+import type { MemoryTransaction } from '../../../shared/src/dedup/inbox/memory.ts';
+import type { InboxHandler } from '../../../shared/src/dedup/inbox/run.ts';
 import { type Named, placesOf } from '../engine/places.ts';
 import { type Process, startProcess } from '../../../shared/src/testing/engine/process.ts';
-import { through } from '../../../shared/src/testing/engine/through.ts';
+import { through } from '../../../shared/src/fixtures/through.ts';
 
 /** What the inbox's documents are asked for. */
 export const INBOX_REQUESTS = [

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { TransientError } from '../../../shared/src/errors.ts';
-import { hashOf } from '../../../shared/src/hash.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
 import type { HeldClaim } from '../../../shared/src/dedup/claim-store.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { deathSites } from './inbox-process.ts';

@@ -2,12 +2,12 @@
  * The handler of the model, which checks the promises at each of its steps, and the checks when a message is settled
  * and at the end.
  */
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import type { Context, Handler } from '../../../shared/src/handler.ts';
-import type { Message } from '../../../shared/src/message.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import type { Context, Handler } from '../../../shared/src/core/handler.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { identify } from '../../../shared/src/dedup/identity.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import type { Recorded } from './recorded.ts';
 import type { Run } from './schedule.ts';
 

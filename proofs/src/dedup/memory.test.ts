@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
-import { claimed, claimStoreContract, request } from '../../../shared/src/dedup/contract.ts';
+import { claimed, claimStoreContract, request } from '../../../shared/src/contracts/dedup/store.ts';
 import { documentClaims } from '../../../shared/src/dedup/document-claims.ts';
 import { faultyDocuments } from './fixture.ts';
 import { memoryClaims, memoryDocuments } from '../../../shared/src/dedup/memory.ts';

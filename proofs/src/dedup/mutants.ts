@@ -1,8 +1,8 @@
 /**
  * Plausible ways of de-duplicating, each with one rule removed, to test the property. None is for use.
  */
-import { codeOf } from '../../../shared/src/errors.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import type { ClaimRequest, ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { type ClaimDocuments, documentClaims } from '../../../shared/src/dedup/document-claims.ts';

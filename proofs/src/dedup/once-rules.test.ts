@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { type ClaimDocuments, documentClaims } from '../../../shared/src/dedup/document-claims.ts';
-import { aContext, aMessage, memoryLog } from '../../../shared/src/testing/deliveries.ts';
+import { aContext, aMessage, memoryLog } from '../../../shared/src/fixtures/deliveries.ts';
 import type { NetworkFault } from '../../../shared/src/testing/engine/faults.ts';
 import { pausable } from '../../../shared/src/testing/engine/pausable.ts';
 import { type Call, faultyDocuments, gate } from './fixture.ts';

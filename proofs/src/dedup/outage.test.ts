@@ -4,8 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Firestore } from '@google-cloud/firestore';
 import { Redis } from 'ioredis';
 import { createFaults, freePort, startFirestore, systemClock } from 'pubsub-guarantees-emulator';
-import { firestoreClaims } from '../../../shared/src/dedup/firestore.ts';
-import { redisClaims } from '../../../shared/src/dedup/redis.ts';
+import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
+import { redisClaims } from '../../../shared/src/dedup/redis/index.ts';
 import { type LoadResult, loadThroughOutage, type Outage } from './outage.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 

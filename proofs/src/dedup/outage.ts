@@ -3,12 +3,12 @@
  * it is acked, and once more at the end.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 
 export type Outage = Readonly<{
   /** Gives up a call soon, so that deliveries go on while the store is down. */

@@ -5,21 +5,21 @@
  * Three processes share one store. Deliveries are repeated, with a backoff, until they are acked. After a
  * while nothing fails any more: by then everything must come to an end.
  */
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import { codeOf, storeUnavailable } from '../../../shared/src/errors.ts';
-import { compose, type Handler, type Middleware } from '../../../shared/src/handler.ts';
-import type { Message } from '../../../shared/src/message.ts';
-import { type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { codeOf, storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler, type Middleware } from '../../../shared/src/core/handler.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
+import { type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { type ClaimDocuments, documentClaims } from '../../../shared/src/dedup/document-claims.ts';
 import { memoryDocuments } from '../../../shared/src/dedup/memory.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 import { inTurn, type NetworkFault } from '../../../shared/src/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { type Process, startProcess } from '../../../shared/src/testing/engine/process.ts';
-import { through } from '../../../shared/src/testing/engine/through.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { through } from '../../../shared/src/fixtures/through.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { type Violation, watch } from './invariants.ts';
 import { type Call, type Place, siteOf } from './places.ts';

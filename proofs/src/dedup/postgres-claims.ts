@@ -3,14 +3,14 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type pg from 'pg';
-import type { ClaimStoreUnderTest } from '../../../shared/src/dedup/contract.ts';
+import type { ClaimStoreUnderTest } from '../../../shared/src/contracts/dedup/store.ts';
 import {
   migrateClaims,
   type PostgresClaims,
   postgresClaims,
   type PostgresClaimsOptions,
-} from '../../../shared/src/dedup/postgres.ts';
-import { silent } from '../../../shared/src/log.ts';
+} from '../../../shared/src/dedup/postgres/index.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 
 export type ClaimsDatabase = Readonly<{

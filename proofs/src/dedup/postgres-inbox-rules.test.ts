@@ -5,18 +5,18 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
-import { claimed, request } from '../../../shared/src/dedup/contract.ts';
-import { inbox, type InboxOptions } from '../../../shared/src/dedup/inbox.ts';
-import type { InboxHandler } from '../../../shared/src/dedup/inbox-run.ts';
+import { claimed, request } from '../../../shared/src/contracts/dedup/store.ts';
+import { inbox, type InboxOptions } from '../../../shared/src/dedup/inbox/inbox.ts';
+import type { InboxHandler } from '../../../shared/src/dedup/inbox/run.ts';
 import {
   migrateInbox,
   type PostgresInboxOptions,
   type PostgresTransaction,
-} from '../../../shared/src/dedup/postgres-inbox.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { compose } from '../../../shared/src/handler.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+} from '../../../shared/src/dedup/postgres-inbox/index.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { memoryPublisher, virtualClock } from '../../../shared/src/testing/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';

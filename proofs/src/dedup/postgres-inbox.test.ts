@@ -1,7 +1,7 @@
 /** The inbox in each real Postgres that the machine has, directly and through PgBouncer: the contracts of its ports. */
 import { test } from 'node:test';
-import { claimStoreContract } from '../../../shared/src/dedup/contract.ts';
-import { inboxContract } from '../../../shared/src/dedup/inbox-contract.ts';
+import { claimStoreContract } from '../../../shared/src/contracts/dedup/store.ts';
+import { inboxContract } from '../../../shared/src/contracts/dedup/inbox.ts';
 import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 import { type OpenInbox, openInbox } from './postgres-inbox.ts';

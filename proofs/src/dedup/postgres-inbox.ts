@@ -4,17 +4,17 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type pg from 'pg';
-import { systemClock } from '../../../shared/src/clock.ts';
-import type { InboxUnderTest } from '../../../shared/src/dedup/inbox-contract.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import type { InboxUnderTest } from '../../../shared/src/contracts/dedup/inbox.ts';
 import {
   migrateInbox,
   type PostgresInbox,
   type PostgresInboxOptions,
   postgresInbox,
   type PostgresTransaction,
-} from '../../../shared/src/dedup/postgres-inbox.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { migrateOutbox, postgresOutbox } from '../../../shared/src/outbox/postgres.ts';
+} from '../../../shared/src/dedup/postgres-inbox/index.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { migrateOutbox, postgresOutbox } from '../../../shared/src/outbox/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 
 /** A call is waited for: on a busy machine an answer is late although the server is there. */

@@ -1,6 +1,6 @@
 /** Claims in real Postgres servers, and behind a pooler: the contract of all stores. */
 import { test } from 'node:test';
-import { claimStoreContract } from '../../../shared/src/dedup/contract.ts';
+import { claimStoreContract } from '../../../shared/src/contracts/dedup/store.ts';
 import { rowClaims } from '../../../shared/src/dedup/row-claims.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';

@@ -7,9 +7,9 @@ import { flushCompileCache } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 import { PubSub } from '@google-cloud/pubsub';
 import type { PoolConfig } from 'pg';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { compose, type Handler, type Middleware } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler, type Middleware } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { receive } from '../../../shared/src/receive/pubsub.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
@@ -93,7 +93,7 @@ async function storeOf({ store }: WorkerTask): Promise<ClaimStore> {
   if (store.kind === 'redis') {
     const [{ Redis }, { redisClaims }] = await Promise.all([
       import('ioredis'),
-      import('../../../shared/src/dedup/redis.ts'),
+      import('../../../shared/src/dedup/redis/index.ts'),
     ]);
     const redis = new Redis(store.port, '127.0.0.1').on('error', () => {});
     return redisClaims(redis, { callTimeout: '1s' });
@@ -101,14 +101,14 @@ async function storeOf({ store }: WorkerTask): Promise<ClaimStore> {
   if (store.kind === 'postgres') {
     const [{ Pool }, { postgresClaims }] = await Promise.all([
       import('pg'),
-      import('../../../shared/src/dedup/postgres.ts'),
+      import('../../../shared/src/dedup/postgres/index.ts'),
     ]);
     const pool = new Pool(store.config).on('error', () => {});
     return postgresClaims(pool, { callTimeout: '1s' });
   }
   const [{ Firestore }, { firestoreClaims }] = await Promise.all([
     import('@google-cloud/firestore'),
-    import('../../../shared/src/dedup/firestore.ts'),
+    import('../../../shared/src/dedup/firestore/index.ts'),
   ]);
   const [host = '', port] = store.address.split(':');
   const firestore = new Firestore({ projectId: 'demo-project', host, port: Number(port), ssl: false });

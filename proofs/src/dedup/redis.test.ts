@@ -5,12 +5,12 @@ import { describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { turnsDuring } from 'pubsub-guarantees-emulator';
-import { codeOf } from '../../../shared/src/errors.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
-import { claimed, claimStoreContract, request } from '../../../shared/src/dedup/contract.ts';
-import { evictionWarning, redisClaims } from '../../../shared/src/dedup/redis.ts';
-import { LINGER_MS } from '../../../shared/src/dedup/redis-scripts.ts';
-import { recordKey } from '../../../shared/src/dedup/redis-records.ts';
+import { claimed, claimStoreContract, request } from '../../../shared/src/contracts/dedup/store.ts';
+import { evictionWarning, redisClaims } from '../../../shared/src/dedup/redis/index.ts';
+import { LINGER_MS } from '../../../shared/src/dedup/redis/scripts.ts';
+import { recordKey } from '../../../shared/src/dedup/redis/records.ts';
 import { hasRedisServer, type RunningRedis, startRedis } from './redis-server.ts';
 
 const PREFIX = 'test:claims:';

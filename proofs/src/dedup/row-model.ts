@@ -5,7 +5,7 @@
  * Its clock for tokens is wrong by up to a minute, another way with each statement: what servers are that take over from each
  * other. Times of leases are those of `clock`.
  */
-import type { Clock } from '../../../shared/src/clock.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
 import type { ClaimRequest } from '../../../shared/src/dedup/claim-store.ts';
 import { type ClaimRows, ROW_VERSION, type SeenRow } from '../../../shared/src/dedup/row-claims.ts';
 

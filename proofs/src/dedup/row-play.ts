@@ -2,12 +2,12 @@
  * The same schedules over rows that one statement takes: the model of the statements of Postgres in the place of the memory's
  * documents. Each rule of the statements that is left out is a mistake that the schedules must notice.
  */
-import type { Clock } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { type ClaimRows, rowClaims } from '../../../shared/src/dedup/row-claims.ts';
 import { send } from '../../../shared/src/testing/engine/faults.ts';
-import { through } from '../../../shared/src/testing/engine/through.ts';
+import { through } from '../../../shared/src/fixtures/through.ts';
 import type { Invariant } from './invariants.ts';
 import { type Deaths, type Kind, playOver, STORE_TIMEOUT_MS, type Way } from './play.ts';
 import type { Recorded } from './recorded.ts';

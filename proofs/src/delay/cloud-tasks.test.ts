@@ -4,12 +4,12 @@ import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import type { CloudTasksClient } from '@google-cloud/tasks';
 import { startCloudTasks, turnsDuring } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { PermanentError, TransientError } from '../../../shared/src/errors.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { cloudTasksClient, cloudTasksQueue, timestampOf } from '../../../shared/src/tasks/cloud-tasks.ts';
 import type { Task } from '../../../shared/src/tasks/task-queue.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 const LOCATION = 'projects/demo-project/locations/us-central1';
 const QUEUE = `${LOCATION}/queues/delay-queue`;

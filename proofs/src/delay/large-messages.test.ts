@@ -4,12 +4,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts';
-import { PermanentError } from '../../../shared/src/errors.ts';
-import { compose, type Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { LIMITS, type Message, messageBytes } from '../../../shared/src/message.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
-import { bytesOf } from '../../../shared/src/payload/contract.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
+import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { LIMITS, type Message, messageBytes } from '../../../shared/src/core/message.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
+import { bytesOf } from '../../../shared/src/contracts/payload/store.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import {
   GRACE_MS,

@@ -6,9 +6,9 @@ import { CHECKS, diagnose, hasPassed } from '../../../shared/src/desk/diagnosis/
 import type { Deployment } from '../../../shared/src/desk/core/deployment.ts';
 import { readTraffic } from '../../../shared/src/desk/core/traffic.ts';
 import { proveWindows } from '../../../shared/src/desk/diagnosis/windows.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import { deskWorld } from '../../../shared/src/testing/desk-world.ts';
-import { notMigrated, withMigrationCheck } from '../../../shared/src/unmigrated.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { deskWorld } from '../../../shared/src/fixtures/desk-world.ts';
+import { notMigrated, withMigrationCheck } from '../../../shared/src/core/unmigrated.ts';
 import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
 import { type Change, deploymentAfter, NOW } from './google-answers.ts';
 

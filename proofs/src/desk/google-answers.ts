@@ -8,10 +8,10 @@ import { readFileSync } from 'node:fs';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import type { Deployment, ReadStores } from '../../../shared/src/desk/core/deployment.ts';
 import { googleCloud } from '../../../shared/src/desk/diagnosis/rest-cloud.ts';
-import { systemClock } from '../../../shared/src/clock.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import type { ListedStream } from '../../../shared/src/order/stream-store.ts';
-import { type MigrationCheck, withMigrationCheck } from '../../../shared/src/unmigrated.ts';
+import { type MigrationCheck, withMigrationCheck } from '../../../shared/src/core/unmigrated.ts';
 import type { Exchange } from './discovery.ts';
 
 export const NOW = Date.parse('2030-01-31T08:00:00Z');

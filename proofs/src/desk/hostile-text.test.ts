@@ -24,7 +24,7 @@ import { type Desk, functionOf } from '../../../shared/src/desk/core/desk.ts';
 import type { Call, Values } from '../../../shared/src/desk/core/view.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
 import { ACTIONS, perform } from '../../../shared/src/desk/perform.ts';
-import { jsonLog } from '../../../shared/src/log.ts';
+import { jsonLog } from '../../../shared/src/core/log.ts';
 import { sagas } from '../../../shared/src/sagas/sagas.ts';
 import {
   assertHarmlessInBrowser,

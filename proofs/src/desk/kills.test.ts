@@ -6,8 +6,8 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { PubSub } from '@google-cloud/pubsub';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { contextFor } from '../../../shared/src/context.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { contextFor } from '../../../shared/src/core/context.ts';
 import { sweepPlans } from '../../../shared/src/desk/actions/plan-engine.ts';
 import type { Report } from '../../../shared/src/desk/actions/plan-report.ts';
 import type { AuditRecord } from '../../../shared/src/desk/core/audit.ts';
@@ -15,7 +15,7 @@ import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { keepDeadLetters } from '../../../shared/src/desk/dead-letters/keep.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
 import { perform } from '../../../shared/src/desk/perform.ts';
-import { aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 
 /** So many that 30 % lie behind the canary. */
 const COUNT = 400;

@@ -10,9 +10,9 @@ import { PubSub } from '@google-cloud/pubsub';
 import { startStack } from 'pubsub-guarantees-emulator';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
-import { memoryRecords } from '../../../shared/src/desk/memory.ts';
+import { memoryRecords } from '../../../shared/src/fixtures/desk-records.ts';
 import { ACTIONS, perform } from '../../../shared/src/desk/perform.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { descriptionOf, healthyWorld } from './google-answers.ts';
 
 const caller = 'serviceAccount:desk@shop.iam.gserviceaccount.com';

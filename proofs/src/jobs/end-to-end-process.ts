@@ -14,12 +14,16 @@ import { enqueueing } from '../../../shared/src/jobs/enqueueing.ts';
 import { jobs } from '../../../shared/src/jobs/jobs.ts';
 import type { Job } from '../../../shared/src/jobs/job.ts';
 import { complete, type JobContext } from '../../../shared/src/jobs/outcome.ts';
-import { jobOutbox, postgresJobs, type PostgresTransaction } from '../../../shared/src/jobs/postgres.ts';
+import {
+  jobOutbox,
+  postgresJobs,
+  type PostgresTransaction,
+} from '../../../shared/src/jobs/postgres/index.ts';
 import { worker } from '../../../shared/src/jobs/worker.ts';
-import { silent } from '../../../shared/src/log.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
-import { postgresOutbox } from '../../../shared/src/outbox/postgres.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
+import { postgresOutbox } from '../../../shared/src/outbox/postgres/index.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { httpEndpoint } from '../../../shared/src/receive/http-endpoint.ts';
 
@@ -89,8 +93,8 @@ const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Pro
   /** What the handler writes, the record of its message, and the row of what it publishes are one commit. */
   async inbox({ postgres, pubsub, leaseMs }) {
     const [{ inbox }, { postgresInbox }, { pubsubPublisher }] = await Promise.all([
-      import('../../../shared/src/dedup/inbox.ts'),
-      import('../../../shared/src/dedup/postgres-inbox.ts'),
+      import('../../../shared/src/dedup/inbox/inbox.ts'),
+      import('../../../shared/src/dedup/postgres-inbox/index.ts'),
       import('../../../shared/src/publish/pubsub.ts'),
     ]);
     const pool = poolOf(postgres);
@@ -155,8 +159,8 @@ const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Pro
   async subscriber({ pubsub, firestore: address, leaseMs }) {
     const [{ Firestore }, { firestoreInbox }, { inbox }, { receive }] = await Promise.all([
       import('@google-cloud/firestore'),
-      import('../../../shared/src/dedup/firestore.ts'),
-      import('../../../shared/src/dedup/inbox.ts'),
+      import('../../../shared/src/dedup/firestore/index.ts'),
+      import('../../../shared/src/dedup/inbox/inbox.ts'),
       import('../../../shared/src/receive/pubsub.ts'),
     ]);
     const [host = '', port] = address.split(':');

@@ -3,10 +3,10 @@
  * lease while the store keeps running. The schedules have no other faults, so every job must end as done.
  */
 import fc from 'fast-check';
-import type { Clock } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import type { JobTable } from '../../../shared/src/jobs/memory-table.ts';
-import type { Network } from '../../../shared/src/outbox/memory-table.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import type { JobTable } from '../../../shared/src/jobs/memory/table.ts';
+import type { Network } from '../../../shared/src/outbox/memory/table.ts';
 import type { Violation } from './invariants.ts';
 import type { Interruptions, Kind, Schedule } from './schedule.ts';
 

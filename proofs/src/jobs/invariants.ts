@@ -1,7 +1,7 @@
 /**
  * What must hold whatever happened, judged by what is committed and what was seen of the runs.
  */
-import type { JobTable } from '../../../shared/src/jobs/memory-table.ts';
+import type { JobTable } from '../../../shared/src/jobs/memory/table.ts';
 import { MOST_CRASHES } from '../../../shared/src/jobs/job.ts';
 
 export type Invariant =

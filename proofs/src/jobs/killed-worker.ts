@@ -5,12 +5,12 @@ import { flushCompileCache } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 import pg from 'pg';
 import type { JobStore } from '../../../shared/src/jobs/job-store.ts';
-import { mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
+import { mongodbJobs } from '../../../shared/src/jobs/mongodb/index.ts';
 import type { JobHandler } from '../../../shared/src/jobs/outcome.ts';
-import { postgresJobs } from '../../../shared/src/jobs/postgres.ts';
+import { postgresJobs } from '../../../shared/src/jobs/postgres/index.ts';
 import { worker } from '../../../shared/src/jobs/worker.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { poolOf } from './postgres-jobs.ts';
 
 export type WorkingTask = Readonly<{ postgres: pg.PoolConfig } | { mongodb: string }>;

@@ -2,7 +2,7 @@
  * Each rule of limits taken back, to see that the schedules find it.
  */
 import { chooseWithin, type Usage } from '../../../shared/src/jobs/limits.ts';
-import type { StoreRules } from '../../../shared/src/jobs/memory.ts';
+import type { StoreRules } from '../../../shared/src/jobs/memory/index.ts';
 import type { Invariant, Way } from './limits-play.ts';
 
 type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;

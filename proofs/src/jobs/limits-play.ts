@@ -5,12 +5,12 @@
  * requests are lost, late or repeated. What runs is what the store says, so the limits are judged at each of its claims.
  */
 import fc from 'fast-check';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import type { JobRecord } from '../../../shared/src/jobs/decide.ts';
-import { memoryJobsBy, STORE_RULES, type StoreRules } from '../../../shared/src/jobs/memory.ts';
-import { memoryJobTable } from '../../../shared/src/jobs/memory-table.ts';
+import { memoryJobsBy, STORE_RULES, type StoreRules } from '../../../shared/src/jobs/memory/index.ts';
+import { memoryJobTable } from '../../../shared/src/jobs/memory/table.ts';
 import type { JobHandler } from '../../../shared/src/jobs/outcome.ts';
 import { WORKER_RULES, workerBy } from '../../../shared/src/jobs/worker.ts';
 import { workerSettings } from '../../../shared/src/jobs/worker-options.ts';
@@ -19,7 +19,7 @@ import { drawnFaults } from '../engine/arbitraries.ts';
 import { inTurn, type NetworkFault } from '../../../shared/src/testing/engine/faults.ts';
 import { type Death, type Named, placesOf, plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '../../../shared/src/testing/engine/process.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 
 const REQUESTS = ['exchange', 'adopt', 'rescue'] as const;
 type Request = (typeof REQUESTS)[number];

@@ -5,11 +5,11 @@ import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Long, MongoClient, type MongoClientOptions } from 'mongodb';
 import { until } from 'pubsub-guarantees-emulator';
-import { countsAsAttempt } from '../../../shared/src/errors.ts';
-import { jobKit, LEASE_MS } from '../../../shared/src/jobs/contract-kit.ts';
+import { countsAsAttempt } from '../../../shared/src/core/errors.ts';
+import { jobKit, LEASE_MS } from '../../../shared/src/contracts/jobs/kit.ts';
 import type { ClaimedJob } from '../../../shared/src/jobs/job.ts';
-import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
-import { collectionsOf } from '../../../shared/src/jobs/mongodb-documents.ts';
+import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb/index.ts';
+import { collectionsOf } from '../../../shared/src/jobs/mongodb/documents.ts';
 import { jobError } from '../../../shared/src/jobs/outcome.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
 import {

@@ -3,16 +3,16 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type ClientSession, type Db, MongoClient } from 'mongodb';
-import { PermanentError } from '../../../shared/src/errors.ts';
-import type { JobsUnderTest } from '../../../shared/src/jobs/contract-kit.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
+import type { JobsUnderTest } from '../../../shared/src/contracts/jobs/kit.ts';
 import {
   migrateMongodbJobs,
   mongodbJobs,
   type MongodbJobsOptions,
-} from '../../../shared/src/jobs/mongodb.ts';
-import { collectionsOf } from '../../../shared/src/jobs/mongodb-documents.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { LIMITS } from '../../../shared/src/message.ts';
+} from '../../../shared/src/jobs/mongodb/index.ts';
+import { collectionsOf } from '../../../shared/src/jobs/mongodb/documents.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { LIMITS } from '../../../shared/src/core/message.ts';
 
 export type OpenMongodbJobs = JobsUnderTest<ClientSession> &
   Readonly<{ db: Db; options: MongodbJobsOptions }>;

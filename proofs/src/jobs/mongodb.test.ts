@@ -12,14 +12,14 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { MongoClient } from 'mongodb';
 import { until } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { countsAsAttempt } from '../../../shared/src/errors.ts';
-import { jobsContract } from '../../../shared/src/jobs/contract.ts';
-import { ERROR, jobKit, LEASE_MS, NOTHING } from '../../../shared/src/jobs/contract-kit.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { countsAsAttempt } from '../../../shared/src/core/errors.ts';
+import { jobsContract } from '../../../shared/src/contracts/jobs/store.ts';
+import { ERROR, jobKit, LEASE_MS, NOTHING } from '../../../shared/src/contracts/jobs/kit.ts';
 import type { HeldJob } from '../../../shared/src/jobs/job-store.ts';
-import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb.ts';
-import { type Database, databaseOf } from '../../../shared/src/jobs/mongodb-database.ts';
-import { leasesOf } from '../../../shared/src/jobs/mongodb-leases.ts';
+import { migrateMongodbJobs, mongodbJobs } from '../../../shared/src/jobs/mongodb/index.ts';
+import { type Database, databaseOf } from '../../../shared/src/jobs/mongodb/database.ts';
+import { leasesOf } from '../../../shared/src/jobs/mongodb/leases.ts';
 import { end as endProcess } from '../servers/child-processes.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
 import {
@@ -265,7 +265,7 @@ function suites(): void {
     const module = join(folder, 'handlers.mjs');
     await writeFile(
       module,
-      `import { ack } from '${import.meta.resolve('../../../shared/src/outcome.ts')}';
+      `import { ack } from '${import.meta.resolve('../../../shared/src/core/outcome.ts')}';
       export function roles(db) {
         async function k({ payload }, { transaction }) {
           await db.collection('worked').insertOne({ payload }, { session: await transaction() });

@@ -1,5 +1,5 @@
 /** The mutants that change what a worker's calls do in the store. */
-import type { MemoryJobs } from '../../../shared/src/jobs/memory.ts';
+import type { MemoryJobs } from '../../../shared/src/jobs/memory/index.ts';
 
 export function mutateStore(
   store: MemoryJobs,

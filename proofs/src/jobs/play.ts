@@ -4,10 +4,10 @@
  * Three processes share one store. Each enqueues and works; it is paused, or dies at any request or by a job, and is
  * replaced. The store may be away and start again. After a while nothing fails any more: by then every job must have ended.
  */
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import type { JobRecord } from '../../../shared/src/jobs/decide.ts';
 import type { Job, NewJob } from '../../../shared/src/jobs/job.ts';
 import {
@@ -15,13 +15,13 @@ import {
   type MemoryJobTransaction,
   STORE_RULES,
   type StoreRules,
-} from '../../../shared/src/jobs/memory.ts';
-import { memoryJobTable } from '../../../shared/src/jobs/memory-table.ts';
+} from '../../../shared/src/jobs/memory/index.ts';
+import { memoryJobTable } from '../../../shared/src/jobs/memory/table.ts';
 import { complete, type JobContext, type JobOutcome } from '../../../shared/src/jobs/outcome.ts';
 import { WORKER_RULES, workerBy, type WorkerRules } from '../../../shared/src/jobs/worker.ts';
 import { workerSettings } from '../../../shared/src/jobs/worker-options.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 import { inTurn } from '../../../shared/src/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { type Process, startProcess } from '../../../shared/src/testing/engine/process.ts';

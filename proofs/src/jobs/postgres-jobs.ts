@@ -2,8 +2,8 @@
  * Jobs in a real Postgres, as the contract suite wants them.
  */
 import pg from 'pg';
-import { silent } from '../../../shared/src/log.ts';
-import type { JobsUnderTest } from '../../../shared/src/jobs/contract-kit.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import type { JobsUnderTest } from '../../../shared/src/contracts/jobs/kit.ts';
 import {
   inTransaction,
   type JobOutbox,
@@ -11,7 +11,7 @@ import {
   postgresJobs,
   type PostgresJobsOptions,
   type PostgresTransaction,
-} from '../../../shared/src/jobs/postgres.ts';
+} from '../../../shared/src/jobs/postgres/index.ts';
 
 /** Messages become rows of a table of the test. */
 const outbox: JobOutbox = {

@@ -5,8 +5,8 @@ import { after, before, describe, test } from 'node:test';
 import type pg from 'pg';
 import { Client } from 'pg';
 import { until } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { connectionsOf } from '../../../shared/src/postgres/connection.ts';
 import { checkVersion, migrateBy } from '../../../shared/src/postgres/migrations.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
@@ -19,8 +19,8 @@ import {
   migrate,
   postgresJobs,
   type PostgresJobsOptions,
-} from '../../../shared/src/jobs/postgres.ts';
-import { TABLES_VERSION, tablesOf } from '../../../shared/src/jobs/postgres-tables.ts';
+} from '../../../shared/src/jobs/postgres/index.ts';
+import { TABLES_VERSION, tablesOf } from '../../../shared/src/jobs/postgres/tables.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { assertKeepsTrace } from './kept-trace.ts';
 import { poolOf } from './postgres-jobs.ts';

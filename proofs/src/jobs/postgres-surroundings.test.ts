@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type pg from 'pg';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { NOTHING } from '../../../shared/src/jobs/contract-kit.ts';
-import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres.ts';
-import { postgresJobViews } from '../../../shared/src/jobs/postgres-views.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { NOTHING } from '../../../shared/src/contracts/jobs/kit.ts';
+import { migrate, postgresJobs } from '../../../shared/src/jobs/postgres/index.ts';
+import { postgresJobViews } from '../../../shared/src/jobs/postgres/views.ts';
 import { checkRecurrences, RECURRENCE_RULES } from '../../../shared/src/jobs/recurrence.ts';
 import { recurringJobs } from '../../../shared/src/jobs/recurring.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
 import { poolOf } from './postgres-jobs.ts';
 

@@ -1,7 +1,7 @@
 import { test } from 'node:test';
 import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
-import { jobsContract } from '../../../shared/src/jobs/contract.ts';
+import { jobsContract } from '../../../shared/src/contracts/jobs/store.ts';
 import { openJobs } from './postgres-jobs.ts';
 
 const binaries = postgresBinaries();

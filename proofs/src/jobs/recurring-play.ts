@@ -6,9 +6,9 @@
  * name, as in a deployment. After a while nothing fails any more.
  */
 import fc from 'fast-check';
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import type { JobStore } from '../../../shared/src/jobs/job-store.ts';
 import {
   memoryJobs,
@@ -16,8 +16,8 @@ import {
   type MemoryJobTransaction,
   STORE_RULES,
   type StoreRules,
-} from '../../../shared/src/jobs/memory.ts';
-import { type JobTable, memoryJobTable } from '../../../shared/src/jobs/memory-table.ts';
+} from '../../../shared/src/jobs/memory/index.ts';
+import { type JobTable, memoryJobTable } from '../../../shared/src/jobs/memory/table.ts';
 import {
   type CheckedRecurrence,
   checkRecurrences,
@@ -30,7 +30,7 @@ import { drawnFaults } from '../engine/arbitraries.ts';
 import { inTurn, type NetworkFault } from '../../../shared/src/testing/engine/faults.ts';
 import { type Death, type Named, placesOf, plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '../../../shared/src/testing/engine/process.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 
 const REQUESTS = ['recurrences', 'recur'] as const;
 type Request = (typeof REQUESTS)[number];

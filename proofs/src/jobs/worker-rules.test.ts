@@ -1,13 +1,13 @@
 /** Rules of a worker whose process stalls, or whose clock is wrong. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Clock } from '../../../shared/src/clock.ts';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
-import type { LogFields } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import type { LogFields } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import type { Job } from '../../../shared/src/jobs/job.ts';
-import { memoryJobs, type MemoryJobTransaction } from '../../../shared/src/jobs/memory.ts';
-import { memoryJobTable } from '../../../shared/src/jobs/memory-table.ts';
+import { memoryJobs, type MemoryJobTransaction } from '../../../shared/src/jobs/memory/index.ts';
+import { memoryJobTable } from '../../../shared/src/jobs/memory/table.ts';
 import { complete, type JobContext, type JobOutcome } from '../../../shared/src/jobs/outcome.ts';
 import { worker } from '../../../shared/src/jobs/worker.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';

@@ -3,9 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { streamWorkers } from '../../../shared/src/order/in-order.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';
 import { permits } from '../../../shared/src/order/permits.ts';

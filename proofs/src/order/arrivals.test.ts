@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
-import { compose } from '../../../shared/src/handler.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, CONSUMER, kindOf, messageOf } from './bench.ts';
 import { contextFor } from './schedule.ts';

@@ -2,9 +2,9 @@
  * The baseline that in-order delivery is compared with: a number from a counter, and at the consumer a nack for each
  * message that is early. And a subscription that delivers what is outstanding in random order.
  */
-import { TransientError } from '../../../shared/src/errors.ts';
-import { compose, type Middleware } from '../../../shared/src/handler.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
+import { compose, type Middleware } from '../../../shared/src/core/handler.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { CONSUMER, messageOf } from './bench.ts';
 import { randomFrom } from '../../../shared/src/testing/engine/random.ts';

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, CONSUMER, kindOf, LEASE_MS, messageOf, type Worker } from './bench.ts';
 import { contextFor } from './schedule.ts';

@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, type Bench, CONSUMER, kindOf, LEASE_MS, messageOf, REF } from './bench.ts';
 import type { Store } from './faulty-store.ts';

@@ -2,11 +2,11 @@
  * Workers on one memory store and virtual time, with faults at named calls, for tests of single interleavings.
  */
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { compose, type Context, type Handler } from '../../../shared/src/handler.ts';
-import type { Log } from '../../../shared/src/log.ts';
-import type { Message } from '../../../shared/src/message.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { compose, type Context, type Handler } from '../../../shared/src/core/handler.ts';
+import type { Log } from '../../../shared/src/core/log.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { type OrderedDelivery, orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import type { StreamState } from '../../../shared/src/order/stream-state.ts';
 import { type MemoryStreams, memoryStreams } from '../../../shared/src/order/memory.ts';

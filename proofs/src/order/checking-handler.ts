@@ -2,10 +2,10 @@
  * A handler that checks the protocol's promises each time it is called: in order, one live lease, no rerun of what is
  * done, tokens that grow.
  */
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import { inProgressElsewhere, PermanentError } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack, deadLetter, retry } from '../../../shared/src/outcome.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { inProgressElsewhere, PermanentError } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack, deadLetter, retry } from '../../../shared/src/core/outcome.ts';
 import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import { MAX_ATTEMPTS, refOf } from './schedule.ts';
 import type { Traffic } from './traffic.ts';

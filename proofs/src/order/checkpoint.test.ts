@@ -3,11 +3,11 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { bench, kindOf, REF } from './bench.ts';
 import type { Store } from './faulty-store.ts';
-import { patchOf } from '../../../shared/src/testing/stream-samples.ts';
+import { patchOf } from '../../../shared/src/fixtures/stream-samples.ts';
 
 test('what arrives all the time beside a slow handler is held by one commit a second', async () => {
   const { clock, worker } = bench();

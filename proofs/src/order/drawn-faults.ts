@@ -1,7 +1,7 @@
 /**
  * What goes wrong in a simulation, drawn from its seed, and where processes die in it.
  */
-import type { Clock } from '../../../shared/src/clock.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
 import { type Fault, randomFault } from '../../../shared/src/testing/engine/faults.ts';
 import type { Tally } from '../engine/places.ts';
 import type { Request } from './faulty-store.ts';

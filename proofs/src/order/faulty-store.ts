@@ -2,10 +2,10 @@
  * The stream store as a process sees it: each method is a request, and so are the reads inside a transaction. A commit
  * inside a transaction goes wrong with the transaction as a whole.
  */
-import { storeUnavailable } from '../../../shared/src/errors.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import type { StreamAdmin, StreamStore } from '../../../shared/src/order/stream-store.ts';
 import type { Process } from '../../../shared/src/testing/engine/process.ts';
-import { through } from '../../../shared/src/testing/engine/through.ts';
+import { through } from '../../../shared/src/fixtures/through.ts';
 
 export type Store = StreamStore & StreamAdmin;
 type Method = Exclude<keyof Store, 'maxHeldBytes'>;

@@ -6,10 +6,10 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import type { DocumentReference } from '@google-cloud/firestore';
-import { codeOf } from '../../../shared/src/errors.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
 import { firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
-import { heldAs, newStream, patchOf } from '../../../shared/src/testing/stream-samples.ts';
-import { firestoreStreams } from '../../../shared/src/order/firestore.ts';
+import { heldAs, newStream, patchOf } from '../../../shared/src/fixtures/stream-samples.ts';
+import { firestoreStreams } from '../../../shared/src/order/firestore/index.ts';
 import { freshStream, type StreamFields } from '../../../shared/src/order/stream-state.ts';
 import type {
   HeldMessage,
@@ -17,7 +17,7 @@ import type {
   StreamRef,
   StreamStore,
 } from '../../../shared/src/order/stream-store.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 const FRESH = freshStream(1);
 

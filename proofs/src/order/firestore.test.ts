@@ -6,11 +6,11 @@ import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import type { Firestore } from '@google-cloud/firestore';
 import { freePort, startFirestore, turnsDuring } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import { compose, type Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { countOperations, followReads } from '../servers/firestore-client.ts';
 import {
   clientOf,
@@ -19,10 +19,10 @@ import {
   type OpenedFirestore,
 } from '../servers/firestore-servers.ts';
 import { messageOf } from './bench.ts';
-import { heldAs, newStream, patchOf } from '../../../shared/src/testing/stream-samples.ts';
-import { streamStoreContract } from '../../../shared/src/order/contract.ts';
-import { deliveryContract } from '../../../shared/src/order/delivery-contract.ts';
-import { firestoreStreams } from '../../../shared/src/order/firestore.ts';
+import { heldAs, newStream, patchOf } from '../../../shared/src/fixtures/stream-samples.ts';
+import { streamStoreContract } from '../../../shared/src/contracts/order/store.ts';
+import { deliveryContract } from '../../../shared/src/contracts/order/delivery.ts';
+import { firestoreStreams } from '../../../shared/src/order/firestore/index.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import type { StreamStore, StreamTransaction } from '../../../shared/src/order/stream-store.ts';

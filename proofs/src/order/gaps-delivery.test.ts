@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { PermanentError } from '../../../shared/src/errors.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
 import type { GapRepair } from '../../../shared/src/outbox/gap-repair.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import { type Bench, bench, CONSUMER, kindOf, LEASE_MS, SOURCE } from './bench.ts';
 

@@ -4,13 +4,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
 import type { GapRepair } from '../../../shared/src/outbox/gap-repair.ts';
 import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import { isSkipped, type StreamFields, type StreamState } from '../../../shared/src/order/stream-state.ts';
 import type { StreamRef } from '../../../shared/src/order/stream-store.ts';
-import { made, patchOf } from '../../../shared/src/testing/stream-samples.ts';
+import { made, patchOf } from '../../../shared/src/fixtures/stream-samples.ts';
 import { type Visiting, visiting } from './visiting.ts';
 
 const MINUTE = 60_000;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { ConfigError, TransientError } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { ConfigError, TransientError } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { inProgressElsewhere } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { inProgressElsewhere } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { bench, kindOf, LEASE_MS } from './bench.ts';
 
 const diesAfter = { kind: 'crash', when: 'after' } as const;

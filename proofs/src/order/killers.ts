@@ -3,9 +3,9 @@
  * time. Only killers end processes here, so each death is the doing of one number: no other number may be blocked for it.
  */
 import fc from 'fast-check';
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { streamWorkers } from '../../../shared/src/order/in-order.ts';
 import { memoryStreams } from '../../../shared/src/order/memory.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';
@@ -15,7 +15,7 @@ import { streamSweep } from '../../../shared/src/order/sweep.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { startProcess } from '../../../shared/src/testing/engine/process.ts';
 import { randomFrom } from '../../../shared/src/testing/engine/random.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 import { messageOf } from './bench.ts';
 import { faultyStore, lost, type Request } from './faulty-store.ts';
 import { CONSUMER, contextFor, refOf } from './schedule.ts';

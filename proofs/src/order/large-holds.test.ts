@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { compose } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { onLocalStack } from '../servers/firestore-servers.ts';
-import { firestoreStreams } from '../../../shared/src/order/firestore.ts';
+import { firestoreStreams } from '../../../shared/src/order/firestore/index.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { kindOf, messageOf } from './bench.ts';
 

@@ -3,10 +3,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { PermanentError, storeUnavailable } from '../../../shared/src/errors.ts';
-import type { Handler, Middleware } from '../../../shared/src/handler.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { PermanentError, storeUnavailable } from '../../../shared/src/core/errors.ts';
+import type { Handler, Middleware } from '../../../shared/src/core/handler.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import type { PayloadStore } from '../../../shared/src/payload/payload-store.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError } from '../../../shared/src/errors.ts';
-import { deadLetter } from '../../../shared/src/outcome.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
+import { deadLetter } from '../../../shared/src/core/outcome.ts';
 import { registerSdk } from '../telemetry/sdk.ts';
 import { bench, CONSUMER, kindOf } from './bench.ts';
 

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { refusingGate, deliverAll } from './baseline.ts';
 import { bench, CONSUMER, messageOf, SOURCE } from './bench.ts';

@@ -2,10 +2,10 @@
  * Named mistakes, made around the protocol instead of in it: a store that hides something, an outcome that is changed
  * on its way out. The simulation must notice each.
  */
-import type { Clock } from '../../../shared/src/clock.ts';
-import { codeOf } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import type { Clock } from '../../../shared/src/core/clock.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import type { StreamState } from '../../../shared/src/order/stream-state.ts';
 import type { HeldMessage, StreamChange } from '../../../shared/src/order/stream-store.ts';

@@ -2,12 +2,12 @@
  * The ports of a simulated consumer, beside its store: a dead-letter topic, an outbox that still has what its publisher
  * never published, and a payload store for what is too large to be held. Requests to each go wrong as those to the store do.
  */
-import { TransientError } from '../../../shared/src/errors.ts';
-import type { Middleware } from '../../../shared/src/handler.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
+import type { Middleware } from '../../../shared/src/core/handler.ts';
 import type { GapRepair } from '../../../shared/src/outbox/gap-repair.ts';
-import { retry } from '../../../shared/src/outcome.ts';
+import { retry } from '../../../shared/src/core/outcome.ts';
 import type { PayloadStore } from '../../../shared/src/payload/payload-store.ts';
-import { through } from '../../../shared/src/testing/engine/through.ts';
+import { through } from '../../../shared/src/fixtures/through.ts';
 import type { Call } from './faulty-store.ts';
 import type { Sent, Traffic } from './traffic.ts';
 

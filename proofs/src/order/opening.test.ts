@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose, type Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { onLocalStack } from '../servers/firestore-servers.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import {
   firestoreCounters,
   firestoreCounterStart,
   firestoreStreams,
-} from '../../../shared/src/order/firestore.ts';
+} from '../../../shared/src/order/firestore/index.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import type { CounterStart } from '../../../shared/src/order/options.ts';
 import { bench, messageOf } from './bench.ts';

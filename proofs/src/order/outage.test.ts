@@ -1,9 +1,9 @@
 /** A store that is away for longer than a cycle tries, and the same process afterwards. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { bench, type Bench, kindOf } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 

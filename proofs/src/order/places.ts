@@ -18,7 +18,7 @@ const IN_SELDOM = /^decided-commit:\d+ (read|held)$/;
 
 const FOLDER = new URL('../../../shared/src/order/', import.meta.url);
 /** Adapters and tests. */
-const OTHERS = /\.test\.ts$|^(?:contract|.*-contract|memory|firestore)/;
+const OTHERS = /\.test\.ts$|^(?:memory|firestore)/;
 const SOURCE = /\/shared\/src\/order\/([a-z-]+)\.ts$/;
 const REQUEST =
   /(?:\bstore|\bpayloads|\brepair|\baccess|^\s*)\.(read|commit|transact|held|list|count|countHeld|put|get|done|republish)\(/g;

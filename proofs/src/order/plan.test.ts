@@ -3,8 +3,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose } from '../../../shared/src/handler.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { newProgress } from '../../../shared/src/order/batch.ts';
 import type { Situation } from '../../../shared/src/order/draft.ts';
@@ -16,7 +16,7 @@ import { streamPolicy } from '../../../shared/src/order/options.ts';
 import { plan } from '../../../shared/src/order/plan.ts';
 import { freshStream, type StreamState } from '../../../shared/src/order/stream-state.ts';
 import { kindOf, messageOf } from './bench.ts';
-import { heldAs } from '../../../shared/src/testing/stream-samples.ts';
+import { heldAs } from '../../../shared/src/fixtures/stream-samples.ts';
 import { contextFor } from './schedule.ts';
 
 const clock = virtualClock();

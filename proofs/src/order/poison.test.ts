@@ -4,9 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { codeOf, inProgressElsewhere, PermanentError, TransientError } from '../../../shared/src/errors.ts';
-import type { Handler, Middleware } from '../../../shared/src/handler.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import {
+  codeOf,
+  inProgressElsewhere,
+  PermanentError,
+  TransientError,
+} from '../../../shared/src/core/errors.ts';
+import type { Handler, Middleware } from '../../../shared/src/core/handler.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, type Bench, CONSUMER, LEASE_MS, REF } from './bench.ts';
 

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import { compose, type Handler, type Middleware } from '../../../shared/src/handler.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler, type Middleware } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, type Bench, CONSUMER, kindOf, LEASE_MS, messageOf, type Worker } from './bench.ts';
 import type { Store } from './faulty-store.ts';

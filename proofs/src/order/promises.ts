@@ -2,7 +2,7 @@
  * What must hold after a simulation, whatever went wrong in it. Throws an AssertionError for what does not.
  */
 import assert from 'node:assert/strict';
-import { codeOf } from '../../../shared/src/errors.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
 import { isSkipped, type StreamState } from '../../../shared/src/order/stream-state.ts';
 import { MAX_ATTEMPTS, refOf, type Schedule } from './schedule.ts';
 import type { Simulated } from './simulation.ts';

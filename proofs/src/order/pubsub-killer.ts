@@ -6,12 +6,12 @@
 import { appendFileSync } from 'node:fs';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { receive } from '../../../shared/src/receive/pubsub.ts';
-import { firestoreStreams } from '../../../shared/src/order/firestore.ts';
+import { firestoreStreams } from '../../../shared/src/order/firestore/index.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { CONSUMER, type KilledTask, KILLER, type StartedLine } from './killed-task.ts';
 

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { inProgressElsewhere, TransientError } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { ack, type Outcome, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { inProgressElsewhere, TransientError } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';
 import { bench, type Bench, CONSUMER, kindOf, LEASE_MS, REF } from './bench.ts';

@@ -1,8 +1,8 @@
 /**
  * The plan of a simulation, and the context of its deliveries.
  */
-import type { Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
+import type { Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import type { VirtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import type { StreamRef } from '../../../shared/src/order/stream-store.ts';
 import type { TrafficPlan } from './traffic.ts';

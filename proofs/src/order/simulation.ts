@@ -3,10 +3,10 @@
  * replies, poison, numbers that never come, and an operator, all drawn from a seed.
  */
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
-import type { Outcome } from '../../../shared/src/outcome.ts';
+import type { Outcome } from '../../../shared/src/core/outcome.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import { type MemoryStreams, memoryStreams } from '../../../shared/src/order/memory.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 import type { Tally } from '../engine/places.ts';
 import { type Recording, checkedHandlers } from './checking-handler.ts';
 import { drawnFaults, FAULTS_END_MS } from './drawn-faults.ts';

@@ -1,10 +1,10 @@
 /** Workers that are never idle, and sweeps that have more work than time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { contextFor } from '../../../shared/src/context.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { contextFor } from '../../../shared/src/core/context.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { bench, CONSUMER, LEASE_MS, REF } from './bench.ts';
 
 const FAILED = retry(new Error('down'));

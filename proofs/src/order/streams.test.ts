@@ -3,22 +3,22 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConfigError, storeUnavailable } from '../../../shared/src/errors.ts';
-import { compose } from '../../../shared/src/handler.ts';
-import { ack, type Outcome } from '../../../shared/src/outcome.ts';
+import { ConfigError, storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { compose } from '../../../shared/src/core/handler.ts';
+import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery, streamWorkers } from '../../../shared/src/order/in-order.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';
 import { bench, CONSUMER, kindOf, messageOf, SOURCE } from './bench.ts';
 import { contextFor } from './schedule.ts';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { sleep } from '../../../shared/src/clock.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
-import type { Duration } from '../../../shared/src/duration.ts';
+import type { Duration } from '../../../shared/src/core/duration.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { memoryClaims } from '../../../shared/src/dedup/memory.ts';
 import { memoryStreams } from '../../../shared/src/order/memory.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 test('one sequenceKey through two subscriptions is two streams, each with its own numbers', async () => {
   const { worker, runs } = bench();

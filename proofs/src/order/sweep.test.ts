@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
 import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import type { ListedStream } from '../../../shared/src/order/stream-store.ts';
-import { CONSUMER, made } from '../../../shared/src/testing/stream-samples.ts';
+import { CONSUMER, made } from '../../../shared/src/fixtures/stream-samples.ts';
 import { visiting } from './visiting.ts';
 import type { VisitStream } from '../../../shared/src/order/mailbox.ts';
 

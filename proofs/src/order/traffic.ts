@@ -2,7 +2,7 @@
  * What the publishers of a simulation send: numbers in any order, twice, under one number with two contents, from a
  * counter that was reset, and some that are never published although their number was taken.
  */
-import type { Message } from '../../../shared/src/message.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
 import type { Random } from '../../../shared/src/testing/engine/random.ts';
 
 export type Sent = Readonly<{

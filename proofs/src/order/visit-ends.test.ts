@@ -3,13 +3,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';
 import { bench, type Bench, CONSUMER, kindOf, LEASE_MS, messageOf, REF } from './bench.ts';
 import type { Store } from './faulty-store.ts';
-import { made } from '../../../shared/src/testing/stream-samples.ts';
+import { made } from '../../../shared/src/fixtures/stream-samples.ts';
 import { contextFor } from './schedule.ts';
 import { streamWorkers } from '../../../shared/src/order/in-order.ts';
 

@@ -2,9 +2,9 @@
  * Sweeps and wake-ups over a memory store with a visit in a few lines, for tests of what they find and decide: it runs the held
  * messages behind `last`, as far as they follow each other.
  */
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import type { Log } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import type { Log } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { memoryStreams, type MemoryStreams } from '../../../shared/src/order/memory.ts';
 import { type StreamOptions, type StreamPolicy, streamPolicy } from '../../../shared/src/order/options.ts';
@@ -12,7 +12,7 @@ import { isDue, progress } from '../../../shared/src/order/stream-state.ts';
 import { type StreamSweep, streamSweep } from '../../../shared/src/order/sweep.ts';
 import type { VisitContext, VisitStream } from '../../../shared/src/order/mailbox.ts';
 import { type StreamWake, streamWake } from '../../../shared/src/order/wake.ts';
-import { CONSUMER, patchOf } from '../../../shared/src/testing/stream-samples.ts';
+import { CONSUMER, patchOf } from '../../../shared/src/fixtures/stream-samples.ts';
 
 type Line = Readonly<{ level: string; text: string } & Record<string, unknown>>;
 

@@ -3,14 +3,14 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { codeOf, PermanentError, TransientError } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack, deadLetter, retry } from '../../../shared/src/outcome.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { codeOf, PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack, deadLetter, retry } from '../../../shared/src/core/outcome.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
 import { type Bench, bench, CONSUMER, LEASE_MS, messageOf, SOURCE } from './bench.ts';
-import { patchOf } from '../../../shared/src/testing/stream-samples.ts';
+import { patchOf } from '../../../shared/src/fixtures/stream-samples.ts';
 import type { VisitContext } from '../../../shared/src/order/mailbox.ts';
 import type { Woken } from '../../../shared/src/order/wake.ts';
 

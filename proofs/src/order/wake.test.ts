@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StreamFields } from '../../../shared/src/order/stream-state.ts';
-import { CONSUMER, made } from '../../../shared/src/testing/stream-samples.ts';
+import { CONSUMER, made } from '../../../shared/src/fixtures/stream-samples.ts';
 import { type Visiting, visiting } from './visiting.ts';
 import type { Woken } from '../../../shared/src/order/wake.ts';
 

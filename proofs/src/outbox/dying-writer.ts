@@ -3,13 +3,13 @@
  * with its parent.
  */
 import { Firestore } from '@google-cloud/firestore';
-import { firestoreInbox } from '../../../shared/src/dedup/firestore-inbox.ts';
-import { inbox } from '../../../shared/src/dedup/inbox.ts';
-import { contextFor } from '../../../shared/src/context.ts';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
-import { firestoreOutbox } from '../../../shared/src/outbox/firestore.ts';
+import { firestoreInbox } from '../../../shared/src/dedup/firestore/inbox.ts';
+import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
+import { contextFor } from '../../../shared/src/core/context.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
+import { firestoreOutbox } from '../../../shared/src/outbox/firestore/index.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { message } from './world.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { registerSdk } from '../telemetry/sdk.ts';
 import { message, world } from './world.ts';

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { codeOf } from '../../../shared/src/errors.ts';
-import type { OutgoingMessage } from '../../../shared/src/message.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { message, world } from './world.ts';
 

@@ -6,20 +6,20 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import type { Transaction } from '@google-cloud/firestore';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { firestoreCounters } from '../../../shared/src/sequence/firestore.ts';
 import { sequencer } from '../../../shared/src/sequence/sequencer.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
-import { outboxContract } from '../../../shared/src/outbox/contract.ts';
-import { firestoreOutbox } from '../../../shared/src/outbox/firestore.ts';
-import { PENDING_FIELDS } from '../../../shared/src/outbox/firestore-rows.ts';
+import { outboxContract } from '../../../shared/src/contracts/outbox/store.ts';
+import { firestoreOutbox } from '../../../shared/src/outbox/firestore/index.ts';
+import { PENDING_FIELDS } from '../../../shared/src/outbox/firestore/rows.ts';
 import { type Added, outbox } from '../../../shared/src/outbox/outbox.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { message } from './world.ts';
 import { countOperations, loseReply, watchSelected } from '../servers/firestore-client.ts';
 import { clientOf, firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 const servers = firestoreServers('enforce');
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
+import type { Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
-import type { Message } from '../../../shared/src/message.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { memoryStreams } from '../../../shared/src/order/memory.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { world } from './world.ts';
 
 const K = { sequenceKey: 'k' };

@@ -1,8 +1,8 @@
 /**
  * The invariants, whatever happened: judged by what is committed and by what the topic has received, in that order.
  */
-import type { OutgoingMessage } from '../../../shared/src/message.ts';
-import type { Table } from '../../../shared/src/outbox/memory-table.ts';
+import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
+import type { Table } from '../../../shared/src/outbox/memory/table.ts';
 import type { Schedule } from './schedule.ts';
 
 export type Invariant =

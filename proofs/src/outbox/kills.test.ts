@@ -11,7 +11,7 @@ import { test, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { startFirestore, startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
-import { silent } from '../../../shared/src/log.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { pubsubPublisher } from '../../../shared/src/publish/pubsub.ts';
 import { end, heard } from '../servers/child-processes.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';

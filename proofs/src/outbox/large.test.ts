@@ -4,12 +4,12 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
-import { silent } from '../../../shared/src/log.ts';
-import { firestorePayloads } from '../../../shared/src/payload/firestore.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { firestorePayloads } from '../../../shared/src/payload/firestore/index.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import { firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
-import { firestoreOutbox } from '../../../shared/src/outbox/firestore.ts';
+import { firestoreOutbox } from '../../../shared/src/outbox/firestore/index.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { outboxSender } from '../../../shared/src/outbox/sender.ts';

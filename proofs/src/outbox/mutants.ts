@@ -5,7 +5,7 @@ import type { RelayStore } from '../../../shared/src/outbox/outbox-store.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { relay, type Relay } from '../../../shared/src/outbox/relay.ts';
 import { outgoingOf, type StreamRef } from '../../../shared/src/outbox/rows.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import type { Invariant } from './invariants.ts';
 import { asBuilt, type Parts, type Way } from './play.ts';
 import { pendingOf } from './pending-of.ts';

@@ -5,19 +5,19 @@
  * paused, or dies at any request and is replaced. A way may be told of rows by events, of which some are lost, late, or
  * come twice. After a while nothing fails any more: by then everything must be published.
  */
-import { type Clock, sleep } from '../../../shared/src/clock.ts';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
-import { hashOf } from '../../../shared/src/hash.ts';
-import { silent } from '../../../shared/src/log.ts';
-import type { OutgoingMessage } from '../../../shared/src/message.ts';
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 import type { Publisher } from '../../../shared/src/publish/publisher.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
-import { memoryTable, type Network, type Table } from '../../../shared/src/outbox/memory-table.ts';
-import { memoryOutbox, type MemoryOutbox } from '../../../shared/src/outbox/memory.ts';
+import { memoryTable, type Network, type Table } from '../../../shared/src/outbox/memory/table.ts';
+import { memoryOutbox, type MemoryOutbox } from '../../../shared/src/outbox/memory/index.ts';
 import { type Added, outbox, type SlotOptions } from '../../../shared/src/outbox/outbox.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { type Invariant, type Outcome, violations } from './invariants.ts';
-import { supervise } from '../../../shared/src/testing/engine/supervisor.ts';
+import { supervise } from '../../../shared/src/fixtures/supervisor.ts';
 import { inTurn } from '../../../shared/src/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '../../../shared/src/testing/engine/process.ts';

@@ -1,17 +1,17 @@
 /** The outbox in a real Postgres: the contract, and messages of jobs that leave with their completion. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { silent } from '../../../shared/src/log.ts';
-import { inTransaction, jobOutbox, migrate, postgresJobs } from '../../../shared/src/jobs/postgres.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { inTransaction, jobOutbox, migrate, postgresJobs } from '../../../shared/src/jobs/postgres/index.ts';
 import { complete } from '../../../shared/src/jobs/outcome.ts';
 import { worker } from '../../../shared/src/jobs/worker.ts';
-import { outboxContract } from '../../../shared/src/outbox/contract.ts';
+import { outboxContract } from '../../../shared/src/contracts/outbox/store.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import {
   migrateOutbox,
   postgresOutbox,
   type PostgresTransaction,
-} from '../../../shared/src/outbox/postgres.ts';
+} from '../../../shared/src/outbox/postgres/index.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';

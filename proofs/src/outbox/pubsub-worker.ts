@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { flushCompileCache } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 import { PubSub } from '@google-cloud/pubsub';
-import { silent } from '../../../shared/src/log.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { pubsubPublisher } from '../../../shared/src/publish/pubsub.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { ordersOf, type StoreOfTask } from './stores.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
 import type { RelayStore } from '../../../shared/src/outbox/outbox-store.ts';
-import { memoryTable } from '../../../shared/src/outbox/memory-table.ts';
+import { memoryTable } from '../../../shared/src/outbox/memory/table.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { message, world } from './world.ts';
 

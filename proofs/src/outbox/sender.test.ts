@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storeUnavailable } from '../../../shared/src/errors.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import { outboxSender } from '../../../shared/src/outbox/sender.ts';
 import { message, world } from './world.ts';
 

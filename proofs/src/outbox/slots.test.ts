@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemoryOutboxTransaction } from '../../../shared/src/outbox/memory.ts';
+import type { MemoryOutboxTransaction } from '../../../shared/src/outbox/memory/index.ts';
 import { type Added, outbox, type OutboxSlot } from '../../../shared/src/outbox/outbox.ts';
 import { message, world } from './world.ts';
 

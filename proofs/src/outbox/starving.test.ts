@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../../shared/src/clock.ts';
-import { TransientError } from '../../../shared/src/errors.ts';
-import { encodeMessage } from '../../../shared/src/stored-message.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
+import { encodeMessage } from '../../../shared/src/core/stored-message.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { message, world } from './world.ts';
 

@@ -6,7 +6,7 @@ import type pg from 'pg';
 import type { OutboxStore } from '../../../shared/src/outbox/outbox-store.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import type { Relay } from '../../../shared/src/outbox/relay.ts';
-import type { OutgoingMessage } from '../../../shared/src/message.ts';
+import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 
 export type StoreOfTask =
   | Readonly<{ kind: 'firestore'; address: string }>
@@ -33,7 +33,7 @@ export function ordersOf(store: StoreOfTask, isNew = false): Promise<Orders> {
 async function inFirestore(address: string): Promise<Orders> {
   const [{ Firestore }, { firestoreOutbox }] = await Promise.all([
     import('@google-cloud/firestore'),
-    import('../../../shared/src/outbox/firestore.ts'),
+    import('../../../shared/src/outbox/firestore/index.ts'),
   ]);
   const [host = '', port] = address.split(':');
   const firestore = new Firestore({ projectId: PROJECT, host, port: Number(port), ssl: false });
@@ -60,7 +60,7 @@ async function inFirestore(address: string): Promise<Orders> {
 async function inPostgres(config: pg.PoolConfig, isNew: boolean): Promise<Orders> {
   const [{ poolOf }, { inTransaction, migrateOutbox, postgresOutbox }] = await Promise.all([
     import('../jobs/postgres-jobs.ts'),
-    import('../../../shared/src/outbox/postgres.ts'),
+    import('../../../shared/src/outbox/postgres/index.ts'),
   ]);
   const pool = poolOf(config);
   if (isNew) {

@@ -1,17 +1,17 @@
 /**
  * Set-up of the relay's tests: one store in memory on virtual time, and a topic that records and fails on request.
  */
-import { sleep } from '../../../shared/src/clock.ts';
-import { PermanentError, TransientError } from '../../../shared/src/errors.ts';
-import { silent } from '../../../shared/src/log.ts';
-import type { OutgoingMessage } from '../../../shared/src/message.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 import type { Publisher } from '../../../shared/src/publish/publisher.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import {
   memoryOutbox,
   type MemoryOutbox,
   type MemoryOutboxOptions,
-} from '../../../shared/src/outbox/memory.ts';
+} from '../../../shared/src/outbox/memory/index.ts';
 import { type Added, outbox, type SlotOptions } from '../../../shared/src/outbox/outbox.ts';
 import type { RelayStore } from '../../../shared/src/outbox/outbox-store.ts';
 import { relay, type Relay, type RelayOptions } from '../../../shared/src/outbox/relay.ts';

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Firestore, Timestamp } from '@google-cloud/firestore';
 import { createFaults, startFirestore } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
 import { boundedCalls } from '../../../shared/src/firestore/calls.ts';
-import { payloadSweep } from '../../../shared/src/payload/firestore-sweep.ts';
+import { payloadSweep } from '../../../shared/src/payload/firestore/sweep.ts';
 
 const [STUCK, GOOD] = [40, 60];
 /** How many removals a sweep has time for. */

@@ -4,10 +4,10 @@
 import { randomUUID } from 'node:crypto';
 import { Firestore, type Settings } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { hashOf } from '../../../shared/src/hash.ts';
-import type { PayloadStoreUnderTest } from '../../../shared/src/payload/contract.ts';
-import { firestorePayloads } from '../../../shared/src/payload/firestore.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
+import type { PayloadStoreUnderTest } from '../../../shared/src/contracts/payload/store.ts';
+import { firestorePayloads } from '../../../shared/src/payload/firestore/index.ts';
 import type { PayloadRef } from '../../../shared/src/payload/payload-store.ts';
 import { watchSelected } from '../servers/firestore-client.ts';
 

@@ -6,12 +6,12 @@ import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
 import { freePort, startFirestore, turnsDuring } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { bytesOf, payloadStoreContract } from '../../../shared/src/payload/contract.ts';
-import { firestorePayloads } from '../../../shared/src/payload/firestore.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { bytesOf, payloadStoreContract } from '../../../shared/src/contracts/payload/store.ts';
+import { firestorePayloads } from '../../../shared/src/payload/firestore/index.ts';
 import { GRACE_MS, UNFINISHED_MS } from '../../../shared/src/payload/payload-store.ts';
 import { opened, type Opened } from './firestore-store.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 import { followReads } from '../servers/firestore-client.ts';
 
 const LARGE = 10_150_000;

@@ -4,7 +4,7 @@ import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { inTransaction } from '../../../shared/src/postgres/transaction.ts';
 import type { SagaRef } from '../../../shared/src/sagas/instance.ts';
 import type { StepRecord } from '../../../shared/src/sagas/step-records.ts';
-import { inTransaction as inInbox } from '../../../shared/src/testing/saga-samples.ts';
+import { inTransaction as inInbox } from '../../../shared/src/fixtures/saga-samples.ts';
 import { storesIn } from './stores.ts';
 
 type Input = Readonly<{ config: PoolConfig; kind: string; ref: SagaRef & StepRecord['ref'] }>;

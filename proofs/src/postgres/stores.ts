@@ -1,26 +1,38 @@
 /** Claims, inbox, outbox and sagas in one schema, and a unit of work that uses all of them. */
 import assert from 'node:assert/strict';
 import type { Pool } from 'pg';
-import { systemClock } from '../../../shared/src/clock.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
-import { inbox } from '../../../shared/src/dedup/inbox.ts';
-import { migrateClaims, type PostgresClaims, postgresClaims } from '../../../shared/src/dedup/postgres.ts';
-import { migrateInbox, type PostgresInbox, postgresInbox } from '../../../shared/src/dedup/postgres-inbox.ts';
-import type { Duration } from '../../../shared/src/duration.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { migrateOutbox, type PostgresOutbox, postgresOutbox } from '../../../shared/src/outbox/postgres.ts';
+import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
+import {
+  migrateClaims,
+  type PostgresClaims,
+  postgresClaims,
+} from '../../../shared/src/dedup/postgres/index.ts';
+import {
+  migrateInbox,
+  type PostgresInbox,
+  postgresInbox,
+} from '../../../shared/src/dedup/postgres-inbox/index.ts';
+import type { Duration } from '../../../shared/src/core/duration.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import {
+  migrateOutbox,
+  type PostgresOutbox,
+  postgresOutbox,
+} from '../../../shared/src/outbox/postgres/index.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import {
   migrateSagas,
   type PostgresSagas,
   postgresSagas,
   postgresStepRecords,
-} from '../../../shared/src/sagas/postgres.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+} from '../../../shared/src/sagas/postgres/index.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
-import { anInstance, aRecord } from '../../../shared/src/testing/saga-samples.ts';
+import { anInstance, aRecord } from '../../../shared/src/fixtures/saga-samples.ts';
 
 export async function migrateAll(pool: Pool, schema: string, grants: readonly string[] = []): Promise<void> {
   for (const migrate of [migrateClaims, migrateInbox, migrateOutbox, migrateSagas]) {

@@ -5,7 +5,7 @@ import test, { type TestContext } from 'node:test';
 import { protos, PubSub, type v1 } from '@google-cloud/pubsub';
 import { type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
 import { startPubsub, systemClock, turnsDuring, until } from 'pubsub-guarantees-emulator';
-import type { Attributes, OutgoingMessage } from '../../../shared/src/message.ts';
+import type { Attributes, OutgoingMessage } from '../../../shared/src/core/message.ts';
 import {
   pubsubClient,
   pubsubPublisher,
@@ -13,7 +13,7 @@ import {
   type PubsubPublisherOptions,
 } from '../../../shared/src/publish/pubsub.ts';
 import { publishError } from '../../../shared/src/publish/pubsub-errors.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 const { PublishRequest, PublishResponse } = protos.google.pubsub.v1;
 type Request = protos.google.pubsub.v1.PublishRequest;

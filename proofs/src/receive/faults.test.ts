@@ -5,9 +5,9 @@ import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts
 import { encodeDelayed } from '../../../shared/src/tasks/task-body.ts';
 import { memoryTasks } from '../../../shared/src/tasks/memory.ts';
 import { republish } from '../../../shared/src/delay/republish.ts';
-import { storeUnavailable, TransientError } from '../../../shared/src/errors.ts';
-import type { LogFields } from '../../../shared/src/log.ts';
-import { retry } from '../../../shared/src/outcome.ts';
+import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import type { LogFields } from '../../../shared/src/core/log.ts';
+import { retry } from '../../../shared/src/core/outcome.ts';
 import { publishError } from '../../../shared/src/publish/pubsub-errors.ts';
 import { registerSdk } from '../telemetry/sdk.ts';
 import { memoryPublisher, virtualClock } from '../../../shared/src/testing/index.ts';

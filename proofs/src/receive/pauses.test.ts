@@ -4,14 +4,14 @@ import test, { type TestContext } from 'node:test';
 import { type Message as ClientMessage, PubSub, type Subscription } from '@google-cloud/pubsub';
 import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
 import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts';
-import { PermanentError, TransientError } from '../../../shared/src/errors.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { jsonLog, silent } from '../../../shared/src/log.ts';
-import { ack, deadLetter, retry } from '../../../shared/src/outcome.ts';
+import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { jsonLog, silent } from '../../../shared/src/core/log.ts';
+import { ack, deadLetter, retry } from '../../../shared/src/core/outcome.ts';
 import { memoryPublisher, virtualClock } from '../../../shared/src/testing/index.ts';
 import { growingPauses } from '../../../shared/src/receive/pauses.ts';
 import { receive, type ReceiveOptions } from '../../../shared/src/receive/pubsub.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 // Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
 process.env['METADATA_SERVER_DETECTION'] = 'none';

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { PubSub } from '@google-cloud/pubsub';
-import { ack } from '../../../shared/src/outcome.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { receive } from '../../../shared/src/receive/pubsub.ts';
 
 const [address = '', name = '', isOwn = ''] = process.argv.slice(2);

@@ -5,8 +5,8 @@ import test, { type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { PubSub } from '@google-cloud/pubsub';
 import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
-import { ack } from '../../../shared/src/outcome.ts';
-import { drainOnSigterm } from '../../../shared/src/receive/drain-on-sigterm.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
+import { drainOnSigterm } from '../../../shared/src/async/drain-on-sigterm.ts';
 import { receive } from '../../../shared/src/receive/pubsub.ts';
 
 // Otherwise the client looks for a machine of Google's to run on, and warns that there is none.

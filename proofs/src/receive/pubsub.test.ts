@@ -3,16 +3,16 @@ import { EventEmitter } from 'node:events';
 import test, { type TestContext } from 'node:test';
 import { type Message as ClientMessage, PubSub, type Subscription } from '@google-cloud/pubsub';
 import { freePort, startPubsub, systemClock, turnsDuring, until } from 'pubsub-guarantees-emulator';
-import { PermanentError } from '../../../shared/src/errors.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
-import { jsonLog } from '../../../shared/src/log.ts';
-import type { Message } from '../../../shared/src/message.ts';
-import { ack, retry } from '../../../shared/src/outcome.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
+import { jsonLog } from '../../../shared/src/core/log.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
+import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { pubsubPublisher } from '../../../shared/src/publish/pubsub.ts';
-import { checkNode } from '../../../shared/src/pubsub-start.ts';
+import { checkNode } from '../../../shared/src/google/pubsub-start.ts';
 import { receive, type ReceiveOptions } from '../../../shared/src/receive/pubsub.ts';
 import { answer } from '../../../shared/src/receive/pubsub-message.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 // Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
 process.env['METADATA_SERVER_DETECTION'] = 'none';

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { PubSub } from '@google-cloud/pubsub';
 import fc from 'fast-check';
 import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
-import type { Message } from '../../../shared/src/message.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
 import { readPush } from '../../../shared/src/receive/push.ts';
 
 type Fixture = Readonly<{

@@ -1,16 +1,16 @@
 /** The ground of saga tests on Firestore of the local stack, whose time a test moves. */
 import type { Firestore, Settings, Transaction } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
-import { firestoreInbox } from '../../../shared/src/dedup/firestore.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import { firestoreInbox } from '../../../shared/src/dedup/firestore/index.ts';
 import { clientOf } from '../servers/firestore-servers.ts';
 import {
   firestoreSagas,
   firestoreStepRecords,
   firestoreTraces,
-} from '../../../shared/src/sagas/firestore.ts';
+} from '../../../shared/src/sagas/firestore/index.ts';
 import { stepRecordId } from '../../../shared/src/sagas/step-records.ts';
-import type { Ground } from '../../../shared/src/testing/saga-ground.ts';
+import type { Ground } from '../../../shared/src/fixtures/saga-ground.ts';
 
 export async function firestoreGround(
   settings?: Settings,

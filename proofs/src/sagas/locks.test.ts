@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
-import { firestoreLocks, reread, versionOf } from '../../../shared/src/sagas/firestore-locks.ts';
+import { firestoreLocks, reread, versionOf } from '../../../shared/src/sagas/firestore/locks.ts';
 import { onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
 
 suite('countermeasures on Firestore', () => {

@@ -2,8 +2,8 @@
  * Sagas, each with one rule removed, to test the random programs. None is for use. The name begins with
  * the rule of docs/protocols.md that it breaks.
  */
-import { codeOf } from '../../../shared/src/errors.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { codeOf } from '../../../shared/src/core/errors.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { type Instance, isDecided, openAction } from '../../../shared/src/sagas/instance.ts';
 import { answering, finding, hearing, mapPlan, mapSteps, notKeeping, planning } from './mutations.ts';
 import type { Way } from './play.ts';

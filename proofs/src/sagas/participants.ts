@@ -2,7 +2,7 @@
  * The participants of a program: effects that are counted where they are committed, in the store or at a service that is
  * idempotent by key, and refusals as drawn.
  */
-import type { MemoryTransaction } from '../../../shared/src/dedup/inbox-memory.ts';
+import type { MemoryTransaction } from '../../../shared/src/dedup/inbox/memory.ts';
 import type { OutsideStep } from '../../../shared/src/sagas/outside-participant.ts';
 import { done, type ParticipantStep, refused, undone } from '../../../shared/src/sagas/participant.ts';
 import type { Process } from '../../../shared/src/testing/engine/process.ts';

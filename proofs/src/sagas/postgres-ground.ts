@@ -1,15 +1,15 @@
 /** The ground of saga tests in a real Postgres, whose sagas have a time that a test moves. */
-import { systemClock } from '../../../shared/src/clock.ts';
-import type { PostgresTransaction } from '../../../shared/src/dedup/postgres-inbox.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
+import type { PostgresTransaction } from '../../../shared/src/dedup/postgres-inbox/index.ts';
 import {
   migrateSagas,
   type PostgresSagas,
   postgresSagas,
   postgresStepRecords,
   postgresTraces,
-} from '../../../shared/src/sagas/postgres.ts';
+} from '../../../shared/src/sagas/postgres/index.ts';
 import { stepRecordId } from '../../../shared/src/sagas/step-records.ts';
-import type { Ground } from '../../../shared/src/testing/saga-ground.ts';
+import type { Ground } from '../../../shared/src/fixtures/saga-ground.ts';
 import { type OpenInbox, openInbox } from '../dedup/postgres-inbox.ts';
 import type { RunningPostgres } from '../servers/postgres-server.ts';
 

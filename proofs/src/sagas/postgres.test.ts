@@ -1,13 +1,13 @@
 /** Contracts and rules of sagas in each real Postgres that the machine has, and the contracts through PgBouncer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { choreographyContract } from '../../../shared/src/sagas/choreography-contract.ts';
-import { sagaStoreContract } from '../../../shared/src/sagas/contract.ts';
+import { choreographyContract } from '../../../shared/src/contracts/sagas/choreography.ts';
+import { sagaStoreContract } from '../../../shared/src/contracts/sagas/store.ts';
 import { instanceId } from '../../../shared/src/sagas/instance.ts';
-import { stepRecordsContract } from '../../../shared/src/sagas/records-contract.ts';
-import { sagaRules } from '../../../shared/src/sagas/rules-contract.ts';
+import { stepRecordsContract } from '../../../shared/src/contracts/sagas/records.ts';
+import { sagaRules } from '../../../shared/src/contracts/sagas/rules.ts';
 import { stepRecordId } from '../../../shared/src/sagas/step-records.ts';
-import { aRecord, anEnded, anInstance, inTransaction } from '../../../shared/src/testing/saga-samples.ts';
+import { aRecord, anEnded, anInstance, inTransaction } from '../../../shared/src/fixtures/saga-samples.ts';
 import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 import { type PostgresGround, postgresGround } from './postgres-ground.ts';

@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
 import type { NetworkFault } from '../../../shared/src/testing/engine/faults.ts';
-import type { Duration } from '../../../shared/src/duration.ts';
+import type { Duration } from '../../../shared/src/core/duration.ts';
 import { defineSaga, type SagaDefinition } from '../../../shared/src/sagas/definition.ts';
 
 export type StepProgram = Readonly<{

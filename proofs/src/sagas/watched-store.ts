@@ -1,5 +1,5 @@
 /** A store of sagas that looks at what is committed. */
-import type { MemoryTransaction } from '../../../shared/src/dedup/inbox-memory.ts';
+import type { MemoryTransaction } from '../../../shared/src/dedup/inbox/memory.ts';
 import type { Instance } from '../../../shared/src/sagas/instance.ts';
 import type { SagaStore } from '../../../shared/src/sagas/saga-store.ts';
 import type { Violation } from './promises.ts';

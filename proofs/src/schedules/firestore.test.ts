@@ -5,15 +5,15 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import type { Firestore } from '@google-cloud/firestore';
-import { systemClock } from '../../../shared/src/clock.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
 import { memoryTasks } from '../../../shared/src/tasks/memory.ts';
 import { firestoreServers, onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
-import { anEntry, ledgerContract } from '../../../shared/src/schedules/contract.ts';
+import { anEntry, ledgerContract } from '../../../shared/src/contracts/schedules/store.ts';
 import { fire, markDelivered } from '../../../shared/src/schedules/decide.ts';
 import { entryId } from '../../../shared/src/schedules/entry.ts';
-import { firestoreLedger } from '../../../shared/src/schedules/firestore.ts';
+import { firestoreLedger } from '../../../shared/src/schedules/firestore/index.ts';
 import { schedules } from '../../../shared/src/schedules/schedules.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 const servers = firestoreServers('enforce');
 

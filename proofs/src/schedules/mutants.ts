@@ -4,7 +4,7 @@
 import { decodeDelayed } from '../../../shared/src/tasks/task-body.ts';
 import type { Delayed } from '../../../shared/src/tasks/task-body.ts';
 import type { TaskQueue } from '../../../shared/src/tasks/task-queue.ts';
-import { hashOf } from '../../../shared/src/hash.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
 import type { Decision } from '../../../shared/src/schedules/decide.ts';
 import type { Entry } from '../../../shared/src/schedules/entry.ts';
 import type { Invariant } from './model.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts';
-import { PermanentError } from '../../../shared/src/errors.ts';
-import { compose, type Context } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
+import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import type { PayloadRef, PayloadStore } from '../../../shared/src/payload/payload-store.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Message } from '../../../shared/src/message.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
 import { play, reasonOf } from './play.ts';
 
 const KEY = 'order/1';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TransientError } from '../../../shared/src/errors.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
 import { fire, markDelivered } from '../../../shared/src/schedules/decide.ts';
 import { entryId } from '../../../shared/src/schedules/entry.ts';
 import { CONSUMER, play, reasonOf, SOURCE, START } from './play.ts';

@@ -1,11 +1,11 @@
 /**
  * Plays a program to its end on virtual time, and returns what was visible from outside: answers and publishes.
  */
-import { sleep } from '../../../shared/src/clock.ts';
-import { TransientError } from '../../../shared/src/errors.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import { TransientError } from '../../../shared/src/core/errors.ts';
 import { decodeDelayed } from '../../../shared/src/tasks/task-body.ts';
 import type { Task, TaskQueue } from '../../../shared/src/tasks/task-queue.ts';
-import type { Message } from '../../../shared/src/message.ts';
+import type { Message } from '../../../shared/src/core/message.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import type { PayloadStore } from '../../../shared/src/payload/payload-store.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
@@ -13,7 +13,7 @@ import type { Ledger } from '../../../shared/src/schedules/ledger.ts';
 import type { MemoryLedger } from '../../../shared/src/schedules/memory.ts';
 import { play, reasonOf, START } from './play.ts';
 import { atCalls, send } from '../../../shared/src/testing/engine/faults.ts';
-import { through } from '../../../shared/src/testing/engine/through.ts';
+import { through } from '../../../shared/src/fixtures/through.ts';
 import { arrivalsOf, type Op, type Port, type Program, sentAt } from './programs.ts';
 
 export type Write = Readonly<{

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { codeOf, PermanentError } from '../../../shared/src/errors.ts';
+import { codeOf, PermanentError } from '../../../shared/src/core/errors.ts';
 import { decodeDelayed } from '../../../shared/src/tasks/task-body.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { republish } from '../../../shared/src/delay/republish.ts';
 import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts';
-import { anEntry } from '../../../shared/src/schedules/contract.ts';
+import { anEntry } from '../../../shared/src/contracts/schedules/store.ts';
 import { markDelivered } from '../../../shared/src/schedules/decide.ts';
 import { play, reasonOf, SOURCE, START, TOPIC } from './play.ts';
-import { refusal } from '../../../shared/src/testing/refusal.ts';
+import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
 const KEY = 'order/1';
 

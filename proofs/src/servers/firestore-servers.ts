@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { Firestore, type Settings } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
-import { systemClock } from '../../../shared/src/clock.ts';
+import { systemClock } from '../../../shared/src/core/clock.ts';
 
 export type OpenedFirestore = Readonly<{ firestore: Firestore; close(): Promise<void> }>;
 

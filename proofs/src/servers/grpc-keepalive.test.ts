@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startFirestore, until } from 'pubsub-guarantees-emulator';
-import { request } from '../../../shared/src/dedup/contract.ts';
-import { firestoreClaims } from '../../../shared/src/dedup/firestore.ts';
-import { GRPC_KEEPALIVE } from '../../../shared/src/grpc-keepalive.ts';
+import { request } from '../../../shared/src/contracts/dedup/store.ts';
+import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
+import { GRPC_KEEPALIVE } from '../../../shared/src/google/grpc-keepalive.ts';
 import { clientOf } from './firestore-servers.ts';
 import { startSilenceableProxy } from './silenceable-proxy.ts';
 

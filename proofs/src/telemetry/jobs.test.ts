@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { trace } from '@opentelemetry/api';
-import { PermanentError } from '../../../shared/src/errors.ts';
-import { silent } from '../../../shared/src/log.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { jobs } from '../../../shared/src/jobs/jobs.ts';
-import { memoryJobs } from '../../../shared/src/jobs/memory.ts';
+import { memoryJobs } from '../../../shared/src/jobs/memory/index.ts';
 import { complete } from '../../../shared/src/jobs/outcome.ts';
 import { worker } from '../../../shared/src/jobs/worker.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';

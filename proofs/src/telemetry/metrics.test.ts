@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { context, metrics, ROOT_CONTEXT, trace } from '@opentelemetry/api';
-import { sleep } from '../../../shared/src/clock.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { memoryClaims } from '../../../shared/src/dedup/memory.ts';
 import type { DedupOptions } from '../../../shared/src/dedup/settings.ts';
-import { aContext, aMessage } from '../../../shared/src/testing/deliveries.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { gate } from '../dedup/fixture.ts';
-import { PermanentError, storeUnavailable } from '../../../shared/src/errors.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { silent } from '../../../shared/src/log.ts';
+import { PermanentError, storeUnavailable } from '../../../shared/src/core/errors.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { memoryStreams } from '../../../shared/src/order/memory.ts';
-import { ack, deadLetter, type Outcome } from '../../../shared/src/outcome.ts';
+import { ack, deadLetter, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { deliver } from '../../../shared/src/receive/deliver.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import { registerSdk } from './sdk.ts';
@@ -140,7 +140,7 @@ test('conflicts, unrecognised records and a store that is down are counted, and 
       return store.claim(request);
     },
   }));
-  const { hashOf } = await import('../../../shared/src/hash.ts');
+  const { hashOf } = await import('../../../shared/src/core/hash.ts');
   const fingerprints = ['unrecognised', 'down'].map((text) => hashOf(Buffer.from(text)));
   await run(async () => ack(), 'a', 'one');
   await run(async () => ack(), 'a', 'two');

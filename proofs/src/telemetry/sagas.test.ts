@@ -4,23 +4,23 @@
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { contextFor } from '../../../shared/src/context.ts';
+import { contextFor } from '../../../shared/src/core/context.ts';
 import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts';
-import { inbox } from '../../../shared/src/dedup/inbox.ts';
-import type { InboxHandler } from '../../../shared/src/dedup/inbox-run.ts';
-import type { MemoryTransaction } from '../../../shared/src/dedup/inbox-memory.ts';
+import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
+import type { InboxHandler } from '../../../shared/src/dedup/inbox/run.ts';
+import type { MemoryTransaction } from '../../../shared/src/dedup/inbox/memory.ts';
 import { delay } from '../../../shared/src/delay/delay.ts';
 import { republish } from '../../../shared/src/delay/republish.ts';
-import { compose, type Handler } from '../../../shared/src/handler.ts';
-import { jsonLog, silent } from '../../../shared/src/log.ts';
-import type { OutgoingMessage } from '../../../shared/src/message.ts';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { jsonLog, silent } from '../../../shared/src/core/log.ts';
+import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 import { deliver } from '../../../shared/src/receive/deliver.ts';
 import { defineSaga } from '../../../shared/src/sagas/definition.ts';
 import { orchestrator } from '../../../shared/src/sagas/orchestrator.ts';
 import { done, participant, refused, undone } from '../../../shared/src/sagas/participant.ts';
 import { sweepSagas } from '../../../shared/src/sagas/sweep.ts';
 import { memoryTasks } from '../../../shared/src/tasks/memory.ts';
-import { memoryGround } from '../../../shared/src/testing/saga-ground.ts';
+import { memoryGround } from '../../../shared/src/fixtures/saga-ground.ts';
 import { registerSdk } from './sdk.ts';
 
 const TRACE = 'a'.repeat(32);

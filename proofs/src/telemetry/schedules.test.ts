@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { PermanentError } from '../../../shared/src/errors.ts';
+import { PermanentError } from '../../../shared/src/core/errors.ts';
 import { play, type PlayOptions, reasonOf } from '../schedules/play.ts';
 import { registerSdk } from './sdk.ts';
 

@@ -1,10 +1,10 @@
 /**
  * The mutants that the simulations catch, each put inside a stage of the test kit around a trivial handler.
  */
-import { sleep } from '../../../shared/src/clock.ts';
-import type { Handler } from '../../../shared/src/handler.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
-import { ack } from '../../../shared/src/outcome.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
 import { effect } from '../../../shared/src/testing/explore/effect.ts';
 import { levelOf } from '../../../shared/src/testing/explore/explore.ts';
 import type { Level } from '../../../shared/src/testing/explore/search.ts';

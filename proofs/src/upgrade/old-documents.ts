@@ -3,8 +3,8 @@
  * `compatibility/stored` upgrade documents that the release itself wrote.
  */
 import { type DocumentData, type Firestore, Timestamp } from '@google-cloud/firestore';
-import { hashOf } from '../../../shared/src/hash.ts';
-import { encodeMessage } from '../../../shared/src/stored-message.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
+import { encodeMessage } from '../../../shared/src/core/stored-message.ts';
 import { dumpDocuments } from '../compatibility/stored/documents.ts';
 
 export type OldDocument = readonly [path: string, fields: DocumentData];

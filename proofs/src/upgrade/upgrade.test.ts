@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import type { Firestore } from '@google-cloud/firestore';
-import { hashOf } from '../../../shared/src/hash.ts';
-import { firestoreStreams } from '../../../shared/src/order/firestore.ts';
+import { hashOf } from '../../../shared/src/core/hash.ts';
+import { firestoreStreams } from '../../../shared/src/order/firestore/index.ts';
 import { freshStream } from '../../../shared/src/order/stream-state.ts';
-import { firestoreOutbox } from '../../../shared/src/outbox/firestore.ts';
+import { firestoreOutbox } from '../../../shared/src/outbox/firestore/index.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
-import { firestoreLedger } from '../../../shared/src/schedules/firestore.ts';
+import { firestoreLedger } from '../../../shared/src/schedules/firestore/index.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
 import { upgrade } from '../../../shared/src/upgrade/upgrade.ts';
 import { dumpDocuments } from '../compatibility/stored/documents.ts';

@@ -1,7 +1,7 @@
 /**
  * Pauses that grow with each failure: one formula for everything that is tried again.
  */
-import { type Clock, sleep } from '../clock.ts';
+import { type Clock, sleep } from '../core/clock.ts';
 
 export type Growth = Readonly<{ minMs: number; maxMs: number }>;
 

@@ -2,7 +2,7 @@
  * Many callbacks on one signal, each added and removed in constant time. `addEventListener` searches all listeners for a
  * duplicate: with 1,000 deliveries that wait for the process to stop, that search took an eighth of their CPU time.
  */
-import type { Cancel } from '../clock.ts';
+import type { Cancel } from '../core/clock.ts';
 
 const callbacksOf = new WeakMap<AbortSignal, Set<() => void>>();
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
+import { sleep } from '../core/clock.ts';
 import { virtualClock } from '../testing/index.ts';
 import { forEachAtMost } from './pool.ts';
 

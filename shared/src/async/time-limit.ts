@@ -3,8 +3,8 @@
  *
  * A call that is abandoned goes on by itself and may still succeed later: every caller must be safe against that.
  */
-import { type Clock, sleep } from '../clock.ts';
-import { TransientError } from '../errors.ts';
+import { type Clock, sleep } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
 
 /** Settles as `call` does, or rejects with what `late` makes after `milliseconds`. */
 export function withTimeLimit<Value>(

@@ -1,7 +1,7 @@
 /**
  * The commands of `claims`: the table of `once` in Postgres. What they do and print stands here too, over ports.
  */
-import type { Environment } from '../environment.ts';
+import type { Environment } from '../environment/index.ts';
 import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { type Database, databaseOf } from './database-options.ts';
 import { CommandLineError, checkOperands, noCommand, type Printed } from './usage.ts';

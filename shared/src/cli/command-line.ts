@@ -2,9 +2,9 @@
  * The command line of `pubsub-guarantees`: what it asks for, or an error of one line. Pure.
  */
 import { parseArgs } from 'node:util';
-import { type Environment, firestoreNames, fullName, optional, project } from '../environment.ts';
-import type { Duration } from '../duration.ts';
-import { textOf } from '../errors.ts';
+import { type Environment, firestoreNames, fullName, optional, project } from '../environment/index.ts';
+import type { Duration } from '../core/duration.ts';
+import { textOf } from '../core/errors.ts';
 import type { CostQuestion } from './cost.ts';
 import { CLAIMS_HELP, CLAIMS_OPTIONS, type ClaimsLine, claimsLine } from './claims-command.ts';
 import { COST_HELP, costQuestion } from './cost-command.ts';

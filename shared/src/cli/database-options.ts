@@ -1,7 +1,7 @@
 /**
  * Where the tables of a command are: options, or the environment. Pure.
  */
-import { type Environment, optional } from '../environment.ts';
+import { type Environment, optional } from '../environment/index.ts';
 import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { parsePostgresUrl, POSTGRES_URL_FORMS } from '../postgres/url.ts';
 import { CommandLineError } from './usage.ts';

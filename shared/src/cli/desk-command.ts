@@ -4,7 +4,7 @@ import type { Action } from '../desk/core/action.ts';
 import { type Parameter, parseInput } from '../desk/core/parameters.ts';
 import { ACTIONS } from '../desk/perform.ts';
 import type { Call } from '../desk/core/view.ts';
-import { textOf } from '../errors.ts';
+import { textOf } from '../core/errors.ts';
 import { fitsShellWord, shellWord } from '../input/shell-word.ts';
 import { columns, CommandLineError, noCommand } from './usage.ts';
 

@@ -1,7 +1,7 @@
 /**
  * The command `erase`: whose record is meant. Pure.
  */
-import { hashOf } from '../hash.ts';
+import { hashOf } from '../core/hash.ts';
 import { CommandLineError, checkOperands } from './usage.ts';
 
 export const ERASE_HELP = `What de-duplication keeps of one message, a hash of its identity:

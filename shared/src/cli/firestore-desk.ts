@@ -3,10 +3,10 @@
  * decides what it may do, and the audit has the name that the caller's machine gives.
  */
 import { hostname, userInfo } from 'node:os';
-import { type Clock, systemClock } from '../clock.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
 import { type Description, parseDescription } from '../desk/core/description.ts';
-import { type Environment, optional } from '../environment.ts';
-import { ConfigError, textOf } from '../errors.ts';
+import { type Environment, optional } from '../environment/index.ts';
+import { ConfigError, textOf } from '../core/errors.ts';
 import {
   type Document,
   InputError,

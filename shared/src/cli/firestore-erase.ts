@@ -3,7 +3,7 @@
  * delete, is kept.
  */
 import { Firestore, Timestamp } from '@google-cloud/firestore';
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { dataOf } from '../firestore/values.ts';
 import type { EraseLine } from './command-line.ts';

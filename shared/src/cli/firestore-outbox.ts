@@ -2,7 +2,7 @@
  * The outbox that a command line names, over Google's client. Nothing here publishes. `close` ends what was opened.
  */
 import { Firestore } from '@google-cloud/firestore';
-import { firestoreOutbox } from '../outbox/firestore.ts';
+import { firestoreOutbox } from '../outbox/firestore/index.ts';
 import type { RelayStore } from '../outbox/outbox-store.ts';
 import type { OutboxLine } from './command-line.ts';
 

@@ -4,7 +4,7 @@
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { pubsubPublisher } from '../publish/pubsub.ts';
-import { firestoreSagas } from '../sagas/firestore.ts';
+import { firestoreSagas } from '../sagas/firestore/index.ts';
 import { type Sagas, sagas } from '../sagas/sagas.ts';
 import type { SagasLine } from './command-line.ts';
 

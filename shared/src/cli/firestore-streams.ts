@@ -4,7 +4,7 @@
 import { Firestore } from '@google-cloud/firestore';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import type { StreamOperations } from '../order/admin.ts';
-import { firestoreStreams } from '../order/firestore.ts';
+import { firestoreStreams } from '../order/firestore/index.ts';
 import { orderedDelivery } from '../order/in-order.ts';
 import type { StreamsLine } from './command-line.ts';
 
@@ -22,7 +22,7 @@ export async function openStreams(line: StreamsLine): Promise<OpenedStreams> {
   const [{ PubSub }, { pubsubPublisher }, { firestorePayloads }] = await Promise.all([
     import('@google-cloud/pubsub'),
     import('../publish/pubsub.ts'),
-    import('../payload/firestore.ts'),
+    import('../payload/firestore/index.ts'),
   ]);
   const payloads = firestorePayloads(firestore, { collection: line.payloadCollection });
   const client = new PubSub({ projectId: line.project });

@@ -1,7 +1,7 @@
 /**
  * The commands of `jobs`, and where their tables are. Pure.
  */
-import type { Environment } from '../environment.ts';
+import type { Environment } from '../environment/index.ts';
 import type { HealthOptions } from '../jobs/health.ts';
 import { isJobId } from '../jobs/job.ts';
 import type { JobListQuery, UnfinishedState } from '../jobs/job-views.ts';

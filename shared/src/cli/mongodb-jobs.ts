@@ -2,9 +2,9 @@
  * The jobs that a command line names by a URL of MongoDB. The first call loads the driver.
  */
 import type { Db } from 'mongodb';
-import { ConfigError } from '../errors.ts';
-import { migrateMongodbJobs } from '../jobs/mongodb.ts';
-import { connect, operatedJobs } from '../jobs/mongodb-operated.ts';
+import { ConfigError } from '../core/errors.ts';
+import { migrateMongodbJobs } from '../jobs/mongodb/index.ts';
+import { connect, operatedJobs } from '../jobs/mongodb/operated.ts';
 import type { JobsLine } from './jobs-command.ts';
 import type { JobsPorts } from './run-jobs.ts';
 

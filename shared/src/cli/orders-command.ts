@@ -2,7 +2,7 @@
  * `orders`, the deprecated name of `streams`. It differs in two ways: the states `blocked` and `due` are called `halted`
  * and `ready`, and a stream is named by its key only, so its source has to be looked up.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import type { StreamOperations, StreamStatus, StreamView } from '../order/admin.ts';
 import { CommandLineError, shown } from './usage.ts';
 

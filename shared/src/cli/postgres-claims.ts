@@ -1,7 +1,7 @@
 /**
  * The claims that a command line names. `close` ends what was opened.
  */
-import { migrateClaims, postgresClaims } from '../dedup/postgres.ts';
+import { migrateClaims, postgresClaims } from '../dedup/postgres/index.ts';
 import type { ClaimsLine, ClaimsPorts } from './claims-command.ts';
 import { openDatabase } from './postgres-jobs.ts';
 

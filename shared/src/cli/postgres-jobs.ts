@@ -2,14 +2,14 @@
  * The jobs that a command line names, over `pg`, which is loaded here and nowhere else. `close` ends what was opened.
  */
 import type pg from 'pg';
-import { migrateInbox } from '../dedup/postgres-inbox.ts';
-import { ConfigError } from '../errors.ts';
+import { migrateInbox } from '../dedup/postgres-inbox/index.ts';
+import { ConfigError } from '../core/errors.ts';
 import { jobs } from '../jobs/jobs.ts';
-import { migrate, type PostgresPool, postgresJobs } from '../jobs/postgres.ts';
-import { postgresJobViews } from '../jobs/postgres-views.ts';
-import { migrateOutbox } from '../outbox/postgres.ts';
+import { migrate, type PostgresPool, postgresJobs } from '../jobs/postgres/index.ts';
+import { postgresJobViews } from '../jobs/postgres/views.ts';
+import { migrateOutbox } from '../outbox/postgres/index.ts';
 import type { ListeningClient } from '../postgres/listen.ts';
-import { migrateSagas } from '../sagas/postgres.ts';
+import { migrateSagas } from '../sagas/postgres/index.ts';
 import type { AlsoMigrated, JobsLine } from './jobs-command.ts';
 import type { JobsPorts } from './run-jobs.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type DeskWorld, deskWorld, EDITOR } from '../testing/desk-world.ts';
+import { type DeskWorld, deskWorld, EDITOR } from '../fixtures/desk-world.ts';
 import { commandOf, readDeskLine } from './desk-command.ts';
 import { runDesk } from './run-desk.ts';
 

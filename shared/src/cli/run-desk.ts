@@ -1,5 +1,5 @@
 /** Runs a command of the desk and draws its view for a terminal. No text reaches the terminal with its control characters. */
-import { sleep } from '../clock.ts';
+import { sleep } from '../core/clock.ts';
 import type { Actor } from '../desk/core/action.ts';
 import type { Desk } from '../desk/core/desk.ts';
 import { perform, type Performed } from '../desk/perform.ts';

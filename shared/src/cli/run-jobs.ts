@@ -1,7 +1,7 @@
 /**
  * What each command of `jobs` does but `work`, and what it prints. Nothing is printed before the store has answered.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import type { Health } from '../jobs/health.ts';
 import { displayablePayload, type JobDetails, type JobView, type JobViews } from '../jobs/job-views.ts';
 import type { DeadJob } from '../jobs/job-store.ts';

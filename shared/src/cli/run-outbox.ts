@@ -1,7 +1,7 @@
 /**
  * What each command of `outbox` does, and what it prints. Nothing is printed before the store has answered.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
 import type { RelayStore, OutboxFailures } from '../outbox/outbox-store.ts';
 import type { StreamRef } from '../outbox/rows.ts';

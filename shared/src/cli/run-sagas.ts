@@ -1,7 +1,7 @@
 /**
  * What each command of `sagas` does, and what it prints. Nothing is printed before the store has answered.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import type { CallAnswer, Sagas } from '../sagas/sagas.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
 import type { SagasCommand } from './sagas-command.ts';

@@ -1,7 +1,7 @@
 /**
  * What each command of `streams` does, and what it prints. Nothing is printed before the store has answered.
  */
-import { codeOf, PermanentError, textOf } from '../errors.ts';
+import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { StreamDetails, StreamOperations, StreamView } from '../order/admin.ts';
 import { findSource, oldState } from './orders-command.ts';
 import type { StreamsCommand } from './streams-command.ts';

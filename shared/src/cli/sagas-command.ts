@@ -1,8 +1,8 @@
 /**
  * The commands of `sagas`. Pure.
  */
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { textOf } from '../errors.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { textOf } from '../core/errors.ts';
 import { decodeJson } from '../input/json.ts';
 import type { SagaState } from '../sagas/instance.ts';
 import type { SettledOutcome } from '../sagas/operations.ts';

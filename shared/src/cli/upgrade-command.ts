@@ -1,7 +1,7 @@
 /** Parses the command line of `pubsub-guarantees upgrade`. Pure. */
 import { parseArgs } from 'node:util';
-import { type Environment, firestoreNames, fullName, project } from '../environment.ts';
-import { textOf } from '../errors.ts';
+import { type Environment, firestoreNames, fullName, project } from '../environment/index.ts';
+import { textOf } from '../core/errors.ts';
 import type { UpgradeOptions } from '../upgrade/upgrade.ts';
 import { CommandLineError } from './usage.ts';
 

@@ -1,7 +1,7 @@
 /**
  * What is wrong with a command line, and the pieces that its commands have in common. Pure.
  */
-import { escapeControls } from '../shown-value.ts';
+import { escapeControls } from '../core/shown-value.ts';
 
 /** One line, and exit code 2. */
 export class CommandLineError extends Error {

@@ -4,10 +4,10 @@
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { refusedAs, textOf } from '../errors.ts';
+import { refusedAs, textOf } from '../core/errors.ts';
 import type { JobOutboxOf, JobStore } from '../jobs/job-store.ts';
-import { mongodbJobs } from '../jobs/mongodb.ts';
-import { postgresJobs } from '../jobs/postgres.ts';
+import { mongodbJobs } from '../jobs/mongodb/index.ts';
+import { postgresJobs } from '../jobs/postgres/index.ts';
 import { worker } from '../jobs/worker.ts';
 import type { RoleOptions, WorkerOptions } from '../jobs/worker-options.ts';
 import { isMongodb } from './database-options.ts';

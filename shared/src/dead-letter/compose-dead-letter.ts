@@ -5,9 +5,9 @@
  * Where there is no room, whose it was goes first, then the error text, then what else the toolkit would add, the reason
  * last. The original is never cut.
  */
-import { ATTRIBUTE, without } from '../attributes.ts';
-import { codeOf, textOf } from '../errors.ts';
-import { type Attributes, byteLength, LIMITS } from '../message.ts';
+import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
 import { publishable } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';

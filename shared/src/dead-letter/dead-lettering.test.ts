@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { PermanentError, type TransientError } from '../errors.ts';
-import { compose, type Context, type Handler } from '../handler.ts';
-import { silent } from '../log.ts';
-import { type Attributes, checkOutgoing, type Message, type OutgoingMessage } from '../message.ts';
-import { ack, type Outcome, retry } from '../outcome.ts';
-import { decodeMessage } from '../stored-message.ts';
+import { PermanentError, type TransientError } from '../core/errors.ts';
+import { compose, type Context, type Handler } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import { type Attributes, checkOutgoing, type Message, type OutgoingMessage } from '../core/message.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
+import { decodeMessage } from '../core/stored-message.ts';
 import { type MemoryPublisher, memoryPublisher } from '../testing/index.ts';
 import { cutText } from './cut-text.ts';
 import { deadLettering } from './dead-lettering.ts';

@@ -5,19 +5,19 @@
  *
  * Reads the whole wire contract before anything else runs, so that no stage inside it ever sees an invalid option.
  */
-import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { codeOf, PermanentError, textOf, TransientError } from '../errors.ts';
-import type { Context, Middleware } from '../handler.ts';
-import { checkOutgoing, LIMITS, type Message } from '../message.ts';
-import { deadLetter, type Outcome, retry } from '../outcome.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.ts';
+import type { Context, Middleware } from '../core/handler.ts';
+import { checkOutgoing, LIMITS, type Message } from '../core/message.ts';
+import { deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import type { Annotated } from '../publish/annotate.ts';
 import { dedupIdOf } from '../publish/identity.ts';
 import { originOf } from '../publish/origin.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import { encodeMessage } from '../stored-message.ts';
+import { encodeMessage } from '../core/stored-message.ts';
 import { observePublish } from '../telemetry/stages.ts';
 import { composeDeadLetter } from './compose-dead-letter.ts';
-import { checkOptions, publisher as aPublisher, text, whole } from '../options.ts';
+import { checkOptions, publisher as aPublisher, text, whole } from '../core/options.ts';
 
 export type DeadLetteringOptions = Readonly<{
   /**

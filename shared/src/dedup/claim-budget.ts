@@ -3,8 +3,8 @@
  * the rules of the claim protocol expect that.
  */
 import { type Budget, budget } from '../async/time-limit.ts';
-import type { Clock } from '../clock.ts';
-import { storeUnavailable } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { storeUnavailable } from '../core/errors.ts';
 
 /** Used up: TransientError `STORE_UNAVAILABLE`, naming `what`. */
 export const claimBudget = (clock: Clock, milliseconds: number, what: string): Budget =>

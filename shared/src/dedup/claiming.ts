@@ -2,11 +2,11 @@
  * From a delivery to what its claim allows: takes the claim or waits for it, and continues with the steps of one way of
  * working. A delivery is never acknowledged here before the work on its key is recorded as done.
  */
-import { type Clock, type Moment, momentOf } from '../clock.ts';
-import { inProgressElsewhere, PermanentError, TransientError } from '../errors.ts';
-import type { Context, Handler } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { ack, deadLetter, type Outcome, retry } from '../outcome.ts';
+import { type Clock, type Moment, momentOf } from '../core/clock.ts';
+import { inProgressElsewhere, PermanentError, TransientError } from '../core/errors.ts';
+import type { Context, Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { ATTR, count, record } from '../telemetry/instruments.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';

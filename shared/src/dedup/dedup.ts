@@ -6,16 +6,16 @@
  * the lease, never the message. A duplicate of a completed message is acknowledged without running; one of a message in
  * progress waits, and is never acknowledged before the work is done.
  */
-import { systemClock } from '../clock.ts';
-import { type Middleware, withLeastTime } from '../handler.ts';
-import { ack } from '../outcome.ts';
+import { systemClock } from '../core/clock.ts';
+import { type Middleware, withLeastTime } from '../core/handler.ts';
+import { ack } from '../core/outcome.ts';
 import { measureClaims } from './measured-claims.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import type { ClaimStore } from './claim-store.ts';
 import { claiming } from './claiming.ts';
 import { runClaimed } from './run-claimed.ts';
 import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from './settings.ts';
-import { callable, checkOptions } from '../options.ts';
+import { callable, checkOptions } from '../core/options.ts';
 
 /**
  * Place it outside what publishes (`publishing`, an inner `deadLettering`), inside an outer `deadLettering`.

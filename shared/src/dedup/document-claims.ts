@@ -5,8 +5,8 @@
  * every refusal the record is read once, and if its owner is this one the record is adopted. A request that arrives
  * late fails its precondition, or makes a claim that no delivery works on, which lapses after one lease.
  */
-import type { Clock } from '../clock.ts';
-import { storeUnavailable } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { storeUnavailable } from '../core/errors.ts';
 import type { Budget } from '../async/time-limit.ts';
 import { claimBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim, RenewalAnswer } from './claim-store.ts';

@@ -2,10 +2,10 @@
  * What makes two deliveries the same message: the publisher's `dedupId` where there is one, else the message ID, which
  * is unique within its topic only and is therefore never looked at without its consumer and source.
  */
-import { parseDeliveryOptions } from '../attributes.ts';
-import type { Context } from '../handler.ts';
-import { hashOf, identifierHash } from '../hash.ts';
-import type { Message } from '../message.ts';
+import { parseDeliveryOptions } from '../core/attributes.ts';
+import type { Context } from '../core/handler.ts';
+import { hashOf, identifierHash } from '../core/hash.ts';
+import type { Message } from '../core/message.ts';
 
 export type Identity = Readonly<{
   /** A hash over (consumer, source, kind, value). */

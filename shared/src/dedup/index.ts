@@ -1,9 +1,9 @@
 /** `pubsub-guarantees/dedup`: once. Stores have entry points of their own: `/dedup/firestore`, `/dedup/redis`, `/dedup/postgres`. */
 export type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim, RenewalAnswer } from './claim-store.ts';
 export { dedup } from './dedup.ts';
-export { inbox, type InboxOptions } from './inbox.ts';
-export type { InboxContext, InboxHandler } from './inbox-run.ts';
-export type { Completion, InboxStore } from './inbox-store.ts';
+export { inbox, type InboxOptions } from './inbox/inbox.ts';
+export type { InboxContext, InboxHandler } from './inbox/run.ts';
+export type { Completion, InboxStore } from './inbox/store.ts';
 export type { DedupOptions } from './settings.ts';
 export {
   checkWindows,

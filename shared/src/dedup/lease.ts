@@ -6,11 +6,11 @@
  * machine is suspended. A renewal that hangs confirms nothing: the lease is lost when the belief ends.
  * One write is in flight at a time, and renewals stop before a claim is completed or released.
  */
-import { type Clock, elapsedMs, type Moment, momentOf } from '../clock.ts';
-import { leaseLost, textOf, TransientError } from '../errors.ts';
-import type { Log } from '../log.ts';
+import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
+import { leaseLost, textOf, TransientError } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import type { ClaimStore, HeldClaim } from './claim-store.ts';
-import { deadlineSignal } from './deadline-signal.ts';
+import { deadlineSignal } from '../async/deadline-signal.ts';
 
 export type Lease = Readonly<{
   /** Aborted when the lease is lost, when the delivery's time is over, or when the delivery is aborted. Made when asked for. */

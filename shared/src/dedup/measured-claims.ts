@@ -1,7 +1,7 @@
 /**
  * A claim store that measures its calls: how long each took, what it answered, and how often it was not reachable.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../core/clock.ts';
 import type { ClaimStore } from './claim-store.ts';
 import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';

@@ -2,7 +2,7 @@
  * Claims in this process's memory, by the same protocol as Firestore's: for tests, and for a single process that
  * accepts to forget everything when it ends.
  */
-import { type Clock, systemClock } from '../clock.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
 import type { ClaimStore } from './claim-store.ts';
 import {
   type ClaimDocuments,
@@ -11,7 +11,7 @@ import {
   documentClaims,
   type Written,
 } from './document-claims.ts';
-import { checkOptions, clock as aClock } from '../options.ts';
+import { checkOptions, clock as aClock } from '../core/options.ts';
 
 /** A memory answers at once; the bound is there because the protocol has one. */
 const TIMEOUT_MS = 5_000;

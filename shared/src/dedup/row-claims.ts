@@ -7,8 +7,8 @@
  * which lapses after one lease.
  */
 import type { Budget } from '../async/time-limit.ts';
-import type { Clock } from '../clock.ts';
-import { storeUnavailable, TransientError } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { claimBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from './claim-store.ts';
 

@@ -4,11 +4,11 @@
  * The claim is completed only after the handler has acknowledged, and released at once when it has not. A completion of
  * unknown outcome is neither: it may still arrive, and until then the claim lapses by itself.
  */
-import { type Clock, elapsedMs, type Moment, sleep } from '../clock.ts';
-import { ConfigError, leaseLost, textOf } from '../errors.ts';
-import type { Context, Handler } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { type Outcome, outcomeOf, retry } from '../outcome.ts';
+import { type Clock, elapsedMs, type Moment, sleep } from '../core/clock.ts';
+import { ConfigError, leaseLost, textOf } from '../core/errors.ts';
+import type { Context, Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { type Outcome, outcomeOf, retry } from '../core/outcome.ts';
 import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';
 import { outcomeAttributes } from '../telemetry/spans.ts';
 import type { ClaimAnswer, ClaimStore, HeldClaim } from './claim-store.ts';

@@ -1,10 +1,10 @@
 /**
  * Options of de-duplication, checked when the middleware is made: a window that cannot work does not start.
  */
-import type { Clock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused } from '../errors.ts';
-import type { LeastTime } from '../handler.ts';
+import type { Clock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import type { LeastTime } from '../core/handler.ts';
 import {
   callable,
   checkBelow,
@@ -15,7 +15,7 @@ import {
   oneOf,
   port,
   type Shape,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type DedupOptions = Readonly<{
   /** Default: the machine's. */

@@ -7,7 +7,7 @@
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { inTime } from '../async/time-limit.ts';
-import { type Clock, type Moment, momentOf, sleep } from '../clock.ts';
+import { type Clock, type Moment, momentOf, sleep } from '../core/clock.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
 
 export type Waited = Readonly<{

@@ -3,9 +3,9 @@
  * and each looks right by itself. Pure: the caller passes the values that it knows, and what is not known is not judged.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { type DedupOptions, dedupWindows, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
-import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../options.ts';
+import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../core/options.ts';
 
 /** The time limits of one consumer, which `checkWindows` compares. */
 export type Windows = Readonly<{

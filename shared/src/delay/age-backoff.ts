@@ -1,5 +1,5 @@
 /** Exponential backoff without a counter: a rescheduled message carries the time of its first publish. */
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 import { originMsOf } from '../publish/origin.ts';
 
 const MIN_PAUSE_MS = 30_000;

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError } from '../errors.ts';
-import { compose, type Context, type Handler } from '../handler.ts';
-import { silent } from '../log.ts';
-import type { Message } from '../message.ts';
-import { ack, type Outcome } from '../outcome.ts';
+import { PermanentError } from '../core/errors.ts';
+import { compose, type Context, type Handler } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import { ack, type Outcome } from '../core/outcome.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { delay } from './delay.ts';
 import { MAX_TASK_BYTES } from '../tasks/task-options.ts';
 import { type MemoryTasks, memoryTasks } from '../tasks/memory.ts';
 import { decodeDelayed } from '../tasks/task-body.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const TOPIC = 'projects/p/topics/out';
 const SOURCE = 'projects/p/subscriptions/in';

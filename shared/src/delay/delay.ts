@@ -11,12 +11,12 @@
  * time under the same `dedupId`; where the message has an entry in the schedule ledger it does not
  * (ledger-scheduler.ts).
  */
-import { parseDeliveryOptions, refuseSchedule, type DeliveryOptions } from '../attributes.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { refused } from '../errors.ts';
-import type { Context, Handler, Middleware } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { ack } from '../outcome.ts';
+import { parseDeliveryOptions, refuseSchedule, type DeliveryOptions } from '../core/attributes.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { refused } from '../core/errors.ts';
+import type { Context, Handler, Middleware } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { ack } from '../core/outcome.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf } from '../publish/identity.ts';
@@ -36,7 +36,7 @@ import {
   payloads as somePayloads,
   required,
   taskQueue as aQueue,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type DelayOptions = Readonly<{
   /** Default: the machine's. */

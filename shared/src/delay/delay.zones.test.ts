@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
-import { compose, type Context } from '../handler.ts';
-import { silent } from '../log.ts';
-import { ack, type Outcome } from '../outcome.ts';
-import type { Duration } from '../duration.ts';
-import { PermanentError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { compose, type Context } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import { ack, type Outcome } from '../core/outcome.ts';
+import type { Duration } from '../core/duration.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { delay } from './delay.ts';

@@ -6,9 +6,9 @@
  * one, publishes again, under the same `dedupId`.
  */
 import { randomUUID } from 'node:crypto';
-import { type Clock, elapsedMs, momentOf } from '../clock.ts';
-import { leaseLost, refused, TransientError } from '../errors.ts';
-import type { Log } from '../log.ts';
+import { type Clock, elapsedMs, momentOf } from '../core/clock.ts';
+import { leaseLost, refused, TransientError } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { fire, markDeadLettered, markDelivered } from '../schedules/decide.ts';
 import { isPending, PUBLISH_MS } from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';

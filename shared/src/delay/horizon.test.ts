@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose, type Context } from '../handler.ts';
-import { silent } from '../log.ts';
+import { compose, type Context } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import { ack } from '../outcome.ts';
+import { ack } from '../core/outcome.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { delay } from './delay.ts';
 import { memoryTasks } from '../tasks/memory.ts';

@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
-import { PermanentError, storeUnavailable } from '../errors.ts';
-import { compose, type Context } from '../handler.ts';
-import { silent } from '../log.ts';
-import type { Message } from '../message.ts';
-import { ack } from '../outcome.ts';
-import { bytesOf } from '../payload/contract.ts';
+import { PermanentError, storeUnavailable } from '../core/errors.ts';
+import { compose, type Context } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import { ack } from '../core/outcome.ts';
+import { bytesOf } from '../contracts/payload/store.ts';
 import { memoryPayloads } from '../payload/memory.ts';
 import { GRACE_MS, type PayloadStore } from '../payload/payload-store.ts';
 import type { Ledger } from '../schedules/ledger.ts';

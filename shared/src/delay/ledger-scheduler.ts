@@ -10,14 +10,14 @@
  * message is delivered, and wherever a delivery dies, there is one copy, which the next delivery finds.
  */
 import { randomUUID } from 'node:crypto';
-import { ATTRIBUTE, type DeliveryOptions, without } from '../attributes.ts';
-import type { Clock } from '../clock.ts';
-import { PermanentError, TransientError } from '../errors.ts';
-import type { Context } from '../handler.ts';
-import { hashOf } from '../hash.ts';
-import type { LogFields } from '../log.ts';
-import type { Message } from '../message.ts';
-import { ack, type Outcome } from '../outcome.ts';
+import { ATTRIBUTE, type DeliveryOptions, without } from '../core/attributes.ts';
+import type { Clock } from '../core/clock.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
+import { hashOf } from '../core/hash.ts';
+import type { LogFields } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import { ack, type Outcome } from '../core/outcome.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf } from '../publish/identity.ts';
 import { originMsOf } from '../publish/origin.ts';

@@ -5,8 +5,8 @@
  * A crash before the mark costs a repeat with the same `dedupId`; a mark that fails costs storage until the payload
  * expires, and never a second publish.
  */
-import { codeOf, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { load as loadPayload } from '../tasks/claim-check.ts';
 import type { Delayed } from '../tasks/task-body.ts';

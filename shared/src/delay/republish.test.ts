@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError, TransientError } from '../errors.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
-import type { OutgoingMessage } from '../message.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { republish, type RepublishOptions } from './republish.ts';
 import { type Delayed, decodeDelayed, encodeDelayed, taskFor } from '../tasks/task-body.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const TOPIC = 'projects/p/topics/out';
 const START = Date.UTC(2030, 0, 1);

@@ -7,16 +7,16 @@
  * a message that fails goes to the dead letters before the last of them, and one whose topic, project or store fails
  * gets another task.
  */
-import { contextFor } from '../context.ts';
-import { sleep, type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { parseDeliveryOptions } from '../attributes.ts';
-import { codeOf, faultOf, refused, textOf, TransientError } from '../errors.ts';
-import { compose, type Context, type Middleware } from '../handler.ts';
-import { hashOf } from '../hash.ts';
-import { consoleLog, type Log } from '../log.ts';
-import { checkOutgoing, LIMITS, type Message } from '../message.ts';
-import { ack, deadLetter, type Outcome, outcomeOf, retry } from '../outcome.ts';
+import { contextFor } from '../core/context.ts';
+import { sleep, type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { parseDeliveryOptions } from '../core/attributes.ts';
+import { codeOf, faultOf, refused, textOf, TransientError } from '../core/errors.ts';
+import { compose, type Context, type Middleware } from '../core/handler.ts';
+import { hashOf } from '../core/hash.ts';
+import { consoleLog, type Log } from '../core/log.ts';
+import { checkOutgoing, LIMITS, type Message } from '../core/message.ts';
+import { ack, deadLetter, type Outcome, outcomeOf, retry } from '../core/outcome.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { publishable } from '../publish/identity.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -46,7 +46,7 @@ import {
   signal,
   taskQueue as aQueue,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 
 /** What `republish` publishes with, makes further tasks in, and gives its dead letters to. */
 export type RepublishPorts = Readonly<{

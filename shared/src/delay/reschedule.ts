@@ -2,9 +2,9 @@
  * A message on its way back to its own topic: its name, and how often it was rescheduled, travel in attributes of the
  * toolkit, because it comes back with another ID and another publish time.
  */
-import { ATTRIBUTE, without } from '../attributes.ts';
-import type { Context } from '../handler.ts';
-import { checkOutgoing, type Message } from '../message.ts';
+import { ATTRIBUTE, without } from '../core/attributes.ts';
+import type { Context } from '../core/handler.ts';
+import { checkOutgoing, type Message } from '../core/message.ts';
 import { annotate, outgoing } from '../publish/annotate.ts';
 import { dedupIdOf, publishable } from '../publish/identity.ts';
 import { originOf } from '../publish/origin.ts';

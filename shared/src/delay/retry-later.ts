@@ -8,9 +8,9 @@
  * meets the task that is there, and where it succeeds the message still comes back once more, under the same `dedupId`.
  * When the queue cannot take it, the message is delivered again as after any other retry.
  */
-import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../attributes.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
+import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../core/attributes.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
 import {
   codeOf,
   ConfigError,
@@ -19,11 +19,11 @@ import {
   refused,
   textOf,
   TransientError,
-} from '../errors.ts';
-import type { Context, Handler, Middleware } from '../handler.ts';
-import { hashOf } from '../hash.ts';
-import type { Message } from '../message.ts';
-import { ack, deadLetter, type Outcome, retry } from '../outcome.ts';
+} from '../core/errors.ts';
+import type { Context, Handler, Middleware } from '../core/handler.ts';
+import { hashOf } from '../core/hash.ts';
+import type { Message } from '../core/message.ts';
+import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf, withDedupId } from '../publish/identity.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
@@ -45,7 +45,7 @@ import {
   required,
   taskQueue as aQueue,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type RetryLaterOptions = Readonly<{
   /** Default: the machine's. */

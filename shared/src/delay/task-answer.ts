@@ -2,9 +2,9 @@
  * What the republisher answers to the queue, and what it logs. Only a confirmed publish, next task or dead letter is a
  * success; for everything else the queue sends the task again.
  */
-import { codeOf, faultOf, stackOf, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
-import type { Outcome } from '../outcome.ts';
+import { codeOf, faultOf, stackOf, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
+import type { Outcome } from '../core/outcome.ts';
 
 /**
  * - 204: published, or scheduled again.

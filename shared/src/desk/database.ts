@@ -1,7 +1,7 @@
 /** The database of `DATABASE_URL`, where programs keep jobs and sagas. The first call loads its client and connects. */
 import { loadOnce } from '../async/load-once.ts';
-import { type Environment, optional } from '../environment.ts';
-import { ConfigError, refusedAs } from '../errors.ts';
+import { type Environment, optional } from '../environment/index.ts';
+import { ConfigError, refusedAs } from '../core/errors.ts';
 import type { Desk, Stores } from './core/desk.ts';
 
 const CLIENTS = {

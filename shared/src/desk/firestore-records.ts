@@ -5,8 +5,8 @@
  * `expiresAt` wants a TTL policy. A document's update time is its version.
  */
 import type { DocumentSnapshot, Firestore } from '@google-cloud/firestore';
-import type { Clock } from '../clock.ts';
-import { TransientError } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';

@@ -1,17 +1,17 @@
 /** `pubsub-guarantees/desk/firestore`: the ports of the desk over Google's clients. No client connects before its first call. */
 import { Firestore } from '@google-cloud/firestore';
 import { inTime, unlessAborted } from '../async/time-limit.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { emulators, type Environment, firestoreNames, optional } from '../environment.ts';
-import { GRPC_KEEPALIVE } from '../grpc-keepalive.ts';
-import { consoleLog, type Log } from '../log.ts';
-import * as is from '../options.ts';
-import { firestoreCounterStart, firestoreStreams } from '../order/firestore.ts';
-import { firestoreOutbox } from '../outbox/firestore.ts';
-import { firestorePayloads } from '../payload/firestore.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { emulators, type Environment, firestoreNames, optional } from '../environment/index.ts';
+import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
+import { consoleLog, type Log } from '../core/log.ts';
+import * as is from '../core/options.ts';
+import { firestoreCounterStart, firestoreStreams } from '../order/firestore/index.ts';
+import { firestoreOutbox } from '../outbox/firestore/index.ts';
+import { firestorePayloads } from '../payload/firestore/index.ts';
 import { pubsubClient, pubsubPublisher } from '../publish/pubsub.ts';
-import { firestoreSagas } from '../sagas/firestore.ts';
-import { firestoreLedger } from '../schedules/firestore.ts';
+import { firestoreSagas } from '../sagas/firestore/index.ts';
+import { firestoreLedger } from '../schedules/firestore/index.ts';
 import { firestoreCounters } from '../sequence/firestore.ts';
 import type { DescribedFunction, Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';

@@ -1,6 +1,6 @@
 /** Every action of the desk, and the one function through which a page, the HTTP API and a command reach one. */
-import { PermanentError } from '../errors.ts';
-import * as is from '../options.ts';
+import { PermanentError } from '../core/errors.ts';
+import * as is from '../core/options.ts';
 import { type Action, type Actor, type Download, hasRole, ROLES, seesData } from './core/action.ts';
 import { audit, audited } from './core/audit.ts';
 import { DEAD_LETTER_LISTS } from './dead-letters/lists.ts';

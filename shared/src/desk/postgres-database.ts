@@ -1,9 +1,9 @@
 /** Jobs and sagas in Postgres. The client `pg` is an optional peer, so the first action that needs it loads this file. */
 import pg from 'pg';
 import { jobs } from '../jobs/jobs.ts';
-import { postgresJobs } from '../jobs/postgres.ts';
-import { postgresJobViews } from '../jobs/postgres-views.ts';
-import { postgresSagas } from '../sagas/postgres.ts';
+import { postgresJobs } from '../jobs/postgres/index.ts';
+import { postgresJobViews } from '../jobs/postgres/views.ts';
+import { postgresSagas } from '../sagas/postgres/index.ts';
 
 /** By default `pg` waits without end for a host that does not answer, and `close` with it. */
 const CONNECT_MS = 30_000;

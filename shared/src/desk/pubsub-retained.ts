@@ -3,9 +3,9 @@
  * touched. The reader deletes its subscription at the end; after a crash Pub/Sub does so a day later.
  */
 import type { PubSub, v1 } from '@google-cloud/pubsub';
-import { type Clock, sleep } from '../clock.ts';
-import { PermanentError, textOf, TransientError } from '../errors.ts';
-import type { Message } from '../message.ts';
+import { type Clock, sleep } from '../core/clock.ts';
+import { PermanentError, textOf, TransientError } from '../core/errors.ts';
+import type { Message } from '../core/message.ts';
 import { type Desk, notPossible } from './core/desk.ts';
 
 /** The shortest expiry, which may not be below the retention: https://cloud.google.com/pubsub/docs/subscription-properties */

@@ -4,10 +4,10 @@
  * A call that is abandoned may still be applied later; the error says that nothing is known, not that nothing happened.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { ConfigError, PermanentError, storeUnavailable, TransientError } from '../errors.ts';
-import { clock as aClock, type Shape, durationFrom, whole } from '../options.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { ConfigError, PermanentError, storeUnavailable, TransientError } from '../core/errors.ts';
+import { clock as aClock, type Shape, durationFrom, whole } from '../core/options.ts';
 import { unavailable } from './errors.ts';
 
 export type CallOptions = Readonly<{

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
-import { firestoreClaims, firestoreInbox } from '../dedup/firestore.ts';
-import { ConfigError } from '../errors.ts';
-import { firestoreCounters, firestoreCounterStart, firestoreStreams } from '../order/firestore.ts';
-import { firestoreOutbox } from '../outbox/firestore.ts';
-import { firestorePayloads } from '../payload/firestore.ts';
-import { firestoreSagas, firestoreStepRecords, firestoreTraces } from '../sagas/firestore.ts';
-import { firestoreLedger } from '../schedules/firestore.ts';
+import { firestoreClaims, firestoreInbox } from '../dedup/firestore/index.ts';
+import { ConfigError } from '../core/errors.ts';
+import { firestoreCounters, firestoreCounterStart, firestoreStreams } from '../order/firestore/index.ts';
+import { firestoreOutbox } from '../outbox/firestore/index.ts';
+import { firestorePayloads } from '../payload/firestore/index.ts';
+import { firestoreSagas, firestoreStepRecords, firestoreTraces } from '../sagas/firestore/index.ts';
+import { firestoreLedger } from '../schedules/firestore/index.ts';
 
 const PACKAGE = '@google-cloud/firestore';
 

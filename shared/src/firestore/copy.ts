@@ -3,8 +3,8 @@
  * timestamps of one copy are no such things to the other, so each write would fail, as if the store were down for ever.
  */
 import { Firestore } from '@google-cloud/firestore';
-import { refusedAs } from '../errors.ts';
-import { guardedFirestore } from '../google-client.ts';
+import { refusedAs } from '../core/errors.ts';
+import { guardedFirestore } from '../google/client.ts';
 
 /** The client itself, which from here on survives missing credentials. Throws ConfigError unless it is of the library's own copy. */
 export function sameFirestore(client: Firestore): Firestore {

@@ -7,7 +7,7 @@
  * `DocumentEventData { Document value = 1; … }`, `Document { string name = 1; … }`. The fields of the document are
  * skipped: an event may be delivered days after its commit, and what it says of them is not what they are.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 
 /** The HTTP request in which Eventarc reports a change of a Firestore document. */
 export type DocumentEvent = Readonly<{

@@ -5,8 +5,8 @@
  * Nothing here is the message's fault, so nothing is permanent: a missing permission would otherwise send every
  * message to the dead letters.
  */
-import { storeUnavailable, textOf, TransientError } from '../errors.ts';
-import { verdictOf } from '../faults.ts';
+import { storeUnavailable, textOf, TransientError } from '../core/errors.ts';
+import { verdictOf } from '../core/faults.ts';
 
 const CODE = {
   invalidArgument: 3,

@@ -12,9 +12,9 @@ import {
   FieldPath,
   Timestamp,
 } from '@google-cloud/firestore';
-import type { ConfigError } from '../errors.ts';
-import { hashOf } from '../hash.ts';
-import { cacheCheck, type MigrationCheck, notMigrated } from '../unmigrated.ts';
+import type { ConfigError } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
+import { cacheCheck, type MigrationCheck, notMigrated } from '../core/unmigrated.ts';
 import type { Calls } from './calls.ts';
 import { inRange } from './pages.ts';
 import { selectFields } from './select.ts';

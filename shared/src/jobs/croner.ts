@@ -7,7 +7,7 @@
  * due time in the gap and those of both repeated hours.
  */
 import { Cron } from 'croner';
-import { refused } from '../errors.ts';
+import { refused } from '../core/errors.ts';
 import { findCronProblem, normalizeCron } from './cron-fields.ts';
 
 /** Milliseconds since the epoch, whole seconds. */

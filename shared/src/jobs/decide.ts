@@ -5,7 +5,7 @@
  * Each function answers `undefined` where the rule says that nothing changes.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
-import { hashOf } from '../hash.ts';
+import { hashOf } from '../core/hash.ts';
 import type { ClaimQuery, Ending, HeldJob } from './job-store.ts';
 import {
   type CheckedJob,

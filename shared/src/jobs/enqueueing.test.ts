@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storeUnavailable } from '../errors.ts';
-import { silent } from '../log.ts';
-import type { Message } from '../message.ts';
-import type { Outcome } from '../outcome.ts';
+import { storeUnavailable } from '../core/errors.ts';
+import { silent } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import type { Outcome } from '../core/outcome.ts';
 import { deliver } from '../receive/deliver.ts';
 import { virtualClock } from '../testing/index.ts';
 import { enqueueing } from './enqueueing.ts';
 import type { NewJob } from './job.ts';
 import { jobs } from './jobs.ts';
-import { memoryJobs } from './memory.ts';
-import { memoryJobTable } from './memory-table.ts';
+import { memoryJobs } from './memory/index.ts';
+import { memoryJobTable } from './memory/table.ts';
 
 const message = (id: string, text: string, attributes = {}): Message => ({
   id,

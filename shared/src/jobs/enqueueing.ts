@@ -6,11 +6,11 @@
  * as its role allows.
  */
 import { identify } from '../dedup/identity.ts';
-import { PermanentError } from '../errors.ts';
-import type { Handler } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { callable, port } from '../options.ts';
-import { ack, deadLetter, outcomeOf } from '../outcome.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { callable, port } from '../core/options.ts';
+import { ack, deadLetter, outcomeOf } from '../core/outcome.ts';
 import type { NewJob } from './job.ts';
 import type { Jobs } from './jobs.ts';
 

@@ -4,8 +4,8 @@
  * If a call fails, its renewals and settlements are sent again. Its claim may have been applied, so the worker asks the
  * store which jobs it took (`adopt`) before it claims more.
  */
-import { elapsedMs, type Moment, momentOf } from '../clock.ts';
-import { faultOf } from '../errors.ts';
+import { elapsedMs, type Moment, momentOf } from '../core/clock.ts';
+import { faultOf } from '../core/errors.ts';
 import type { ClaimedJob } from './job.ts';
 import type { ClaimQuery, Ending, ExchangeAnswer, JobStore, Settled } from './job-store.ts';
 import { measureRun, measureStart } from './measures.ts';

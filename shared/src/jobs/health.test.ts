@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
 import { judge, thresholdsOf, type Vitals } from './health.ts';
 import { jobs } from './jobs.ts';
-import { memoryJobs } from './memory.ts';
+import { memoryJobs } from './memory/index.ts';
 
 const GOOD: Vitals = {
   backlog: 0,

@@ -1,8 +1,8 @@
 /**
  * Whether the queue keeps up, judged by what the database says of the last hour and not by what a process remembers.
  */
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { checkOptions, duration, durationFrom, whole } from '../options.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { checkOptions, duration, durationFrom, whole } from '../core/options.ts';
 
 /** The oldest snapshot of the server, which keeps dead rows from being removed. */
 export type Snapshot = Readonly<{

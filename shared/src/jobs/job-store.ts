@@ -5,8 +5,8 @@
  * been applied to some or all of its jobs, or may be applied later. Only the store's clock decides when a lease ends, when a job is due and when it
  * is tried again: a caller passes lengths of time and never a time of its own clock.
  */
-import { PermanentError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import type { ClaimedJob, Completion, Enqueued, Job, JobError, JobState, NewJob } from './job.ts';
 import type { Vitals } from './health.ts';
 

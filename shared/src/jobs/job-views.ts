@@ -3,7 +3,7 @@
  *
  * What it shows may have changed by the time it is read. An account of the database sees the jobs of its roles.
  */
-import { textOf } from '../errors.ts';
+import { textOf } from '../core/errors.ts';
 import { encodeJson } from '../input/json.ts';
 import type { JobError, JobState, Json, Priority } from './job.ts';
 

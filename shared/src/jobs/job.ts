@@ -7,11 +7,11 @@
  * **kind** the handler within it. A **run** is one start of a handler; `attempts` counts the runs that count towards
  * `maxAttempts`, `crashes` those that ended with their lease. A job with a crash is a **suspect**. The **token** grows with every claim of a job.
  */
-import { type Duration, DURATION_FORM, parseDuration } from '../duration.ts';
-import { PermanentError, textOf } from '../errors.ts';
+import { type Duration, DURATION_FORM, parseDuration } from '../core/duration.ts';
+import { PermanentError, textOf } from '../core/errors.ts';
 import { encodeJson } from '../input/json.ts';
-import { byteLength, type OutgoingMessage } from '../message.ts';
-import { shownValue } from '../shown-value.ts';
+import { byteLength, type OutgoingMessage } from '../core/message.ts';
+import { shownValue } from '../core/shown-value.ts';
 import { activeTraceparent } from '../telemetry/trace-context.ts';
 
 /** A value that JSON can hold. */

@@ -1,10 +1,19 @@
 /**
  * The queue as programs see it: enqueue in a transaction of one's own, and look after what is there.
  */
-import { type Clock, systemClock } from '../clock.ts';
-import { toMilliseconds, type Duration } from '../duration.ts';
-import { PermanentError } from '../errors.ts';
-import { anyText, checkOptions, clock as aClock, listOf, port, text, duration, whole } from '../options.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { toMilliseconds, type Duration } from '../core/duration.ts';
+import { PermanentError } from '../core/errors.ts';
+import {
+  anyText,
+  checkOptions,
+  clock as aClock,
+  listOf,
+  port,
+  text,
+  duration,
+  whole,
+} from '../core/options.ts';
 import { type Health, type HealthOptions, judge, thresholdsOf } from './health.ts';
 import { checkName, type Enqueued, isJobId, type NewJob } from './job.ts';
 import type { DeadPage, Depths, JobStore, Tidied } from './job-store.ts';

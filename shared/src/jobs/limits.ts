@@ -6,9 +6,9 @@
  * A job counts as running until its end is stored: one whose process died until its lease is judged. A claim counts as a
  * start, also where the job is given back before its handler begins.
  */
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused } from '../errors.ts';
-import { type Check, checkOptions, durationFrom, required, objectOf, whole } from '../options.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import { type Check, checkOptions, durationFrom, required, objectOf, whole } from '../core/options.ts';
 import { type JobRecord, rankOf } from './decide.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
 

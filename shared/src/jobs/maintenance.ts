@@ -4,8 +4,8 @@
  *
  * It also warns if this process's event loop was blocked for long enough to put leases at risk.
  */
-import { sleep } from '../clock.ts';
-import { codeOf, textOf } from '../errors.ts';
+import { sleep } from '../core/clock.ts';
+import { codeOf, textOf } from '../core/errors.ts';
 import type { JobStore } from './job-store.ts';
 import { measureRescued, measureVitals } from './measures.ts';
 import type { OutageTracker } from './outage.ts';

@@ -5,8 +5,8 @@
  * they go on while any worker is there.
  */
 import { SpanKind } from '@opentelemetry/api';
-import { ATTRIBUTE } from '../attributes.ts';
-import type { Log } from '../log.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { Log } from '../core/log.ts';
 import { ATTR, count, gauge, isMeasured, record } from '../telemetry/instruments.ts';
 import { inSpan, isTracing, setFailure, type SpanParts } from '../telemetry/spans.ts';
 import { contextOf, logOf } from '../telemetry/stages.ts';

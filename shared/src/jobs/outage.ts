@@ -4,7 +4,7 @@
  * No worker can renew a lease during an outage. Afterwards every worker needs time to reconnect and settle its jobs, so
  * leases are judged only after a grace period. The grace period is proportional to the outage, as the workers' backoff is.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../core/clock.ts';
 
 const GRACE_FACTOR = 3;
 const MAX_GRACE_MS = 30_000;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TransientError } from '../errors.ts';
-import { retry } from '../outcome.ts';
+import { TransientError } from '../core/errors.ts';
+import { retry } from '../core/outcome.ts';
 import { checkJobs, type Job } from './job.ts';
 import { endOf, type JobOutcome } from './outcome.ts';
 

@@ -5,12 +5,12 @@
  * pause, `deadLetter()` and a PermanentError is dead at once. What is not the job's own fault (a store that is down, a
  * permission that is missing) uses up none of its attempts.
  */
-import { type Duration, parseDuration } from '../duration.ts';
-import { codeOf, countsAsAttempt, PermanentError, textOf, TransientError } from '../errors.ts';
-import type { Log } from '../log.ts';
-import type { OutgoingMessage } from '../message.ts';
-import { checkOptions, isObject, listOf } from '../options.ts';
-import { isOutcome, type Outcome, outcomeOf } from '../outcome.ts';
+import { type Duration, parseDuration } from '../core/duration.ts';
+import { codeOf, countsAsAttempt, PermanentError, textOf, TransientError } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
+import type { OutgoingMessage } from '../core/message.ts';
+import { checkOptions, isObject, listOf } from '../core/options.ts';
+import { isOutcome, type Outcome, outcomeOf } from '../core/outcome.ts';
 import { type Backoff, backoffMs } from './decide.ts';
 import type { ClaimedJob, Completion, Job, JobError, NewJob } from './job.ts';
 import type { Ending } from './job-store.ts';

@@ -4,8 +4,8 @@
  * The identity of each job is the recurrence and the due time (`keyOf`). A recurrence begins with the first worker that knows
  * it: what lies before that was not missed. Another expression or time zone begins anew in the same way.
  */
-import { refused, refusedAs, textOf } from '../errors.ts';
-import { callable, type Check, checkOptions, oneOf, required, text, whole } from '../options.ts';
+import { refused, refusedAs, textOf } from '../core/errors.ts';
+import { callable, type Check, checkOptions, oneOf, required, text, whole } from '../core/options.ts';
 import { cronTimes, type DueTimes } from './croner.ts';
 import { checkJobs, checkName, JOB_LIMITS, type Json, type NewJob, type Priority } from './job.ts';
 import type { RecurrenceId } from './job-store.ts';

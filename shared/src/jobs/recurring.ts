@@ -9,9 +9,9 @@
  * No worker's clock decides: it only says when to ask again.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
-import type { Clock } from '../clock.ts';
-import { codeOf, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
+import type { Clock } from '../core/clock.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { checkJobs } from './job.ts';
 import type { JobStore } from './job-store.ts';
 import { type CheckedRecurrence, ON_TIME_MS, type RecurrenceRules } from './recurrence.ts';

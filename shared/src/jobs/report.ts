@@ -1,6 +1,6 @@
 /** What a worker logs of jobs. */
-import { codeOf, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { CRASHED } from './decide.ts';
 import type { ClaimedJob, Job } from './job.ts';
 import type { Ending, Settled } from './job-store.ts';

@@ -6,8 +6,8 @@
  * nothing more is sent for it: what it has done may be done again, and the store says so by a crash. A handler that goes on
  * after the abort keeps no slot; its token is old.
  */
-import { type Clock, elapsedMs, type Moment, sleep } from '../clock.ts';
-import { deadlineSignal } from '../dedup/deadline-signal.ts';
+import { type Clock, elapsedMs, type Moment, sleep } from '../core/clock.ts';
+import { deadlineSignal } from '../async/deadline-signal.ts';
 import {
   codeOf,
   ConfigError,
@@ -16,8 +16,8 @@ import {
   storeUnavailable,
   textOf,
   TransientError,
-} from '../errors.ts';
-import { type Log, withFields } from '../log.ts';
+} from '../core/errors.ts';
+import { type Log, withFields } from '../core/log.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
 import type { Backoff } from './decide.ts';
 import type { ClaimedJob, Completion } from './job.ts';

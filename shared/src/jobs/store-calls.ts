@@ -1,7 +1,7 @@
 /** Time limits for a worker's store calls. They back up the store's own `callTimeout`, which a custom store may lack. */
 import { withTimeLimit } from '../async/time-limit.ts';
-import type { Clock } from '../clock.ts';
-import { storeUnavailable } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { storeUnavailable } from '../core/errors.ts';
 
 /** Twice the default `callTimeout`, so that a store normally reports its own error first. */
 export const MIN_CALL_LIMIT_MS = 10_000;

@@ -5,8 +5,8 @@
  * One hung call therefore costs no other job its lease.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { type Clock, elapsedMs, type Moment, momentOf } from '../clock.ts';
-import type { Log } from '../log.ts';
+import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
+import type { Log } from '../core/log.ts';
 import type { OutageTracker } from './outage.ts';
 import { reportUnanswered } from './report.ts';
 import { callLimitMs, callStore } from './store-calls.ts';

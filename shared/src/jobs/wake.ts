@@ -2,7 +2,7 @@
  * Wake-ups that come often, as few calls: the first at once, and one more after the pause for all that came meanwhile. The
  * last one of a burst is always sent, so that what was committed before it is seen. What fails is left to the poll.
  */
-import { type Clock, sleep } from '../clock.ts';
+import { type Clock, sleep } from '../core/clock.ts';
 
 /** A wake-up resolves when one that was sent after it is answered, or has failed. Never rejects. */
 export function coalesced(

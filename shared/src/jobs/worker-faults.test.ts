@@ -1,16 +1,16 @@
 /** A worker whose store hangs or is unreachable, and whose handlers call services that fail. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
-import { storeUnavailable, TransientError } from '../errors.ts';
-import type { LogFields } from '../log.ts';
-import { ack } from '../outcome.ts';
+import { sleep } from '../core/clock.ts';
+import { storeUnavailable, TransientError } from '../core/errors.ts';
+import type { LogFields } from '../core/log.ts';
+import { ack } from '../core/outcome.ts';
 import { virtualClock } from '../testing/index.ts';
 import type { NewJob } from './job.ts';
 import type { JobStore } from './job-store.ts';
 import { jobs } from './jobs.ts';
-import { memoryJobs, type MemoryJobTransaction } from './memory.ts';
-import { memoryJobTable } from './memory-table.ts';
+import { memoryJobs, type MemoryJobTransaction } from './memory/index.ts';
+import { memoryJobTable } from './memory/table.ts';
 import { complete, type JobHandler } from './outcome.ts';
 import { worker } from './worker.ts';
 import type { RoleOptions } from './worker-options.ts';

@@ -1,10 +1,10 @@
 /**
  * The options of a worker, checked and in milliseconds.
  */
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused } from '../errors.ts';
-import { consoleLog, type Log } from '../log.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import { consoleLog, type Log } from '../core/log.ts';
 import {
   callable,
   checkOptions,
@@ -20,7 +20,7 @@ import {
   durationFrom,
   RETRY_SHAPE,
   retryPauses,
-} from '../options.ts';
+} from '../core/options.ts';
 import { checkName } from './job.ts';
 import type { ClaimLimits } from './job-store.ts';
 import { limitsOf, type RoleLimits, roleLimits } from './limits.ts';

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError, storeUnavailable, TransientError } from '../errors.ts';
-import type { LogFields } from '../log.ts';
-import { ack, deadLetter, retry } from '../outcome.ts';
+import { PermanentError, storeUnavailable, TransientError } from '../core/errors.ts';
+import type { LogFields } from '../core/log.ts';
+import { ack, deadLetter, retry } from '../core/outcome.ts';
 import { virtualClock } from '../testing/index.ts';
 import type { Job, NewJob } from './job.ts';
 import type { RoleLimits } from './limits.ts';
-import { memoryJobs, type MemoryJobTransaction } from './memory.ts';
-import { memoryJobTable } from './memory-table.ts';
+import { memoryJobs, type MemoryJobTransaction } from './memory/index.ts';
+import { memoryJobTable } from './memory/table.ts';
 import { complete, type JobContext, type JobOutcome } from './outcome.ts';
 import { worker } from './worker.ts';
 import type { WorkerOptions } from './worker-options.ts';

@@ -5,9 +5,9 @@
  * `transaction` are committed once.
  */
 import { randomUUID } from 'node:crypto';
-import { sleep } from '../clock.ts';
-import { port } from '../options.ts';
-import { drainOnSigterm } from '../receive/drain-on-sigterm.ts';
+import { sleep } from '../core/clock.ts';
+import { port } from '../core/options.ts';
+import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
 import { JobExchange, type WorkerRules } from './exchange.ts';
 import type { JobStore } from './job-store.ts';
 import { maintenance } from './maintenance.ts';

@@ -1,6 +1,6 @@
 /** The exports of the deprecated entry point `pubsub-guarantees/delay/cloud-tasks`. */
 import type { CloudTasksClient } from '@google-cloud/tasks';
-import type { Duration } from '../duration.ts';
+import type { Duration } from '../core/duration.ts';
 import * as current from '../tasks/cloud-tasks.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { withRenamedOptions } from './rename.ts';

@@ -1,7 +1,7 @@
 /** Deprecated options of functions that the root entry point still exports. */
-import { systemClock } from '../clock.ts';
-import * as log from '../log.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { systemClock } from '../core/clock.ts';
+import * as log from '../core/log.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import * as compose from '../publish/compose-message.ts';
 import { withRenamedOptions } from './rename.ts';
 

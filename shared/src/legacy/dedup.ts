@@ -1,13 +1,13 @@
 /** Deprecated root exports for deduplication and the inbox. */
 import { dedup as currentDedup } from '../dedup/dedup.ts';
-import * as memory from '../dedup/inbox-memory.ts';
-import type { InboxHandler } from '../dedup/inbox-run.ts';
-import type { InboxStore } from '../dedup/inbox-store.ts';
-import * as current from '../dedup/inbox.ts';
+import * as memory from '../dedup/inbox/memory.ts';
+import type { InboxHandler } from '../dedup/inbox/run.ts';
+import type { InboxStore } from '../dedup/inbox/store.ts';
+import * as current from '../dedup/inbox/inbox.ts';
 import type { ClaimStore } from '../dedup/claim-store.ts';
 import type * as settings from '../dedup/settings.ts';
 import * as windows from '../dedup/windows.ts';
-import type { Handler, Middleware } from '../handler.ts';
+import type { Handler, Middleware } from '../core/handler.ts';
 import { renameOptions, withRenamedOptions } from './rename.ts';
 
 type NewOwner = Readonly<{ newOwner?: () => string }>;

@@ -1,8 +1,8 @@
 /** Deprecated root exports for delayed messages and schedules. */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../core/clock.ts';
 import * as current from '../delay/republish.ts';
-import type { SweepContext } from '../handler.ts';
-import { isObject } from '../options.ts';
+import type { SweepContext } from '../core/handler.ts';
+import { isObject } from '../core/options.ts';
 import type { LedgerTimes } from '../schedules/entry.ts';
 import * as lazy from '../schedules/lazy-ledger.ts';
 import type { Ledger } from '../schedules/ledger.ts';

@@ -1,5 +1,5 @@
 /** Deprecated exports of `pubsub-guarantees/environment`. */
-import { bad, type Environment, optional } from '../environment.ts';
+import { bad, type Environment, optional } from '../environment/index.ts';
 
 /** @deprecated Use `emulators`. */
 export function hostAndPort(environment: Environment, variable: string): string | undefined {

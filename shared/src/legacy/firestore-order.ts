@@ -4,4 +4,4 @@ export {
   firestoreStreams as firestoreOrder,
   /** @deprecated Use `FirestoreStreamsOptions`. */
   type FirestoreStreamsOptions as FirestoreOrderOptions,
-} from '../order/firestore.ts';
+} from '../order/firestore/index.ts';

@@ -1,6 +1,6 @@
 /** The deprecated `troubled` method of `pubsub-guarantees/outbox/firestore`. */
 import type { Firestore } from '@google-cloud/firestore';
-import * as current from '../outbox/firestore.ts';
+import * as current from '../outbox/firestore/index.ts';
 import { addTroubled, type WithTroubled } from './troubled.ts';
 
 /** Creates the outbox store in Firestore. You own `firestore` and close it. Throws ConfigError `INVALID_OPTION`. */

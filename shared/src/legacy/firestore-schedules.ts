@@ -1,7 +1,7 @@
 /** Deprecated options of `pubsub-guarantees/schedules/firestore`. */
 import type { Firestore } from '@google-cloud/firestore';
-import type { Duration } from '../duration.ts';
-import * as current from '../schedules/firestore.ts';
+import type { Duration } from '../core/duration.ts';
+import * as current from '../schedules/firestore/index.ts';
 import { withRenamedOptions } from './rename.ts';
 
 export type FirestoreLedgerOptions = current.FirestoreLedgerOptions &

@@ -1,7 +1,7 @@
 /** Deprecated clocks that take their wall time from the local stack. Timers and monotonic time stay the process's own. */
-import { type Clock, systemClock } from '../clock.ts';
-import { bad, type Environment, isHttpUrl } from '../environment.ts';
-import { TransientError } from '../errors.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { bad, type Environment, isHttpUrl } from '../environment/index.ts';
+import { TransientError } from '../core/errors.ts';
 
 const TIMEOUT_MS = 5_000;
 

@@ -10,11 +10,11 @@ export {
   type Sequence,
   /** @deprecated Use `DeliveryOptions` from `pubsub-guarantees/attributes`. */
   type DeliveryOptions as Wishes,
-} from '../attributes.ts';
+} from '../core/attributes.ts';
 export type {
   /** @deprecated Use `ReturnType<Clock['after']>`. */
   Cancel,
-} from '../clock.ts';
+} from '../core/clock.ts';
 export {
   /** @deprecated Import it from `pubsub-guarantees/dead-letters`. */
   type DeadLetteringOptions,
@@ -40,19 +40,19 @@ export type {
   MemoryInbox,
   /** @deprecated Import it from `pubsub-guarantees/testing`. */
   MemoryTransaction,
-} from '../dedup/inbox-memory.ts';
+} from '../dedup/inbox/memory.ts';
 export type {
   /** @deprecated Import it from `pubsub-guarantees/dedup`. */
   InboxContext,
   /** @deprecated Import it from `pubsub-guarantees/dedup`. */
   InboxHandler,
-} from '../dedup/inbox-run.ts';
+} from '../dedup/inbox/run.ts';
 export type {
   /** @deprecated Import it from `pubsub-guarantees/dedup`. */
   Completion,
   /** @deprecated Import it from `pubsub-guarantees/dedup`. */
   InboxStore,
-} from '../dedup/inbox-store.ts';
+} from '../dedup/inbox/store.ts';
 export {
   /** @deprecated Import it from `pubsub-guarantees/testing`. */
   memoryClaims,
@@ -84,7 +84,7 @@ export {
   checkOutgoing,
   /** @deprecated Import it from `pubsub-guarantees/publish`. */
   LIMITS,
-} from '../message.ts';
+} from '../core/message.ts';
 export type {
   /** @deprecated Import it from `pubsub-guarantees/order`. */
   CounterStart,
@@ -102,7 +102,7 @@ export type {
 export type {
   /** @deprecated Import it from `pubsub-guarantees/testing`. */
   MemoryOutboxTransaction,
-} from '../outbox/memory.ts';
+} from '../outbox/memory/index.ts';
 export {
   /** @deprecated Import it from `pubsub-guarantees/outbox`. */
   type Added,
@@ -212,7 +212,7 @@ export type {
 export {
   /** @deprecated Import it from `pubsub-guarantees/dead-letters`. */
   decodeMessage,
-} from '../stored-message.ts';
+} from '../core/stored-message.ts';
 export {
   /** @deprecated Import it from `pubsub-guarantees/testing`. */
   type MemoryTasks,

@@ -4,9 +4,9 @@
  * Their streams belong to the consumer, whichever subscription delivers a message, and an old repeat is acknowledged
  * as stale. `orderedDelivery` has other defaults for both, so a program that moves to it must set these two options.
  */
-import type { Duration } from '../duration.ts';
-import type { Handler, Middleware, SweepContext } from '../handler.ts';
-import { callable, isObject, oneOf } from '../options.ts';
+import type { Duration } from '../core/duration.ts';
+import type { Handler, Middleware, SweepContext } from '../core/handler.ts';
+import { callable, isObject, oneOf } from '../core/options.ts';
 import { type OrderedDelivery, orderedDelivery } from '../order/in-order.ts';
 import { type MemoryStreams, memoryStreams, type MemoryStreamsOptions } from '../order/memory.ts';
 import type * as current from '../order/options.ts';

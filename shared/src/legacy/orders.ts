@@ -1,6 +1,6 @@
 /** Deprecated root exports for inspecting and unblocking the ordered streams of one consumer. */
-import type { Log } from '../log.ts';
-import { isObject, oneOf, text } from '../options.ts';
+import type { Log } from '../core/log.ts';
+import { isObject, oneOf, text } from '../core/options.ts';
 import type * as admin from '../order/admin.ts';
 import { orderedDelivery } from '../order/in-order.ts';
 import type { StreamOptions } from '../order/options.ts';

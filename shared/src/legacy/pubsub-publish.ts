@@ -1,6 +1,6 @@
 /** Deprecated options of `pubsub-guarantees/publish/pubsub`. */
 import type { PubSub } from '@google-cloud/pubsub';
-import type { Duration } from '../duration.ts';
+import type { Duration } from '../core/duration.ts';
 import * as current from '../publish/pubsub.ts';
 import { withRenamedOptions } from './rename.ts';
 

@@ -1,7 +1,7 @@
 /** Deprecated options of `pubsub-guarantees/receive/pubsub`. */
 import type { PubSub, Subscription } from '@google-cloud/pubsub';
-import type { Duration } from '../duration.ts';
-import type { Handler } from '../handler.ts';
+import type { Duration } from '../core/duration.ts';
+import type { Handler } from '../core/handler.ts';
 import * as current from '../receive/pubsub.ts';
 import { withRenamedOptions } from './rename.ts';
 

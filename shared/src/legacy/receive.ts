@@ -1,9 +1,9 @@
 /** Deprecated root exports for receiving messages. */
-import type { Duration } from '../duration.ts';
-import type { Handler } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { isObject } from '../options.ts';
-import type { Outcome } from '../outcome.ts';
+import type { Duration } from '../core/duration.ts';
+import type { Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { isObject } from '../core/options.ts';
+import type { Outcome } from '../core/outcome.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import * as current from '../receive/deliver.ts';
 import { type HttpEndpointOptions, httpEndpoint } from '../receive/http-endpoint.ts';

@@ -1,10 +1,10 @@
 /** Deprecated options and arguments of `pubsub-guarantees/dedup/redis`. */
 import type { Cluster, Redis } from 'ioredis';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../core/clock.ts';
 import type { ClaimStore } from '../dedup/claim-store.ts';
-import * as current from '../dedup/redis.ts';
-import type { Duration } from '../duration.ts';
-import { propertyOf } from '../shown-value.ts';
+import * as current from '../dedup/redis/index.ts';
+import type { Duration } from '../core/duration.ts';
+import { propertyOf } from '../core/shown-value.ts';
 import { withRenamedOptions } from './rename.ts';
 
 export type RedisClaimsOptions = current.RedisClaimsOptions &

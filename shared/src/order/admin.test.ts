@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { codeOf, storeUnavailable, TransientError } from '../errors.ts';
-import type { Middleware } from '../handler.ts';
-import { type Outcome, retry } from '../outcome.ts';
+import { codeOf, storeUnavailable, TransientError } from '../core/errors.ts';
+import type { Middleware } from '../core/handler.ts';
+import { type Outcome, retry } from '../core/outcome.ts';
 import { memoryPayloads } from '../payload/memory.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { streamAdmin, type StreamOperations } from './admin.ts';
 import { memoryStreams, type MemoryStreams } from './memory.ts';
 import { type StreamOptions, streamPolicy } from './options.ts';
 import type { StreamFields } from './stream-state.ts';
-import { CONSUMER, heldAs, made, patchOf } from '../testing/stream-samples.ts';
-import { refusal } from '../testing/refusal.ts';
+import { CONSUMER, heldAs, made, patchOf } from '../fixtures/stream-samples.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const codesOf = (work: Promise<unknown>): Promise<string> => work.then((value) => String(value), codeOf);
 const K = { consumer: CONSUMER, source: 's', key: 'k' };

@@ -4,12 +4,12 @@
  * Nothing here runs a handler: `resume` and `skip` change the stream in one commit, and the next sweep goes on with it.
  * Both may be repeated. What is skipped as poison has its dead letter first; a crash in between publishes it twice.
  */
-import { identifierHash } from '../hash.ts';
+import { identifierHash } from '../core/hash.ts';
 import { withSignal } from '../async/time-limit.ts';
-import { contextFor } from '../context.ts';
-import { PermanentError, TransientError } from '../errors.ts';
-import { silent } from '../log.ts';
-import { anyText, checkOptions, oneOf, required, type Shape, text, whole } from '../options.ts';
+import { contextFor } from '../core/context.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import { silent } from '../core/log.ts';
+import { anyText, checkOptions, oneOf, required, type Shape, text, whole } from '../core/options.ts';
 import { type Decided, decidedCommit, type Looked } from './decided-commit.ts';
 import { type StreamPolicy, streamRef } from './options.ts';
 import { deadLetterPublisher, isDeadLettered, loadHeld } from './failure.ts';

@@ -7,12 +7,12 @@
  * lease's local deadline or the host's passes, or when the lease is known to be lost; a handler that does not listen is
  * left behind a second later, and nothing is written for it.
  */
-import type { Context } from '../handler.ts';
-import { type Outcome, outcomeOf, retry } from '../outcome.ts';
-import type { Message } from '../message.ts';
+import type { Context } from '../core/handler.ts';
+import { type Outcome, outcomeOf, retry } from '../core/outcome.ts';
+import type { Message } from '../core/message.ts';
 import { observeHeld } from '../telemetry/stages.ts';
-import type { Clock } from '../clock.ts';
-import { ConfigError, leaseLost } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { ConfigError, leaseLost } from '../core/errors.ts';
 import type { Delivery, Visit, VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import {

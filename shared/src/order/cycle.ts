@@ -22,10 +22,10 @@
  * A read that shows this process's own last commit leads from both of them back to `alone`. A commit whose reply is lost
  * is recognised by its ID, or by the name of the lease that it wrote.
  */
-import { identifierHash } from '../hash.ts';
-import { type Moment, momentOf, sleep } from '../clock.ts';
-import { codeOf, storeUnavailable, TransientError } from '../errors.ts';
-import { retry } from '../outcome.ts';
+import { identifierHash } from '../core/hash.ts';
+import { type Moment, momentOf, sleep } from '../core/clock.ts';
+import { codeOf, storeUnavailable, TransientError } from '../core/errors.ts';
+import { retry } from '../core/outcome.ts';
 import type { Need, Situation } from './draft.ts';
 import { heldView, type HeldView, type Page } from './held-view.ts';
 import type { StreamPolicy } from './options.ts';

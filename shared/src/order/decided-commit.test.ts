@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
-import { storeUnavailable, TransientError } from '../errors.ts';
+import { sleep } from '../core/clock.ts';
+import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { decidedCommit, type Decided, type Looked } from './decided-commit.ts';
 import { memoryStreams } from './memory.ts';
 import type { StreamStore } from './stream-store.ts';
-import { heldAs, made, patchOf } from '../testing/stream-samples.ts';
+import { heldAs, made, patchOf } from '../fixtures/stream-samples.ts';
 
 const counting = ({ state }: Looked): Decided<number> => ({
   result: state.attempts + 1,

@@ -5,7 +5,7 @@
  * A commit whose outcome is unknown is recognised by its ID: in the document, or, where another commit has covered it,
  * by the decision itself, which finds its own work done.
  */
-import { TransientError } from '../errors.ts';
+import { TransientError } from '../core/errors.ts';
 import type { StreamPolicy } from './options.ts';
 import type { StreamFields, StreamState } from './stream-state.ts';
 import type {

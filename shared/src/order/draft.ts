@@ -1,7 +1,7 @@
 /**
  * What the plan of one cycle rests on, and the commit that it is drafting.
  */
-import type { Outcome } from '../outcome.ts';
+import type { Outcome } from '../core/outcome.ts';
 import type { Batch, BatchEnd, Progress } from './batch.ts';
 import type { HeldView, Page } from './held-view.ts';
 import type { Delivery, Visit } from './mailbox.ts';

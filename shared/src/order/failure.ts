@@ -8,11 +8,11 @@
  * it is.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { codeOf, countsAsAttempt, PermanentError, textOf } from '../errors.ts';
-import { compose, type Context, type Handler } from '../handler.ts';
-import type { Message } from '../message.ts';
+import { codeOf, countsAsAttempt, PermanentError, textOf } from '../core/errors.ts';
+import { compose, type Context, type Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
 import { cutText } from '../dead-letter/cut-text.ts';
-import { askedPauseMs, deadLetter, type Outcome } from '../outcome.ts';
+import { askedPauseMs, deadLetter, type Outcome } from '../core/outcome.ts';
 import type { StreamPolicy } from './options.ts';
 import { load } from './stored-form.ts';
 import type { Blocked } from './stream-state.ts';

@@ -7,14 +7,14 @@
  * or held. After a lost lease a number that already ran may run again, before anything behind it, with a larger fencing
  * token.
  */
-import { parseDeliveryOptions, type Sequence } from '../attributes.ts';
-import { type Context, type Handler, leastTimeOf, type Middleware } from '../handler.ts';
+import { parseDeliveryOptions, type Sequence } from '../core/attributes.ts';
+import { type Context, type Handler, leastTimeOf, type Middleware } from '../core/handler.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
-import { leaseLost, refused, TransientError } from '../errors.ts';
-import { callable } from '../options.ts';
-import type { Message } from '../message.ts';
-import { type Outcome, retry } from '../outcome.ts';
+import { leaseLost, refused, TransientError } from '../core/errors.ts';
+import { callable } from '../core/options.ts';
+import type { Message } from '../core/message.ts';
+import { type Outcome, retry } from '../core/outcome.ts';
 import { streamAdmin, type StreamOperations } from './admin.ts';
 import { type StreamOptions, streamPolicy, type StreamPolicy, streamRef } from './options.ts';
 import { type Asks, type Permit, permits, type Permits } from './permits.ts';

@@ -1,9 +1,9 @@
 /**
  * Step 2 of the plan: where an arriving number belongs, judged from the document and from what is held. Pure.
  */
-import { identifierHash } from '../hash.ts';
-import { leaseLost, PermanentError } from '../errors.ts';
-import { ack, deadLetter, type Outcome, retry } from '../outcome.ts';
+import { identifierHash } from '../core/hash.ts';
+import { leaseLost, PermanentError } from '../core/errors.ts';
+import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { type Draft, heldAt, type Situation } from './draft.ts';
 import type { Arrival, Delivery } from './mailbox.ts';
 import { doneHash, isSkipped, runHash, type StreamState } from './stream-state.ts';

@@ -6,11 +6,11 @@
  * attempts that could run out, and may take over from a process that died, and start a number that has failed.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Clock } from '../clock.ts';
-import { leaseLost } from '../errors.ts';
-import type { Context, Handler, SweepContext } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { type Outcome, retry } from '../outcome.ts';
+import type { Clock } from '../core/clock.ts';
+import { leaseLost } from '../core/errors.ts';
+import type { Context, Handler, SweepContext } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { type Outcome, retry } from '../core/outcome.ts';
 import type { Asks, Permit } from './permits.ts';
 import type { StoredForm } from './stored-form.ts';
 import type { StreamRef } from './stream-store.ts';

@@ -1,6 +1,6 @@
-import { systemClock } from '../clock.ts';
-import { streamStoreContract } from './contract.ts';
-import { deliveryContract } from './delivery-contract.ts';
+import { systemClock } from '../core/clock.ts';
+import { streamStoreContract } from '../contracts/order/store.ts';
+import { deliveryContract } from '../contracts/order/delivery.ts';
 import { memoryStreams } from './memory.ts';
 
 const close = async (): Promise<void> => undefined;

@@ -4,9 +4,9 @@
  * A transaction takes no lock: it is run again when another commit came between its reads and its own commit. So a
  * process that stops in the middle of one keeps no other from the stream.
  */
-import { checkOptions, clock as aClock, whole } from '../options.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { storeUnavailable } from '../errors.ts';
+import { checkOptions, clock as aClock, whole } from '../core/options.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { storeUnavailable } from '../core/errors.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
 import type {
   HeldMessage,

@@ -4,10 +4,10 @@
  * `StreamPolicy` is what all parts of in-order delivery work with: the checked settings, with every default filled in.
  */
 import { randomUUID } from 'node:crypto';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused } from '../errors.ts';
-import type { Middleware } from '../handler.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import type { Middleware } from '../core/handler.ts';
 import {
   callable,
   type Check,
@@ -23,10 +23,10 @@ import {
   type Shape,
   objectOf,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 import type { GapRepair } from '../outbox/gap-repair.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
-import { propertyOf } from '../shown-value.ts';
+import { propertyOf } from '../core/shown-value.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from './stream-store.ts';
 
 /**

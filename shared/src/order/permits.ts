@@ -13,8 +13,8 @@
  * others run for as long as they had to wait, before the next one may. All of it is in memory: a crash ends it.
  */
 import { inTime } from '../async/time-limit.ts';
-import { type Clock, sleep } from '../clock.ts';
-import type { SweepContext } from '../handler.ts';
+import { type Clock, sleep } from '../core/clock.ts';
+import type { SweepContext } from '../core/handler.ts';
 
 export type Permit = 'open' | 'turn' | 'alone';
 

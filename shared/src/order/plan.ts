@@ -9,8 +9,8 @@
  *
  * All of it is one commit. Where something must be known or made first, the plan says so instead, and is asked again.
  */
-import { TransientError } from '../errors.ts';
-import { ack, type Outcome, retry } from '../outcome.ts';
+import { TransientError } from '../core/errors.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
 import type { Batch, BatchEnd } from './batch.ts';
 import { choose, type Choice, hasTime, type Request } from './choose.ts';
 import {

@@ -1,8 +1,8 @@
 /**
  * What in-order delivery says about a stream: to the log, to the metrics, and to the `wake` of its options.
  */
-import { codeOf, stackOf, textOf } from '../errors.ts';
-import type { Context } from '../handler.ts';
+import { codeOf, stackOf, textOf } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';
 import type { Verdict } from './failure.ts';

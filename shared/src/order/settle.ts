@@ -4,8 +4,8 @@
  * A delivery is acknowledged only by a commit, or a read, that shows its number as done, skipped or held.
  */
 import assert from 'node:assert/strict';
-import { leaseLost } from '../errors.ts';
-import { ack, type Outcome, retry } from '../outcome.ts';
+import { leaseLost } from '../core/errors.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
 import type { BatchEnd, Entry, Progress } from './batch.ts';
 import { type Draft, look, type Need, type Situation, addToCommit } from './draft.ts';
 import type { Delivery } from './mailbox.ts';

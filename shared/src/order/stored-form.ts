@@ -13,12 +13,12 @@
  * The content is in the payload store before anything refers to it. It is discarded only after a commit, or a read,
  * which shows that nothing refers to it and nothing ever will. A crash in between leaves content until its expiry.
  */
-import { PermanentError, textOf } from '../errors.ts';
-import type { Context } from '../handler.ts';
-import { hashOf } from '../hash.ts';
-import { isReserved, type Message } from '../message.ts';
-import { decodeMessage, encodeMessage } from '../stored-message.ts';
-import { ATTRIBUTE } from '../attributes.ts';
+import { PermanentError, textOf } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
+import { hashOf } from '../core/hash.ts';
+import { isReserved, type Message } from '../core/message.ts';
+import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
 import type { StreamPolicy } from './options.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 

@@ -18,10 +18,10 @@
  */
 import assert from 'node:assert/strict';
 import { withTimeLimit } from '../async/time-limit.ts';
-import { type Cancel, elapsedMs } from '../clock.ts';
-import { leaseLost } from '../errors.ts';
-import { silent } from '../log.ts';
-import { type Outcome, retry } from '../outcome.ts';
+import { type Cancel, elapsedMs } from '../core/clock.ts';
+import { leaseLost } from '../core/errors.ts';
+import { silent } from '../core/log.ts';
+import { type Outcome, retry } from '../core/outcome.ts';
 import { newProgress, type Batch, type Progress, runBatch } from './batch.ts';
 import { type Committed, type Inputs, streamCycle } from './cycle.ts';
 import type { Delivery, Visit, VisitContext } from './mailbox.ts';

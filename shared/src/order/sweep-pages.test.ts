@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
-import { storeUnavailable } from '../errors.ts';
+import { sleep } from '../core/clock.ts';
+import { storeUnavailable } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryStreams } from './memory.ts';
 import type { StreamAdmin } from './stream-store.ts';
 import { forEachAtMost } from '../async/pool.ts';
-import { CONSUMER, made } from '../testing/stream-samples.ts';
+import { CONSUMER, made } from '../fixtures/stream-samples.ts';
 import { pagesInTurn } from './sweep.ts';
 
 async function dueStreams(count: number) {

@@ -8,13 +8,13 @@
  */
 import { forEachAtMost } from '../async/pool.ts';
 import { inTime } from '../async/time-limit.ts';
-import { codeOf, textOf } from '../errors.ts';
-import type { Handler } from '../handler.ts';
-import type { Sweep } from '../sweep.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import type { Sweep } from '../core/sweep.ts';
 import { ATTR, gauge, isMeasured } from '../telemetry/instruments.ts';
-import { logUnmigrated } from '../unmigrated.ts';
+import { logUnmigrated } from '../core/unmigrated.ts';
 import { closeGap, closesGaps } from './gaps.ts';
-import { sweepContext } from '../options.ts';
+import { sweepContext } from '../core/options.ts';
 import type { StreamPolicy } from './options.ts';
 import { logFieldsOf } from './report.ts';
 import type { ListedStream, StreamAdmin, StreamQuery } from './stream-store.ts';

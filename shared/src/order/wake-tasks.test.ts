@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memoryTasks } from '../tasks/memory.ts';
-import type { Log } from '../log.ts';
-import { silent } from '../log.ts';
+import type { Log } from '../core/log.ts';
+import { silent } from '../core/log.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { readWake, wakeTasks } from './wake.ts';
 

@@ -7,8 +7,8 @@
  * the sweep finds it. A crash leaves a lease that expires. A task's name is its stream and its second, so that many
  * requests for one second are one task.
  */
-import { type Clock, sleep, systemClock } from '../clock.ts';
-import type { Handler } from '../handler.ts';
+import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import type { Handler } from '../core/handler.ts';
 import {
   checkOptions,
   clock as aClock,
@@ -19,11 +19,11 @@ import {
   sweepContext,
   taskQueue as aQueue,
   text,
-} from '../options.ts';
+} from '../core/options.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
-import { PermanentError, textOf } from '../errors.ts';
-import { hashOf } from '../hash.ts';
-import { consoleLog, type Log, withoutIdentifiers } from '../log.ts';
+import { PermanentError, textOf } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
+import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
 import { closeGap, closesGaps } from './gaps.ts';
 import { type StreamPolicy, streamRef } from './options.ts';
 import { logFieldsOf, requestWake } from './report.ts';

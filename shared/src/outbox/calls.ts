@@ -2,8 +2,8 @@
  * The names of calls: minted once for each transaction of the client, whose function may run again, and checked against
  * what would write two slots over each other.
  */
-import { ConfigError, PermanentError, refused } from '../errors.ts';
-import { byteLength, LIMITS } from '../message.ts';
+import { ConfigError, PermanentError, refused } from '../core/errors.ts';
+import { byteLength, LIMITS } from '../core/message.ts';
 
 type Slot = Readonly<{ sequenceKey?: string; id?: string }>;
 

@@ -2,8 +2,8 @@
  * The relay's decisions, pure: whether a stream may be taken, which row is next, and what is written about a failure.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { codeOf, PermanentError, textOf } from '../errors.ts';
-import { askedPauseOf } from '../outcome.ts';
+import { codeOf, PermanentError, textOf } from '../core/errors.ts';
+import { askedPauseOf } from '../core/outcome.ts';
 import type { RowFailure, StreamRow, StreamState, StreamView, StreamWrite } from './outbox-store.ts';
 
 export const UNKNOWN: StreamState = {

@@ -7,9 +7,9 @@
  * out and rows that are published again under their `dedupId`; none is passed over, and none goes before another.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
-import { elapsedMs } from '../clock.ts';
-import { codeOf, PermanentError, textOf, TransientError } from '../errors.ts';
-import type { Log } from '../log.ts';
+import { elapsedMs } from '../core/clock.ts';
+import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { released, next, type Availability } from './decide.ts';
 import { load } from './large.ts';
 import type { StreamRow, StreamWrite } from './outbox-store.ts';

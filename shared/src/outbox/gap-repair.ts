@@ -2,9 +2,9 @@
  * Repair of gaps: a consumer that misses numbers asks the publisher's outbox for them. Rows stay as sent for their
  * retention, so a message that was published and lost on the way can be published again, under its `dedupId`.
  */
-import { PermanentError, TransientError } from '../errors.ts';
-import { identifierHash } from '../hash.ts';
-import { checkOptions, required, type Shape, text, whole } from '../options.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import { identifierHash } from '../core/hash.ts';
+import { checkOptions, required, type Shape, text, whole } from '../core/options.ts';
 import { drain } from './drain.ts';
 import { load } from './large.ts';
 import type { Row, StreamRef } from './rows.ts';

@@ -6,8 +6,8 @@
  * of published messages does, from which a gap is repaired until then; nothing removes it sooner, so that a copy always
  * finds it.
  */
-import { TransientError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
 import { outgoingOf, type Row, type RowLimits, rowOf } from './rows.ts';
 

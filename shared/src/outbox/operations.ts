@@ -1,8 +1,8 @@
 /**
  * What an operator does about a blocked stream. Both are one conditional write; a crash leaves all of it or nothing.
  */
-import { PermanentError, storeUnavailable } from '../errors.ts';
-import { identifierHash } from '../hash.ts';
+import { PermanentError, storeUnavailable } from '../core/errors.ts';
+import { identifierHash } from '../core/hash.ts';
 import { next } from './decide.ts';
 import type { RelayStore, StreamState, StreamWrite } from './outbox-store.ts';
 import type { StreamRef } from './rows.ts';

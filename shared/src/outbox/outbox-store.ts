@@ -4,7 +4,7 @@
  * A store only reads, compares and writes; what to do is decided above. A method that rejects has an unknown outcome:
  * its write may have been applied, or may be applied later.
  */
-import type { TransientError } from '../errors.ts';
+import type { TransientError } from '../core/errors.ts';
 import type { Place, Row, StreamRef } from './rows.ts';
 
 export type CounterHead = Readonly<{

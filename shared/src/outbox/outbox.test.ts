@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { memoryOutbox } from './memory.ts';
+import { memoryOutbox } from './memory/index.ts';
 import { outbox, type SlotOptions } from './outbox.ts';
 
 const message = { topic: 'orders', data: Buffer.from('x'), attributes: {} };

@@ -13,9 +13,9 @@
  * A transaction function that is run again, after a conflict or a lost reply, answers as it did and writes nothing twice.
  */
 import { randomUUID } from 'node:crypto';
-import { type Clock, systemClock } from '../clock.ts';
-import { hashOf } from '../hash.ts';
-import { LIMITS, type OutgoingMessage } from '../message.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { hashOf } from '../core/hash.ts';
+import { LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
 import { callsOf, checkAdd, checkId } from './calls.ts';
@@ -34,7 +34,7 @@ import {
   type Shape,
   text,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type OutboxOptions = Readonly<{
   /** Publishes in this process right after the commit (`afterCommit`). Without one a relay elsewhere does it. */

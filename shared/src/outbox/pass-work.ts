@@ -3,9 +3,9 @@
  */
 import { forEachAtMost } from '../async/pool.ts';
 import { withSignal } from '../async/time-limit.ts';
-import type { Clock } from '../clock.ts';
-import { codeOf, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
+import type { Clock } from '../core/clock.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 
 /** What ends a pass of a relay early. */
 export type PassContext = Readonly<{

@@ -7,15 +7,15 @@
  * stream takes their place. So a pass begins with the rows that were not tried for longest. A long stream has one turn
  * at a time. A pass that dies has moved nothing but what it published or rescheduled.
  */
-import { codeOf } from '../errors.ts';
+import { codeOf } from '../core/errors.ts';
 import { drain, type Drained } from './drain.ts';
 import { type UnorderedAnswer, publishUnordered } from './unordered-rows.ts';
 import type { PendingRow } from './outbox-store.ts';
 import { inParallel, type PassContext, attempt, withinPass } from './pass-work.ts';
 import type { StreamRef } from './rows.ts';
 import { type DrainPorts, park } from './stream-lease.ts';
-import type { Swept, Tally } from '../sweep.ts';
-import { logUnmigrated } from '../unmigrated.ts';
+import type { Swept, Tally } from '../core/sweep.ts';
+import { logUnmigrated } from '../core/unmigrated.ts';
 import { recordPass } from './metrics.ts';
 
 /** `due`: rows that were pending and due when they were seen, and streams that were tried in place of theirs. */

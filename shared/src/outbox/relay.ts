@@ -7,10 +7,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
-import { type Clock, sleep, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { codeOf, refused, textOf } from '../errors.ts';
-import { consoleLog, type Log, withoutIdentifiers } from '../log.ts';
+import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { codeOf, refused, textOf } from '../core/errors.ts';
+import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { drain } from './drain.ts';
@@ -45,7 +45,7 @@ import {
   signal as aSignal,
   text,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type RelayOptions = Readonly<{
   /** Default: the machine's. */

@@ -4,13 +4,13 @@
  * Everything that a copy must have in common is in the row when it is written: the bytes, the number and the `dedupId`.
  * However often a row is published, after whatever crash, each copy is the same message.
  */
-import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { PermanentError } from '../errors.ts';
-import { checkOutgoing, checkTypes, type OutgoingMessage } from '../message.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import { PermanentError } from '../core/errors.ts';
+import { checkOutgoing, checkTypes, type OutgoingMessage } from '../core/message.ts';
 import { withNumber } from '../sequence/sequencer.ts';
 import { fullTopicName } from '../publish/topic-name.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
-import { decodeMessage, encodeMessage } from '../stored-message.ts';
+import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 
 /** One stream of one counter: a counter that was replaced begins another stream, under another epoch. */
 export type StreamRef = Readonly<{ key: string; epoch: string }>;

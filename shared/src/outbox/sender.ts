@@ -7,15 +7,15 @@
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
-import { systemClock } from '../clock.ts';
-import { TransientError } from '../errors.ts';
-import { byteLength, LIMITS, messageBytes, type OutgoingMessage } from '../message.ts';
+import { systemClock } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
+import { byteLength, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import { type Added, ANY_PROJECT, outbox, type OutboxOptions } from './outbox.ts';
 import { isLarge } from './large.ts';
 import type { OutboxWriter } from './outbox-store.ts';
 import { rowOf } from './rows.ts';
-import { callable } from '../options.ts';
+import { callable } from '../core/options.ts';
 
 /** Runs `work` in a transaction and commits: Google's `runTransaction`, or `transact` of the memory. */
 export type Transact<Tx> = <Result>(work: (transaction: Tx) => Promise<Result>) => Promise<Result>;

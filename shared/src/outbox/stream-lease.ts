@@ -4,8 +4,8 @@
  * The lease is believed from the send of the last confirmed write, so it is over here before it is in the store. Google's
  * client repeats commits by itself, so a refusal may be one's own write: it is read once, and adopted if it is.
  */
-import { type Clock, type Moment, momentOf } from '../clock.ts';
-import type { Log } from '../log.ts';
+import { type Clock, type Moment, momentOf } from '../core/clock.ts';
+import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { type Pauses, availabilityOf, type Availability, UNKNOWN } from './decide.ts';

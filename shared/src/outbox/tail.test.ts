@@ -1,12 +1,12 @@
 /** Rows that a trigger tells of, on virtual time: what is published, by which process, and how often. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
-import { TransientError } from '../errors.ts';
-import { silent } from '../log.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { sleep } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
+import { silent } from '../core/log.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { memoryOutbox } from './memory.ts';
+import { memoryOutbox } from './memory/index.ts';
 import { outbox, type SlotOptions } from './outbox.ts';
 import { relay, type RelayOptions } from './relay.ts';
 

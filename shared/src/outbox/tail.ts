@@ -6,7 +6,7 @@
  * release it. Where the writer was merely slow a copy goes out, under the same `dedupId`. An event that comes twice, or
  * late, finds nothing to do; one that is lost leaves its row to the next pass. A crash here leaves a lease that ends.
  */
-import { sleep } from '../clock.ts';
+import { sleep } from '../core/clock.ts';
 import { publishUnordered, type UnorderedAnswer } from './unordered-rows.ts';
 import type { Place } from './rows.ts';
 import type { DrainPorts } from './stream-lease.ts';

@@ -6,7 +6,7 @@
  * and one that is lost costs the time until the next pass, which stays as the net.
  */
 import { type DocumentEvent, refusedEvent, readCreatedDocument, shown } from '../firestore/document-event.ts';
-import { checkOptions, port, text } from '../options.ts';
+import { checkOptions, port, text } from '../core/options.ts';
 import type { Relay } from './relay.ts';
 import type { Tailed } from './tail.ts';
 

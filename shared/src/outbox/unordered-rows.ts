@@ -6,8 +6,8 @@
  * that can never be published is set aside as failed and delays only those behind it in its group.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
-import { elapsedMs, momentOf } from '../clock.ts';
-import { codeOf, textOf, TransientError } from '../errors.ts';
+import { elapsedMs, momentOf } from '../core/clock.ts';
+import { codeOf, textOf, TransientError } from '../core/errors.ts';
 import { permanentFailureOf, pauseOf } from './decide.ts';
 import { load } from './large.ts';
 import type { ClaimedRow, Takeover } from './outbox-store.ts';

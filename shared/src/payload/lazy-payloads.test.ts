@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { lazyLedger } from '../schedules/lazy-ledger.ts';
 import { memoryLedger } from '../schedules/memory.ts';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../core/clock.ts';
 import { lazyPayloads } from './lazy-payloads.ts';
 import { memoryPayloads } from './memory.ts';
 

@@ -4,7 +4,7 @@
  */
 import { loadOnce } from '../async/load-once.ts';
 import type { PayloadStore } from './payload-store.ts';
-import { callable } from '../options.ts';
+import { callable } from '../core/options.ts';
 
 /**
  * Throws ConfigError `INVALID_OPTION`.

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { payloadStoreContract } from './contract.ts';
+import { payloadStoreContract } from '../contracts/payload/store.ts';
 import { memoryPayloads } from './memory.ts';
 
 payloadStoreContract('in memory', async () => {

@@ -2,9 +2,9 @@
  * The payload store in memory, for tests of stages and handlers: it keeps to what the port promises, on the clock that
  * it is given. Everything is gone with the process.
  */
-import { type Clock, systemClock } from '../clock.ts';
-import { PermanentError, storeUnavailable } from '../errors.ts';
-import { hashOf } from '../hash.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { PermanentError, storeUnavailable } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
 import {
   GRACE_MS,
   KEEP_MS,
@@ -13,7 +13,7 @@ import {
   type PayloadStore,
   REPEAT_MARGIN_MS,
 } from './payload-store.ts';
-import { checkOptions, clock as aClock } from '../options.ts';
+import { checkOptions, clock as aClock } from '../core/options.ts';
 
 /** A payload store in memory, whose calls a test can count and fail. */
 export type MemoryPayloads = PayloadStore &

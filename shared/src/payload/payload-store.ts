@@ -5,8 +5,8 @@
  * Content is stored before anything refers to it, and is marked, not deleted, once its purpose is fulfilled: a
  * task may run twice. A crash between the two leaves content that is never asked for; its expiry and the sweep end it.
  */
-import { hashOf } from '../hash.ts';
-import type { Sweep } from '../sweep.ts';
+import { hashOf } from '../core/hash.ts';
+import type { Sweep } from '../core/sweep.ts';
 
 /** Stands in for content that is in the payload store (a claim check). */
 export type PayloadRef = Readonly<{

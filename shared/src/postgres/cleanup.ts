@@ -1,7 +1,7 @@
 /** Deletes expired rows in short batches. Postgres has no TTL, so the stores do this as part of their normal work. */
-import type { Clock } from '../clock.ts';
-import { textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
+import type { Clock } from '../core/clock.ts';
+import { textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { jsonOf, type Statement } from './connection.ts';
 
 /** Small enough that no other statement waits long. */

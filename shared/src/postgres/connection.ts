@@ -6,8 +6,8 @@
  * transaction mode.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
-import type { Clock } from '../clock.ts';
-import { storeUnavailable, TransientError } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { backendReaper, tagStatement } from './abandoned.ts';
 import { beginOn, type Transaction, type TransactionLimits } from './begin.ts';
 import type {

@@ -5,7 +5,7 @@
  * `STORE_UNAVAILABLE` says that nothing is known: the statement may have been applied, or may be yet. Every other error is
  * definite: the statement, and its transaction, changed nothing.
  */
-import { ConfigError, PermanentError, storeUnavailable, textOf, TransientError } from '../errors.ts';
+import { ConfigError, PermanentError, storeUnavailable, textOf, TransientError } from '../core/errors.ts';
 
 type Verdict = 'unknown' | 'contention' | 'denied' | 'missing' | 'refused' | 'other';
 

@@ -5,7 +5,7 @@
  * Query builders begin transactions of their own on what they are given: those become savepoints, and what they write
  * counts with the library's commit. One at a time: two that overlap on one connection would end each other's savepoints.
  */
-import { ConfigError, PermanentError } from '../errors.ts';
+import { ConfigError, PermanentError } from '../core/errors.ts';
 import type { PostgresQueries } from './connection.ts';
 
 export type LentTransaction = Readonly<{

@@ -6,9 +6,9 @@
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
 import { unlessAborted, withTimeLimit } from '../async/time-limit.ts';
-import { type Clock, sleep } from '../clock.ts';
-import { ConfigError, storeUnavailable, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
+import { type Clock, sleep } from '../core/clock.ts';
+import { ConfigError, storeUnavailable, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { quote } from './names.ts';
 import { destroySocket, HANDSHAKE_TIMEOUT_MS } from './pool.ts';
 

@@ -5,9 +5,9 @@
  * A migration waits at most 2 s for a lock that others hold, so that no statement queues up behind it; then it is rolled
  * back and tried again after a pause.
  */
-import { type Clock, sleep, systemClock } from '../clock.ts';
-import { ConfigError, TransientError } from '../errors.ts';
-import { checkOptions, clock as aClock } from '../options.ts';
+import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import { ConfigError, TransientError } from '../core/errors.ts';
+import { checkOptions, clock as aClock } from '../core/options.ts';
 import { commitAfter, type Transaction } from './begin.ts';
 import { type Connections, connectionsOf, type PostgresPool } from './connection.ts';
 import { checkAccounts, checkIdentifier, quote } from './names.ts';

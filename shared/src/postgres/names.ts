@@ -1,5 +1,5 @@
 /** The one rule for database identifiers (schemas and roles), which SQL does not accept as parameters. */
-import { refused } from '../errors.ts';
+import { refused } from '../core/errors.ts';
 
 /**
  * Covers Cloud SQL's IAM users, such as `123-compute@developer` and `worker@shop.iam`. Quotes, backslashes and `$` are

@@ -1,5 +1,5 @@
 /** Prepares a caller's pool for network failures that `pg` does not handle by default. */
-import { port } from '../options.ts';
+import { port } from '../core/options.ts';
 import type { PostgresClient, PostgresPool } from './client-types.ts';
 
 /** Time limit for opening or closing a connection. */

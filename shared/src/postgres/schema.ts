@@ -1,6 +1,6 @@
 /** A store's access to its tables. No statement runs until the schema's version is known to be compatible. */
 import { loadOnce } from '../async/load-once.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../core/clock.ts';
 import { type Connections, connectionsOf, type PostgresPool, type Statement } from './connection.ts';
 import { checkVersion } from './migrations.ts';
 import { quote } from './names.ts';

@@ -1,5 +1,5 @@
 /** Text that Postgres cannot store. Diagnostic text is escaped; keys and payloads are stored exactly or rejected. */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 
 // With the `u` flag, \p{Cs} matches only surrogates that are not part of a pair.
 const NOT_UTF8 = /[\0\p{Cs}]/gu;

@@ -1,9 +1,9 @@
 /**
  * Transactions of the caller's own, in which jobs are enqueued beside other writes.
  */
-import { systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { callable, checkOptions, durationFrom } from '../options.ts';
+import { systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { callable, checkOptions, durationFrom } from '../core/options.ts';
 import { commitAfter } from './begin.ts';
 import { connectionsOf, type PostgresPool, type PostgresQueries } from './connection.ts';
 import { lendTransaction } from './lent-transaction.ts';

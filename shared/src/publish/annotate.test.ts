@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Attributes, LIMITS, messageBytes } from '../message.ts';
+import { type Attributes, LIMITS, messageBytes } from '../core/message.ts';
 import { annotate } from './annotate.ts';
 
 const message = (attributes: Attributes) => ({ topic: 't', data: new Uint8Array(), attributes });

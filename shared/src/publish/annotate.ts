@@ -2,7 +2,7 @@
  * Writes the toolkit's own attributes on a message, as many as find room. A publisher may have left little: then what
  * is needed least is left out. What the publisher wrote is never left out.
  */
-import { type Attributes, hasRoom, LIMITS, type Message, type OutgoingMessage } from '../message.ts';
+import { type Attributes, hasRoom, LIMITS, type Message, type OutgoingMessage } from '../core/message.ts';
 
 export type Annotated = Readonly<{
   message: OutgoingMessage;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { PermanentError, TransientError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { virtualClock } from '../testing/index.ts';
 import { batching, type BatchingOptions } from './batching.ts';
 import { REFUSED } from './send-all.ts';

@@ -7,9 +7,9 @@
  * - A message never fails for another's fault: a request that is refused for its content is sent again one by one.
  * - Every publish is answered within `timeoutMs`. One that has been answered is not sent any more.
  */
-import type { Cancel, Clock } from '../clock.ts';
-import { TransientError } from '../errors.ts';
-import { messageBytes, type OutgoingMessage } from '../message.ts';
+import type { Cancel, Clock } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
+import { messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { behind, type Entry, type Send, sendAll } from './send-all.ts';
 
 export type BatchingOptions = Readonly<{

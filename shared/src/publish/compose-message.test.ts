@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import type { Attributes } from '../message.ts';
+import type { Attributes } from '../core/message.ts';
 import { type MessageParts, outgoing } from './compose-message.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const NOW = Date.UTC(2026, 0, 2);
 const compose = (parts: MessageParts | Record<string, unknown>, maxBytes?: number) =>

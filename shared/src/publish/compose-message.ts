@@ -4,13 +4,13 @@
  *
  * Stricter than the wire in one thing: there must be room left for the attributes that the toolkit adds on the way.
  */
-import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { PermanentError } from '../errors.ts';
-import { type Attributes, checkOutgoing, LIMITS, type OutgoingMessage } from '../message.ts';
-import { checkOptions, port, text, whole } from '../options.ts';
-import { shownValue } from '../shown-value.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { PermanentError } from '../core/errors.ts';
+import { type Attributes, checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { checkOptions, port, text, whole } from '../core/options.ts';
+import { shownValue } from '../core/shown-value.ts';
 
 /** The content of a message for `outgoing`, and the guarantees that it asks for. */
 export type MessageParts = Readonly<{

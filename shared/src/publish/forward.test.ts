@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { PermanentError } from '../errors.ts';
-import type { Context } from '../handler.ts';
-import { type Log, silent } from '../log.ts';
-import type { Attributes, Message, OutgoingMessage } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
+import { type Log, silent } from '../core/log.ts';
+import type { Attributes, Message, OutgoingMessage } from '../core/message.ts';
 import { forward } from './forward.ts';
 
 const BIN = Buffer.from('AP/+gMMo', 'base64');

@@ -5,13 +5,19 @@
  * A publisher may have left no room. Then what the toolkit added is left out, in a fixed order and with a warning;
  * what the publisher wrote never is.
  */
-import { ATTRIBUTE, parseDeliveryOptions, refuseSchedule, without } from '../attributes.ts';
-import type { Handler } from '../handler.ts';
-import { type Attributes, checkOutgoing, LIMITS, messageBytes, type OutgoingMessage } from '../message.ts';
-import { ack } from '../outcome.ts';
+import { ATTRIBUTE, parseDeliveryOptions, refuseSchedule, without } from '../core/attributes.ts';
+import type { Handler } from '../core/handler.ts';
+import {
+  type Attributes,
+  checkOutgoing,
+  LIMITS,
+  messageBytes,
+  type OutgoingMessage,
+} from '../core/message.ts';
+import { ack } from '../core/outcome.ts';
 import { annotate, outgoing } from './annotate.ts';
 import { identityOf, publishable } from './identity.ts';
-import { checkOptions, text, whole } from '../options.ts';
+import { checkOptions, text, whole } from '../core/options.ts';
 import { originOf } from './origin.ts';
 import { schemaAttributes } from './schema.ts';
 

@@ -2,9 +2,9 @@
  * What a message is called from here on. Its ID is unique within its topic only, and a forwarded message gets a new
  * one; so a message that brings no `dedupId` is named after the source that it came through and the ID it had there.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import type { Context } from '../handler.ts';
-import { type Attributes, isReserved, type Message } from '../message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { Context } from '../core/handler.ts';
+import { type Attributes, isReserved, type Message } from '../core/message.ts';
 import { annotate, outgoing } from './annotate.ts';
 import { withoutOlderSchema } from './schema.ts';
 

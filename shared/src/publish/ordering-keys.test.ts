@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
-import { TransientError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { sleep } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { virtualClock } from '../testing/index.ts';
 import { batching } from './batching.ts';
 

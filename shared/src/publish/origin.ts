@@ -2,9 +2,9 @@
  * When the publisher's own message was published. The first stage of the toolkit writes it on what it hands on, and
  * later stages keep it: a message that is forwarded, delayed or sent again has a new publish time each time.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import type { Attributes, Message } from '../message.ts';
-import { parseTimestamp } from '../timestamp.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { Attributes, Message } from '../core/message.ts';
+import { parseTimestamp } from '../core/timestamp.ts';
 
 /** What an earlier stage wrote, milliseconds since the epoch. The epoch itself is a default and no time. */
 export function originMsOf(attributes: Attributes): number | undefined {

@@ -1,7 +1,7 @@
 /**
  * The publishing port.
  */
-import type { OutgoingMessage } from '../message.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 
 /** Publishes messages: `pubsubPublisher` in production, `memoryPublisher` in tests. */
 export type Publisher = Readonly<{

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { leaseLost } from '../errors.ts';
-import { compose, type Context, type Handler } from '../handler.ts';
-import { silent } from '../log.ts';
-import type { Attributes, Message, OutgoingMessage } from '../message.ts';
-import { ack, type Outcome, retry } from '../outcome.ts';
+import { leaseLost } from '../core/errors.ts';
+import { compose, type Context, type Handler } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import type { Attributes, Message, OutgoingMessage } from '../core/message.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
 import { memoryPublisher } from '../testing/index.ts';
 import type { Publisher } from './publisher.ts';
 import { publishing } from './publishing.ts';

@@ -3,16 +3,16 @@
  * counts the message as done. A crash in between publishes again from the first; what comes twice has the same
  * `dedupId` both times.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import { TransientError } from '../errors.ts';
-import type { Context, Middleware } from '../handler.ts';
-import { hashOf } from '../hash.ts';
-import { checkTypes, LIMITS, type Message, type OutgoingMessage } from '../message.ts';
-import { ack, outcomeOf } from '../outcome.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { TransientError } from '../core/errors.ts';
+import type { Context, Middleware } from '../core/handler.ts';
+import { hashOf } from '../core/hash.ts';
+import { checkTypes, LIMITS, type Message, type OutgoingMessage } from '../core/message.ts';
+import { ack, outcomeOf } from '../core/outcome.ts';
 import { observePublish } from '../telemetry/stages.ts';
 import { annotate } from './annotate.ts';
 import type { Publisher } from './publisher.ts';
-import { checkOptions, publisher as aPublisher, whole } from '../options.ts';
+import { checkOptions, publisher as aPublisher, whole } from '../core/options.ts';
 
 export type PublishingOptions = Readonly<{
   /**

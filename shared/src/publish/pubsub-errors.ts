@@ -4,8 +4,8 @@
  * Permanent means that this message can never be published and becomes a dead letter. What an operator has to set right
  * at the project (a topic, permissions, credentials, keys) is not the message's fault: it is tried again.
  */
-import { PermanentError, textOf, TransientError } from '../errors.ts';
-import { verdictOf } from '../faults.ts';
+import { PermanentError, textOf, TransientError } from '../core/errors.ts';
+import { verdictOf } from '../core/faults.ts';
 
 /** What an operator has to correct is not corrected within a second. */
 const DEPLOYMENT_PAUSE_MS = 10_000;

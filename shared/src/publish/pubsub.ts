@@ -9,13 +9,13 @@
  * `dedupId`.
  */
 import { PubSub, v1 } from '@google-cloud/pubsub';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { TransientError } from '../errors.ts';
-import { guardedStart } from '../google-client.ts';
-import { consoleLog, type Log } from '../log.ts';
-import { checkOutgoing, LIMITS, type OutgoingMessage } from '../message.ts';
-import { checkEmulator, checkNode, textWithAdvice } from '../pubsub-start.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { TransientError } from '../core/errors.ts';
+import { guardedStart } from '../google/client.ts';
+import { consoleLog, type Log } from '../core/log.ts';
+import { checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { checkEmulator, checkNode, textWithAdvice } from '../google/pubsub-start.ts';
 import { batching } from './batching.ts';
 import { publishError } from './pubsub-errors.ts';
 import type { Publisher } from './publisher.ts';
@@ -32,7 +32,7 @@ import {
   required,
   text,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type PubsubPublisherOptions = Readonly<{
   /**

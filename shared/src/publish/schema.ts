@@ -4,9 +4,9 @@
  * itself, so a message that is published again carries them under names of the wire contract, and a subscriber behind
  * the toolkit can still decode its data.
  */
-import { ATTRIBUTE, without } from '../attributes.ts';
-import type { Attributes } from '../message.ts';
-import { isObject } from '../options.ts';
+import { ATTRIBUTE, without } from '../core/attributes.ts';
+import type { Attributes } from '../core/message.ts';
+import { isObject } from '../core/options.ts';
 
 /** The service's name, and ours. */
 const NAMES: Readonly<Record<string, string>> = {

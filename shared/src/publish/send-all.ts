@@ -2,8 +2,8 @@
  * One request of messages, and an answer to each of its publishes: what the content of one is refused for is not the
  * others' fault, and what is unknown of one stops those behind it.
  */
-import { PermanentError, TransientError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 
 /** Publishes all of them to one topic, under one ordering key or none, in one request; answers their IDs. */
 export type Send = (messages: readonly OutgoingMessage[]) => Promise<readonly string[]>;

@@ -1,7 +1,7 @@
 /**
  * Names that are stored are full: a short one would be resolved by the process that reads it, in that process's project.
  */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 
 const FULL = /^projects\/[^/\s]+\/topics\/[^/\s]+$/;
 

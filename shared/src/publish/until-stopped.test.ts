@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { OutgoingMessage } from '../message.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { untilStopped } from './until-stopped.ts';
 
 const message: OutgoingMessage = { topic: 'projects/p/topics/t', data: new Uint8Array(), attributes: {} };

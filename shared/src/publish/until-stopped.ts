@@ -3,8 +3,8 @@
  * layers outside release the claim or the lease that they hold, instead of leaving it to run out.
  */
 import { onAbort } from '../async/on-abort.ts';
-import { TransientError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import type { Publisher } from './publisher.ts';
 
 /**

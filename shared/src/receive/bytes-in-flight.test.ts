@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { jsonLog, silent } from '../log.ts';
+import { jsonLog, silent } from '../core/log.ts';
 import { orderedDelivery } from '../order/index.ts';
 import { memoryStreams } from '../order/memory.ts';
-import { ack } from '../outcome.ts';
+import { ack } from '../core/outcome.ts';
 import { memoryPayloads } from '../payload/memory.ts';
-import { aContext, aMessage } from '../testing/deliveries.ts';
+import { aContext, aMessage } from '../fixtures/deliveries.ts';
 import { virtualClock } from '../testing/index.ts';
 import { bytesFor, bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
 

@@ -7,10 +7,18 @@
  * for ever.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { type Clock, systemClock } from '../clock.ts';
-import { TransientError } from '../errors.ts';
-import { consoleLog, type Log } from '../log.ts';
-import { checkOptions, clock as aClock, log as aLog, number, required, text, whole } from '../options.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
+import { consoleLog, type Log } from '../core/log.ts';
+import {
+  checkOptions,
+  clock as aClock,
+  log as aLog,
+  number,
+  required,
+  text,
+  whole,
+} from '../core/options.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { ATTR, type Capability, count } from '../telemetry/instruments.ts';
 

@@ -1,9 +1,9 @@
 /**
  * How long a handler may take, checked before a receiver takes its first message.
  */
-import { refused } from '../errors.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { type Handler, leastTimeOf } from '../handler.ts';
+import { refused } from '../core/errors.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { type Handler, leastTimeOf } from '../core/handler.ts';
 
 /**
  * In milliseconds. Throws ConfigError `INVALID_OPTION` where a part of the handler (`dedup`, `inbox`) would begin

@@ -2,7 +2,7 @@
  * CloudEvents that carry a Pub/Sub message: binary (the event in `ce-` headers, as Eventarc sends them) and
  * structured (everything in one JSON object). The data of either is the body of a wrapped push.
  */
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 import { readEnvelope, readTime } from './envelope.ts';
 import { decodeBase64, type Fields, invalidBody, isFields, parseJson, shown, typeName } from './fields.ts';
 import { type Headers, mediaType } from './http-request.ts';

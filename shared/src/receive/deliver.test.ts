@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { sleep } from '../clock.ts';
-import { PermanentError } from '../errors.ts';
-import type { Context, Handler } from '../handler.ts';
-import { type Log, silent } from '../log.ts';
-import type { Message } from '../message.ts';
-import { ack, type Outcome } from '../outcome.ts';
+import { sleep } from '../core/clock.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Context, Handler } from '../core/handler.ts';
+import { type Log, silent } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import { ack, type Outcome } from '../core/outcome.ts';
 import { virtualClock } from '../testing/index.ts';
 import { deliver, type DeliverOptions } from './deliver.ts';
 

@@ -3,15 +3,15 @@
  * handler does after the deadline may be repeated: its signal is aborted, its late answer is logged and ignored.
  */
 import { onAbort } from '../async/on-abort.ts';
-import { contextFor } from '../context.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { codeOf, ConfigError, faultOf, stackOf, textOf, TransientError } from '../errors.ts';
-import { compose, type Handler } from '../handler.ts';
-import { type Log, type LogFields, withoutIdentifiers, consoleLog } from '../log.ts';
-import { ATTRIBUTE } from '../attributes.ts';
-import type { Message } from '../message.ts';
-import { type Outcome, retry } from '../outcome.ts';
+import { contextFor } from '../core/context.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { codeOf, ConfigError, faultOf, stackOf, textOf, TransientError } from '../core/errors.ts';
+import { compose, type Handler } from '../core/handler.ts';
+import { type Log, type LogFields, withoutIdentifiers, consoleLog } from '../core/log.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { Message } from '../core/message.ts';
+import { type Outcome, retry } from '../core/outcome.ts';
 import { observeDelivery } from '../telemetry/stages.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { isPublished } from './settle.ts';
@@ -27,7 +27,7 @@ import {
   required,
   type Shape,
   signal,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type DeliverOptions = Readonly<{
   /** Names the consuming function or subscriber; scopes everything that is stored for it. */

@@ -5,8 +5,8 @@
  * is invented but the publish time, which some senders leave out and which is then the event's own time or, failing
  * that, the time of arrival (publish-time.ts).
  */
-import type { Attributes, Message } from '../message.ts';
-import { parseTimestamp } from '../timestamp.ts';
+import type { Attributes, Message } from '../core/message.ts';
+import { parseTimestamp } from '../core/timestamp.ts';
 import { publishTimeOf } from './publish-time.ts';
 import {
   decodeBase64,

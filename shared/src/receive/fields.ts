@@ -2,7 +2,7 @@
  * Reading fields of a body that another program wrote. Every refusal names the field, so that a dead letter can be
  * understood without the sender's source.
  */
-import { PermanentError, textOf } from '../errors.ts';
+import { PermanentError, textOf } from '../core/errors.ts';
 import { checkJsonDepth } from '../input/json.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { PermanentError, TransientError } from '../errors.ts';
-import type { Handler } from '../handler.ts';
-import { jsonLog, silent } from '../log.ts';
-import type { Message } from '../message.ts';
-import { ack, deadLetter, retry } from '../outcome.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import { jsonLog, silent } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import { ack, deadLetter, retry } from '../core/outcome.ts';
 import { memoryPublisher, virtualClock } from '../testing/index.ts';
 import {
   httpEndpoint,
@@ -12,7 +12,7 @@ import {
   type HttpRequest,
   type HttpResponse,
 } from './http-endpoint.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const BODY = {
   message: { messageId: '42', data: 'aGVsbG8=', publishTime: '2030-01-01T00:00:00Z' },

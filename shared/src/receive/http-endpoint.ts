@@ -5,14 +5,14 @@
  * A delivery that cannot be read is published to the dead letters as it came, and only then acknowledged. A request
  * that is no delivery is refused with 400 and changes nothing: had it been one, Pub/Sub would still have the message.
  */
-import type { Duration } from '../duration.ts';
+import type { Duration } from '../core/duration.ts';
 import { composeDeadLetter, legalAttributes } from '../dead-letter/compose-dead-letter.ts';
-import { codeOf, PermanentError, refused, textOf } from '../errors.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import type { Handler } from '../handler.ts';
-import { consoleLog, type Log } from '../log.ts';
-import type { Attributes, Message } from '../message.ts';
-import type { Outcome } from '../outcome.ts';
+import { codeOf, PermanentError, refused, textOf } from '../core/errors.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import type { Handler } from '../core/handler.ts';
+import { consoleLog, type Log } from '../core/log.ts';
+import type { Attributes, Message } from '../core/message.ts';
+import type { Outcome } from '../core/outcome.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { deliver, logOutcome, outcomeFields } from './deliver.ts';
@@ -27,7 +27,7 @@ import {
   required,
   signal,
   text,
-} from '../options.ts';
+} from '../core/options.ts';
 import { headersOf, type HttpRequest } from './http-request.ts';
 import { readPush } from './push.ts';
 import { settle } from './settle.ts';

@@ -7,9 +7,9 @@
  * is forgotten first.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { codeOf, refused } from '../errors.ts';
-import { askedPauseMs, type Outcome } from '../outcome.ts';
-import { type RetryPauses, retryPauses } from '../options.ts';
+import { codeOf, refused } from '../core/errors.ts';
+import { askedPauseMs, type Outcome } from '../core/outcome.ts';
+import { type RetryPauses, retryPauses } from '../core/options.ts';
 
 export type Pauses = Readonly<{
   /** Counts a failure, and says how long the message waits: `longestMs` at most. In milliseconds. */

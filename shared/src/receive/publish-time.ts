@@ -5,7 +5,7 @@
  * the year 1 (Go). None of these is a time at which Pub/Sub published anything, and a delay counted from one would be over
  * long ago. A time that is ahead of this process is kept for up to a day, because this process may have the slow clock.
  */
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 
 export type PublishTime = Pick<Message, 'publishTime' | 'assumedPublishTime'>;
 

@@ -2,9 +2,9 @@
  * The messages of Google's client for Pub/Sub: read into a Message, and answered.
  */
 import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
-import { codeOf, textOf } from '../errors.ts';
-import type { Log } from '../log.ts';
-import type { Message } from '../message.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
 import { delivery } from './envelope.ts';
 import { publishTimeOf } from './publish-time.ts';
 

@@ -5,11 +5,11 @@
  */
 import type { PubSub } from '@google-cloud/pubsub';
 import { withTimeLimit } from '../async/time-limit.ts';
-import { type Clock, systemClock } from '../clock.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
 import type { SubscriptionWindows } from '../dedup/windows.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { guardedPubsub } from '../google-client.ts';
-import { checkOptions, clock as aClock, durationFrom, port, text } from '../options.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { guardedPubsub } from '../google/client.ts';
+import { checkOptions, clock as aClock, durationFrom, port, text } from '../core/options.ts';
 
 type ProtoDuration = Readonly<{ seconds?: unknown; nanos?: unknown }>;
 

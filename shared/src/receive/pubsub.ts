@@ -15,13 +15,13 @@ import {
   type Message as ClientMessage,
   type Subscription,
 } from '@google-cloud/pubsub';
-import { type Clock, sleep, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { codeOf, ConfigError, textOf } from '../errors.ts';
-import { guardedPubsub } from '../google-client.ts';
-import type { Handler } from '../handler.ts';
-import { type Log, consoleLog, fullConsoleLog } from '../log.ts';
-import type { Outcome } from '../outcome.ts';
+import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { codeOf, ConfigError, textOf } from '../core/errors.ts';
+import { guardedPubsub } from '../google/client.ts';
+import type { Handler } from '../core/handler.ts';
+import { type Log, consoleLog, fullConsoleLog } from '../core/log.ts';
+import type { Outcome } from '../core/outcome.ts';
 import {
   callable,
   checkAtMost,
@@ -40,11 +40,11 @@ import {
   type Shape,
   objectOf,
   whole,
-} from '../options.ts';
-import { checkEmulator, checkNode, emulatorOf, textWithAdvice } from '../pubsub-start.ts';
+} from '../core/options.ts';
+import { checkEmulator, checkNode, emulatorOf, textWithAdvice } from '../google/pubsub-start.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { deliver, logOutcome } from './deliver.ts';
-import { drainOnSigterm } from './drain-on-sigterm.ts';
+import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
 import { type Failed, growingPauses } from './pauses.ts';
 import { answer, codeOfClient, nameOf, toMessage } from './pubsub-message.ts';
 import { settle } from './settle.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { PermanentError } from '../errors.ts';
-import type { Message } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Message } from '../core/message.ts';
 import type { HttpRequest } from './http-request.ts';
 import { readPush } from './push.ts';
 

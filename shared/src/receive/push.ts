@@ -5,7 +5,7 @@
  * Pure. Throws a PermanentError: `INVALID_BODY`, naming the field, for a delivery that cannot be understood, and
  * `NOT_FROM_PUBSUB` for a request that is no delivery.
  */
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 import { isBinaryEvent, isStructuredEvent, readBinaryEvent, readStructuredEvent } from './cloud-event.ts';
 import { readEnvelope } from './envelope.ts';
 import { type Fields, isFields, notFromPubsub, parseAnyJson, parseJson } from './fields.ts';

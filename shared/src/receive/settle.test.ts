@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { ack, deadLetter, type Outcome, retry } from '../outcome.ts';
+import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { settle } from './settle.ts';
 
 test('acks what is done, and a dead letter only once it is published', () => {

@@ -8,8 +8,8 @@
  * header of the transport or of the platform (`content-type`, `x-goog-…`, `authorization`, …) are not read: they
  * cannot be distinguished from the real ones, and a publisher must not be able to pass for the platform.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import type { Attributes, Message } from '../message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { Attributes, Message } from '../core/message.ts';
 import { delivery, readTime } from './envelope.ts';
 import { invalidBody, optionalText } from './fields.ts';
 import type { Headers } from './http-request.ts';

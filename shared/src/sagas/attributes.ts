@@ -4,8 +4,8 @@
  *
  * Values are validated where they enter; an invalid one is a dead letter, and its meaning is not guessed at.
  */
-import { PermanentError } from '../errors.ts';
-import { type Attributes, byteLength, type Message } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import { type Attributes, byteLength, type Message } from '../core/message.ts';
 import type { Action, StepKind } from './instance.ts';
 
 export const SAGA_ATTRIBUTE = {

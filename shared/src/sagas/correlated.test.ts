@@ -1,4 +1,4 @@
-import { memoryGround } from '../testing/saga-ground.ts';
-import { choreographyContract } from './choreography-contract.ts';
+import { memoryGround } from '../fixtures/saga-ground.ts';
+import { choreographyContract } from '../contracts/sagas/choreography.ts';
 
 choreographyContract('in memory', async () => memoryGround());

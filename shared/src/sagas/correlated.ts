@@ -6,14 +6,14 @@
  *
  * A crash leaves the handler's work, its messages and its trace, or none of them.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import type { InboxContext, InboxHandler } from '../dedup/inbox-run.ts';
-import { hashOf } from '../hash.ts';
-import type { Message, OutgoingMessage } from '../message.ts';
-import { callable, checkOptions, oneOf, port, required } from '../options.ts';
-import { ack } from '../outcome.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
+import { hashOf } from '../core/hash.ts';
+import type { Message, OutgoingMessage } from '../core/message.ts';
+import { callable, checkOptions, oneOf, port, required } from '../core/options.ts';
+import { ack } from '../core/outcome.ts';
 import { dedupIdOf } from '../publish/identity.ts';
-import { byteLength, LIMITS } from '../message.ts';
+import { byteLength, LIMITS } from '../core/message.ts';
 import { SAGA_ATTRIBUTE } from './attributes.ts';
 import type { TraceEnd, TraceStore } from './saga-traces.ts';
 import type { StepRecord, StepRecords } from './step-records.ts';

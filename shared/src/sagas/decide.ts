@@ -6,10 +6,10 @@
  * be, and the timer asks again.
  */
 import { cutText } from '../dead-letter/cut-text.ts';
-import { textOf } from '../errors.ts';
-import { hashOf } from '../hash.ts';
-import { isObject, listOf } from '../options.ts';
-import { propertyOf } from '../shown-value.ts';
+import { textOf } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
+import { isObject, listOf } from '../core/options.ts';
+import { propertyOf } from '../core/shown-value.ts';
 import type { Outcome } from './attributes.ts';
 import type { SagaDefinition } from './definition.ts';
 import { type Draft, draftOf, resend, closeStep, noteProblem } from './draft.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConfigError, PermanentError } from '../errors.ts';
+import { ConfigError, PermanentError } from '../core/errors.ts';
 import { defineSaga } from './definition.ts';
 
 type Order = Readonly<{ id: string; total: number }>;

@@ -5,10 +5,10 @@
  * A step in the wrong place does not compile, because the stage after a pivot has no `compensable`; from
  * JavaScript it is a ConfigError. Nothing here does I/O, and a definition is never changed: each call makes another one.
  */
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused, refusedAs } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
-import { callable, checkOptions, durationFrom, isObject, required, text, whole } from '../options.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused, refusedAs } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
+import { callable, checkOptions, durationFrom, isObject, required, text, whole } from '../core/options.ts';
 import type { StepKind, StepPlan } from './instance.ts';
 import { jsonOf } from './json.ts';
 import { startMessage } from './messages.ts';

@@ -3,8 +3,8 @@
  * finished is thrown away, so an event that fails in the middle leaves nothing of itself.
  */
 import { cutText } from '../dead-letter/cut-text.ts';
-import { textOf } from '../errors.ts';
-import { byteLength } from '../message.ts';
+import { textOf } from '../core/errors.ts';
+import { byteLength } from '../core/message.ts';
 import type { SagaDefinition } from './definition.ts';
 import {
   type Action,

@@ -4,7 +4,7 @@
  * The plan is copied into the instance when it starts, so a running instance is never continued under another plan; only
  * the functions of its steps come from the code, by version and name. Bodies and replies are JSON texts.
  */
-import { hashOf } from '../hash.ts';
+import { hashOf } from '../core/hash.ts';
 
 /** Identifies one instance of a saga. */
 export type SagaRef = Readonly<{

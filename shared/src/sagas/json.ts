@@ -1,7 +1,7 @@
 /** Bodies of commands and replies: JSON in UTF-8, or nothing at all. */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import { decodeJson, encodeJson, JsonError } from '../input/json.ts';
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 
 /** Throws PermanentError `INVALID_DATA` for a value that JSON would change, such as a Map or NaN, or that nests too deeply. */
 export const jsonOf = (what: string, value: unknown): string => orInvalid(() => encodeJson(value, what));

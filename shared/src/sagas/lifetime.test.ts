@@ -1,16 +1,16 @@
 /** Instances that outlive their definition, and IDs that outlive their instance. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { contextFor } from '../context.ts';
-import { inbox } from '../dedup/inbox.ts';
-import { memoryInbox } from '../dedup/inbox-memory.ts';
-import { codeOf, TransientError } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { contextFor } from '../core/context.ts';
+import { inbox } from '../dedup/inbox/inbox.ts';
+import { memoryInbox } from '../dedup/inbox/memory.ts';
+import { codeOf, TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { defineSaga } from './definition.ts';
 import { problemsOf } from './instance.ts';
-import { memorySagas } from './memory.ts';
+import { memorySagas } from './memory/index.ts';
 import { replyMessage, startMessage, sweepMessage } from './messages.ts';
 import { parseCommand } from './attributes.ts';
 import { orchestrator } from './orchestrator.ts';

@@ -4,9 +4,9 @@
  * A `dedupId` names what the message is about, so a repeat by a relay is a duplicate; a command's names its attempt as
  * well, because a command that is asked again must be answered again.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import { hashOf } from '../hash.ts';
-import type { Attributes, OutgoingMessage } from '../message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { hashOf } from '../core/hash.ts';
+import type { Attributes, OutgoingMessage } from '../core/message.ts';
 import {
   checkSagaId,
   type Command,

@@ -1,5 +1,5 @@
 /** What an operator asks of an instance. Each answers what is certain at that moment, and no more. */
-import { PermanentError } from '../errors.ts';
+import { PermanentError } from '../core/errors.ts';
 import { type Draft, resend, closeStep } from './draft.ts';
 import { type Instance, isParked, openAction, type StepKind, type StepStatus, stepOf } from './instance.ts';
 import { jsonText } from './json.ts';

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { contextFor } from '../context.ts';
-import { inbox } from '../dedup/inbox.ts';
-import { memoryInbox } from '../dedup/inbox-memory.ts';
-import { codeOf } from '../errors.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { contextFor } from '../core/context.ts';
+import { inbox } from '../dedup/inbox/inbox.ts';
+import { memoryInbox } from '../dedup/inbox/memory.ts';
+import { codeOf } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { defineSaga } from './definition.ts';
-import { memorySagas } from './memory.ts';
+import { memorySagas } from './memory/index.ts';
 import { startMessage } from './messages.ts';
 import { orchestrator } from './orchestrator.ts';
 

@@ -5,15 +5,15 @@
  *
  * Put the delay stage in front of it, outside of the inbox: its timers are messages to its own topic.
  */
-import type { InboxContext, InboxHandler } from '../dedup/inbox-run.ts';
-import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
+import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { ageOf, backoffByAge } from '../delay/age-backoff.ts';
-import { codeOf, PermanentError, textOf, TransientError, refused } from '../errors.ts';
-import type { Context } from '../handler.ts';
-import { identifierHash } from '../hash.ts';
-import type { Message, OutgoingMessage } from '../message.ts';
-import { checkOptions, listOf, port, required, text } from '../options.ts';
-import { ack, type Outcome, retry } from '../outcome.ts';
+import { codeOf, PermanentError, textOf, TransientError, refused } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
+import { identifierHash } from '../core/hash.ts';
+import type { Message, OutgoingMessage } from '../core/message.ts';
+import { checkOptions, listOf, port, required, text } from '../core/options.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
 import { parseForOrchestrator, SWEEP_ARM, type ToOrchestrator } from './attributes.ts';
 import { type Decision, decide, decideWithoutDefinition, type SagaEvent } from './decide.ts';
 import type { SagaDefinition } from './definition.ts';

@@ -6,9 +6,9 @@
  * that, and the call is made again by its key until its answer is definite; a withdrawal or an undo does the same. Nothing
  * is asked read-only, and nothing that the service may never have seen is called void.
  */
-import type { Context, Handler } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { TransientError } from '../errors.ts';
+import type { Context, Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { TransientError } from '../core/errors.ts';
 import { jsonText, valueOf } from './json.ts';
 import type { Command } from './attributes.ts';
 import {

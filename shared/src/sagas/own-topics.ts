@@ -2,7 +2,7 @@
  * Names of topics that travel in messages of sagas are full: a short one would be resolved by the process that receives
  * it, in that process's project.
  */
-import { refused } from '../errors.ts';
+import { refused } from '../core/errors.ts';
 import { isFullTopicName } from '../publish/topic-name.ts';
 
 /** Where the project comes from that a topic given by its ID alone is in. */

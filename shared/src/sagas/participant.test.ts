@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError } from '../errors.ts';
-import { aContext } from '../testing/deliveries.ts';
-import { compose } from '../handler.ts';
-import type { OutgoingMessage } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import { aContext } from '../fixtures/deliveries.ts';
+import { compose } from '../core/handler.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { commandMessage, type Sending } from './messages.ts';
 import { outsideParticipant, type OutsideStep, voided } from './outside-participant.ts';
 import { done, participant, type ParticipantStep, refused, undone } from './participant.ts';
-import { memoryGround } from '../testing/saga-ground.ts';
-import { stage } from '../testing/saga-stage.ts';
+import { memoryGround } from '../fixtures/saga-ground.ts';
+import { stage } from '../fixtures/saga-stage.ts';
 
 const REF = { consumer: 'order-sagas', saga: 'order', id: 'i' };
 

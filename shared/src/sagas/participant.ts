@@ -2,13 +2,13 @@
  * A participant: exactly one effect a step, whatever is repeated, overtaken or withdrawn. A handler of the inbox: what the
  * step writes, its record and its reply are one commit, so a crash leaves all of them or nothing.
  */
-import type { InboxContext, InboxHandler } from '../dedup/inbox-run.ts';
-import { ATTRIBUTE } from '../attributes.ts';
-import { PermanentError, refused as wrong, refusedAs, TransientError } from '../errors.ts';
-import type { Context } from '../handler.ts';
-import type { Message } from '../message.ts';
-import { callable, checkOptions, isObject, listOf, port, required, text } from '../options.ts';
-import { ack, type Outcome, retry } from '../outcome.ts';
+import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { PermanentError, refused as wrong, refusedAs, TransientError } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { callable, checkOptions, isObject, listOf, port, required, text } from '../core/options.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
 import { checkCode, type Command, parseCommand } from './attributes.ts';
 import { NAME } from './definition.ts';
 import { jsonOf, jsonText, valueOf } from './json.ts';

@@ -6,10 +6,10 @@
  * No attribute names an instance, but on spans and in lines its short hash.
  */
 import type { Attributes } from '@opentelemetry/api';
-import { textOf } from '../errors.ts';
-import type { Context } from '../handler.ts';
-import { identifierHash } from '../hash.ts';
-import { type Outcome, outcomeOf } from '../outcome.ts';
+import { textOf } from '../core/errors.ts';
+import type { Context } from '../core/handler.ts';
+import { identifierHash } from '../core/hash.ts';
+import { type Outcome, outcomeOf } from '../core/outcome.ts';
 import { ATTR, count, gauge, isMeasured } from '../telemetry/instruments.ts';
 import { inSpan, setOutcome } from '../telemetry/spans.ts';
 import type { Decision } from './decide.ts';

@@ -1,4 +1,4 @@
-import { sagaRules } from './rules-contract.ts';
-import { memoryGround } from '../testing/saga-ground.ts';
+import { sagaRules } from '../contracts/sagas/rules.ts';
+import { memoryGround } from '../fixtures/saga-ground.ts';
 
 sagaRules('in memory', async () => memoryGround());

@@ -2,7 +2,7 @@
  * The port behind traces: for each correlation when it began and how it ended, and a row for each message of it that was
  * handled. Both are written in the transaction of the message, so they tell of what was committed and of nothing else.
  */
-import { hashOf } from '../hash.ts';
+import { hashOf } from '../core/hash.ts';
 import type { Page } from './saga-store.ts';
 
 /** How a choreography ended. */

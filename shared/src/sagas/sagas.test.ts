@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { memoryGround } from '../testing/saga-ground.ts';
-import { stage } from '../testing/saga-stage.ts';
+import { memoryGround } from '../fixtures/saga-ground.ts';
+import { stage } from '../fixtures/saga-stage.ts';
 import { defineSaga } from './definition.ts';
 
 type Order = Readonly<{ id: string }>;

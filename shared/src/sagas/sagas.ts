@@ -6,9 +6,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type Growth, pauseAfter } from '../async/backoff.ts';
-import { type Clock, sleep, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { TransientError } from '../errors.ts';
+import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { TransientError } from '../core/errors.ts';
 import {
   checkOptions,
   clock as aClock,
@@ -21,7 +21,7 @@ import {
   text,
   whole,
   durationFrom,
-} from '../options.ts';
+} from '../core/options.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { OperatorAction } from './attributes.ts';
 import { type Instance, isEnded, type SagaState } from './instance.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { driver, sent } from '../testing/saga-driver.ts';
+import { driver, sent } from '../fixtures/saga-driver.ts';
 import { decide } from './decide.ts';
 import { defineSaga } from './definition.ts';
 import { type Instance, problemsOf } from './instance.ts';

@@ -5,8 +5,8 @@
  * saga moves forward. Everything else is dropped when space runs out, so compensation never fails because of size.
  */
 import { cutText } from '../dead-letter/cut-text.ts';
-import { PermanentError } from '../errors.ts';
-import { byteLength } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import { byteLength } from '../core/message.ts';
 import { type Instance, isDecided, type StepState } from './instance.ts';
 
 /** The data that a saga starts with. */

@@ -2,8 +2,8 @@
  * How a store finds instances again: one sorted text for each question, so that no query needs an index of several
  * fields. Each begins with a hash of the consumer; what has ended has no `wake`.
  */
-import { hashOf } from '../hash.ts';
-import { dueText, dueUntil, LAST, sortedMs } from '../shards.ts';
+import { hashOf } from '../core/hash.ts';
+import { dueText, dueUntil, LAST, sortedMs } from '../core/shards.ts';
 import { type Instance, instanceId, isEnded, isParked, type SagaState } from './instance.ts';
 import type { SagaQuery } from './saga-store.ts';
 

@@ -4,7 +4,7 @@
  *
  * Where a step's effect is a write of the same store, effect, record and reply are one commit.
  */
-import { hashOf } from '../hash.ts';
+import { hashOf } from '../core/hash.ts';
 
 /** Identifies one step of one instance at a participant. */
 export type StepRef = Readonly<{

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
-import { contextFor } from '../context.ts';
-import { memoryInbox } from '../dedup/inbox-memory.ts';
+import { sleep } from '../core/clock.ts';
+import { contextFor } from '../core/context.ts';
+import { memoryInbox } from '../dedup/inbox/memory.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
-import { anInstance, inTransaction } from '../testing/saga-samples.ts';
+import { anInstance, inTransaction } from '../fixtures/saga-samples.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { memorySagas } from './memory.ts';
+import { memorySagas } from './memory/index.ts';
 import { sweepSagas } from './sweep.ts';
 
 const MINUTE_MS = 60_000;

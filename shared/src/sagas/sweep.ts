@@ -6,9 +6,9 @@
  * transaction of its own, and one too many is stale. What a sweep that dies has not published is due for the next one.
  */
 import { randomUUID } from 'node:crypto';
-import { type Clock, systemClock } from '../clock.ts';
-import { codeOf, textOf } from '../errors.ts';
-import { identifierHash } from '../hash.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import { identifierHash } from '../core/hash.ts';
 import {
   checkOptions,
   clock as aClock,
@@ -17,9 +17,9 @@ import {
   required,
   sweepContext,
   text,
-} from '../options.ts';
+} from '../core/options.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import type { Sweep, Tally } from '../sweep.ts';
+import type { Sweep, Tally } from '../core/sweep.ts';
 import { SWEEP_GRACE_MS } from './decide.ts';
 import { sweepMessage } from './messages.ts';
 import { reportOpen } from './report.ts';

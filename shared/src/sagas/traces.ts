@@ -1,8 +1,8 @@
 /**
  * What has happened of a business action, as a tree of the messages that were handled, and which actions have no end yet.
  */
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { checkOptions, duration, port, required, text, whole } from '../options.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { checkOptions, duration, port, required, text, whole } from '../core/options.ts';
 import type { TraceEnd, TraceRow, TraceStore } from './saga-traces.ts';
 
 /** A handled message, with the messages that it caused. */

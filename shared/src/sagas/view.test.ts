@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { driver } from '../testing/saga-driver.ts';
+import { driver } from '../fixtures/saga-driver.ts';
 import { defineSaga } from './definition.ts';
 import type { Instance } from './instance.ts';
 import { stepNote, viewOf } from './view.ts';

@@ -2,8 +2,8 @@
  * The task of an entry. Its name is made of the generation and the attempt in the entry, so that every
  * repeat meets the same task, and a new schedule or a lost task never meets an old name.
  */
-import type { Clock } from '../clock.ts';
-import { TransientError } from '../errors.ts';
+import type { Clock } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
 import { taskFor } from '../tasks/task-body.ts';
 import type { CreateLimits, Task, TaskQueue } from '../tasks/task-queue.ts';
 import { scheduleTimeFor } from '../tasks/timing.ts';

@@ -6,7 +6,7 @@
  */
 import { pauseAfter } from '../async/backoff.ts';
 import type { Delayed } from '../tasks/task-body.ts';
-import { hashOf } from '../hash.ts';
+import { hashOf } from '../core/hash.ts';
 
 /** Which write: the latest wins, in whatever order writers arrive. */
 export type Version = Readonly<{

@@ -1,12 +1,12 @@
 /** Entries that cannot be put back, and those that cannot be read, do not keep the sweep from the rest. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../clock.ts';
+import { sleep } from '../core/clock.ts';
 import { memoryTasks } from '../tasks/memory.ts';
-import { TransientError } from '../errors.ts';
-import { silent } from '../log.ts';
+import { TransientError } from '../core/errors.ts';
+import { silent } from '../core/log.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { anEntry } from './contract.ts';
+import { anEntry } from '../contracts/schedules/store.ts';
 import { entryId } from './entry.ts';
 import type { DueEntry } from './ledger.ts';
 import { memoryLedger } from './memory.ts';

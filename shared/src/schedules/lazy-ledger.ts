@@ -5,9 +5,9 @@
  */
 import { loadOnce } from '../async/load-once.ts';
 import { type Ledger, LEDGER_TIMES } from './ledger.ts';
-import { callable, checkOptions, isObject } from '../options.ts';
-import { SHARDS, someShards } from '../shards.ts';
-import { findUnmigrated, type MigrationCheck, withMigrationCheck } from '../unmigrated.ts';
+import { callable, checkOptions, isObject } from '../core/options.ts';
+import { SHARDS, someShards } from '../core/shards.ts';
+import { findUnmigrated, type MigrationCheck, withMigrationCheck } from '../core/unmigrated.ts';
 
 export type LazyLedgerOptions = Readonly<{
   /** Those of the ledger that is loaded (default: its own defaults). */

@@ -1,5 +1,5 @@
-import { systemClock } from '../clock.ts';
-import { ledgerContract } from './contract.ts';
+import { systemClock } from '../core/clock.ts';
+import { ledgerContract } from '../contracts/schedules/store.ts';
 import { memoryLedger } from './memory.ts';
 
 ledgerContract('in memory', async () => {

@@ -5,14 +5,14 @@
  * A transaction that finds at its end that another has changed what it read is run again, with the same transaction
  * object, as Firestore's client does.
  */
-import { type Clock, systemClock } from '../clock.ts';
-import { refused, TransientError } from '../errors.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { refused, TransientError } from '../core/errors.ts';
 import { type Entry, expiresAtMs, type LedgerTimes, sweepAtMs } from './entry.ts';
 import { type Found, LEDGER_TIMES, type Page, type TransactionalLedger } from './ledger.ts';
-import { propertyOf } from '../shown-value.ts';
-import { SHARDS, someShards } from '../shards.ts';
+import { propertyOf } from '../core/shown-value.ts';
+import { SHARDS, someShards } from '../core/shards.ts';
 import { dueRange, isListed, listRange, pendingRange, type Range, sortKeys } from './sort-keys.ts';
-import { checkOptions, clock as aClock, type Shape, objectOf, whole } from '../options.ts';
+import { checkOptions, clock as aClock, type Shape, objectOf, whole } from '../core/options.ts';
 
 type MemoryLedgerTransaction = Readonly<{
   reads: Map<string, number>;

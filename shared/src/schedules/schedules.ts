@@ -6,19 +6,19 @@
  * task, which the sweep gives one. A transaction function that is run again answers as it did, and writes nothing twice.
  */
 import { randomUUID } from 'node:crypto';
-import { parseDeliveryOptions } from '../attributes.ts';
-import { type Clock, systemClock } from '../clock.ts';
+import { parseDeliveryOptions } from '../core/attributes.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
 import { offload } from '../tasks/claim-check.ts';
 import { composeDelayed } from '../tasks/compose-delayed.ts';
 import { MAX_TASK_BYTES, taskBytes, checkRoom } from '../tasks/task-options.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
-import { ConfigError, PermanentError } from '../errors.ts';
-import { byteLength } from '../message.ts';
+import { ConfigError, PermanentError } from '../core/errors.ts';
+import { byteLength } from '../core/message.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { dedupIdOf } from '../publish/identity.ts';
-import { shownValue } from '../shown-value.ts';
+import { shownValue } from '../core/shown-value.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import {
   type Answered,
@@ -50,7 +50,7 @@ import {
   payloads as somePayloads,
   required,
   taskQueue as aQueue,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type SchedulesOptions = Readonly<{
   /** Default: the machine's. */

@@ -2,8 +2,8 @@
  * How a ledger finds entries again: one sorted text for each question, so that no query needs an index of several
  * fields. Each begins with a hash of whose entry it is; what has ended has none, and what is refused is not swept.
  */
-import { hashOf } from '../hash.ts';
-import { dueText, dueUntil, LAST, sortedMs } from '../shards.ts';
+import { hashOf } from '../core/hash.ts';
+import { dueText, dueUntil, LAST, sortedMs } from '../core/shards.ts';
 import { type Entry, isPending, type LedgerTimes, sweepAtMs } from './entry.ts';
 import type { ListQuery } from './ledger.ts';
 

@@ -7,13 +7,13 @@
  * dies leaves nothing but a task that may be created twice under one name.
  */
 import { forEachAtMost } from '../async/pool.ts';
-import { type Clock, systemClock } from '../clock.ts';
-import { codeOf, PermanentError, textOf } from '../errors.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
-import type { SweepContext } from '../handler.ts';
-import type { Sweep, Tally } from '../sweep.ts';
+import type { SweepContext } from '../core/handler.ts';
+import type { Sweep, Tally } from '../core/sweep.ts';
 import { ATTR, count, gauge, isMeasured } from '../telemetry/instruments.ts';
-import { logUnmigrated } from '../unmigrated.ts';
+import { logUnmigrated } from '../core/unmigrated.ts';
 import { markRefusedKept, markScheduled, markTried, recover } from './decide.ts';
 import { enqueue } from './enqueue.ts';
 import type { Entry } from './entry.ts';
@@ -24,7 +24,7 @@ import {
   ledger as aLedger,
   sweepContext,
   taskQueue as aQueue,
-} from '../options.ts';
+} from '../core/options.ts';
 
 /** `due`: entries that were past their grace. `done`: those that have a task now. */
 export type ScheduleSweep = Sweep<{

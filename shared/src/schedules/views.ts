@@ -1,8 +1,8 @@
 /**
  * What a program sees of schedules: nothing of generations and tasks.
  */
-import { anyText, type Check, checkOptions, text, whole } from '../options.ts';
-import { refused, refusedAs } from '../errors.ts';
+import { anyText, type Check, checkOptions, text, whole } from '../core/options.ts';
+import { refused, refusedAs } from '../core/errors.ts';
 import { type Entry, type EntryState, isPending } from './entry.ts';
 import type { Ledger } from './ledger.ts';
 

@@ -13,9 +13,9 @@
  * It has no expiry: a counter that is deleted begins again under another epoch, which consumers refuse visibly.
  */
 import type { DocumentReference, Firestore } from '@google-cloud/firestore';
-import { TransientError } from '../errors.ts';
+import { TransientError } from '../core/errors.ts';
 import { sameFirestore } from '../firestore/copy.ts';
-import { hashOf, identifierHash } from '../hash.ts';
+import { hashOf, identifierHash } from '../core/hash.ts';
 import {
   type Counter,
   type CounterStore,
@@ -26,7 +26,7 @@ import {
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../firestore/calls.ts';
 import { isContention, isRefused } from '../firestore/errors.ts';
 import { dataOf } from '../firestore/values.ts';
-import { checkOptions, text } from '../options.ts';
+import { checkOptions, text } from '../core/options.ts';
 
 export type FirestoreCountersOptions = CallOptions &
   Readonly<{

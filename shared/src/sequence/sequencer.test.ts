@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { codeOf, storeUnavailable, TransientError } from '../errors.ts';
+import { codeOf, storeUnavailable, TransientError } from '../core/errors.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
 import type { CounterStore } from './counter-store.ts';
 import { memoryCounters } from './memory.ts';
 import { sequencer } from './sequencer.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 type Call = 'ok' | 'reply lost' | 'refused' | 'contention';
 

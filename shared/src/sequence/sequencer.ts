@@ -8,9 +8,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
-import { ATTRIBUTE, parseDeliveryOptions } from '../attributes.ts';
-import { codeOf, PermanentError, TransientError } from '../errors.ts';
-import { byteLength, checkOutgoing, LIMITS, type OutgoingMessage } from '../message.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import { codeOf, PermanentError, TransientError } from '../core/errors.ts';
+import { byteLength, checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { CounterStore, NumberRange } from './counter-store.ts';
 import {
@@ -22,7 +22,7 @@ import {
   port,
   publisher as aPublisher,
   whole,
-} from '../options.ts';
+} from '../core/options.ts';
 
 export type SequencerOptions = Readonly<{
   /**

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 import { memoryPayloads } from '../payload/memory.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { load, encodeTask, type TaskEncoding, offload, loadTask } from './claim-check.ts';

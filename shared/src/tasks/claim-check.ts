@@ -5,11 +5,11 @@
  * The payload is stored before the task is created, so no task refers to nothing. A crash in between, and a redelivery,
  * come to the same reference: what is stored is made of the message as it was received, not of this delivery's trace.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import { PermanentError, TransientError } from '../errors.ts';
-import { type Attributes, LIMITS, type Message, messageBytes } from '../message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
+import { type Attributes, LIMITS, type Message, messageBytes } from '../core/message.ts';
 import { payloadRef, type PayloadRef, type PayloadStore } from '../payload/payload-store.ts';
-import { decodeMessage, encodeMessage } from '../stored-message.ts';
+import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 import { type Delayed, decodeDelayed, deliveryOf, encodeDelayed, taskFor } from './task-body.ts';
 import { checkMessage } from './task-header.ts';
 import type { Task, TaskQueue } from './task-queue.ts';

@@ -2,8 +2,8 @@
  * What a refusal of Cloud Tasks means for the message: a dead letter, or another try by the next delivery or within
  * this one.
  */
-import { PermanentError, textOf, TransientError } from '../errors.ts';
-import { statusOf, verdictOf } from '../faults.ts';
+import { PermanentError, textOf, TransientError } from '../core/errors.ts';
+import { statusOf, verdictOf } from '../core/faults.ts';
 
 /** https://grpc.io/docs/guides/status-codes/ */
 const ALREADY_EXISTS = 6;

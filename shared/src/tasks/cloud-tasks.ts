@@ -7,11 +7,11 @@
  */
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { credentials } from '@grpc/grpc-js';
-import { type Clock, systemClock } from '../clock.ts';
-import { type Duration, toMilliseconds } from '../duration.ts';
-import { refused } from '../errors.ts';
-import { GRPC_KEEPALIVE } from '../grpc-keepalive.ts';
-import { guardedStart } from '../google-client.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
+import { guardedStart } from '../google/client.ts';
 import { retryMomentary } from '../async/backoff.ts';
 import { isAlreadyThere, isMomentary, translate } from './cloud-tasks-errors.ts';
 import type { TaskQueue } from './task-queue.ts';
@@ -30,7 +30,7 @@ import {
   required,
   objectOf,
   text,
-} from '../options.ts';
+} from '../core/options.ts';
 
 /** What a task calls: a service of App Engine, or a URL with an OIDC token of the service account. */
 export type TaskTarget =

@@ -1,10 +1,10 @@
 /**
  * What a task will carry, made of the message as it was received. Equal for every redelivery, but for the trace.
  */
-import { ATTRIBUTE, without } from '../attributes.ts';
-import type { Context } from '../handler.ts';
-import { hashOf } from '../hash.ts';
-import type { Message } from '../message.ts';
+import { ATTRIBUTE, without } from '../core/attributes.ts';
+import type { Context } from '../core/handler.ts';
+import { hashOf } from '../core/hash.ts';
+import type { Message } from '../core/message.ts';
 import { annotate, type Annotated, outgoing } from '../publish/annotate.ts';
 import { withDedupId, publishable } from '../publish/identity.ts';
 import { originOf } from '../publish/origin.ts';

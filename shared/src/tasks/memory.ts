@@ -2,10 +2,10 @@
  * The task queue port in memory, for tests of handlers and stages: it keeps to what the port promises, remembers
  * names, and dispatches on the clock that it is given. Everything is gone with the process.
  */
-import { type Clock, systemClock } from '../clock.ts';
-import { PermanentError, TransientError } from '../errors.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
 import type { Task, TaskQueue } from './task-queue.ts';
-import { checkOptions, clock as aClock } from '../options.ts';
+import { checkOptions, clock as aClock } from '../core/options.ts';
 
 type Dispatch = (task: Task, retryCount: number) => Promise<Readonly<{ status: number }>>;
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CloudTasksClient } from '@google-cloud/tasks';
-import { PermanentError, TransientError } from '../errors.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { type CloudTasksOptions, cloudTasksQueue } from './cloud-tasks.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const QUEUE = 'projects/p/locations/l/queues/q';
 const TASK = { name: 'a-name', scheduleTimeMs: Date.UTC(2030, 0, 2), body: Buffer.from('x') };

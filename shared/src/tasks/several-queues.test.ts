@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TransientError } from '../errors.ts';
-import { hashOf } from '../hash.ts';
+import { TransientError } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryTasks } from './memory.ts';
 import { severalQueues } from './several-queues.ts';
 import type { CreateLimits, Task, TaskQueue } from './task-queue.ts';
-import { refusal } from '../testing/refusal.ts';
+import { refusal } from '../fixtures/refusal.ts';
 
 const queueName = (id: number): string => `projects/p/locations/l/queues/q${id}`;
 const task = (n: number): Task => ({ name: hashOf(String(n)), scheduleTimeMs: 0, body: Buffer.from('x') });

@@ -7,10 +7,10 @@
  * the highest weight (rendezvous hashing): a queue that is added or removed moves the tasks of that queue alone, one in
  * n, and a message whose redelivery falls into that change may be delivered twice, under one `dedupId`.
  */
-import { refused, refusedAs } from '../errors.ts';
-import { hashOf } from '../hash.ts';
+import { refused, refusedAs } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
 import type { TaskQueue } from './task-queue.ts';
-import { listOf, required, objectOf, taskQueue as aQueue, text } from '../options.ts';
+import { listOf, required, objectOf, taskQueue as aQueue, text } from '../core/options.ts';
 
 /** One of the queues of `severalQueues`. */
 export type NamedQueue = Readonly<{

@@ -8,12 +8,12 @@
  * a republisher of before can read it. Bytes of any other form are a permanent error: a task that cannot be read is not
  * retried for ever.
  */
-import { ATTRIBUTE } from '../attributes.ts';
-import { hashOf } from '../hash.ts';
-import { type Attributes, byteLength, type Message } from '../message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { hashOf } from '../core/hash.ts';
+import { type Attributes, byteLength, type Message } from '../core/message.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
-import { bytes as areBytes } from '../options.ts';
-import { decodeMessage, encodeMessage } from '../stored-message.ts';
+import { bytes as areBytes } from '../core/options.ts';
+import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 import { checkMessage, entryIn, parseHeader, payloadIn, text, unreadable, whole } from './task-header.ts';
 import type { Task } from './task-queue.ts';
 

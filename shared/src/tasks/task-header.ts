@@ -2,8 +2,8 @@
  * What the fields of a task's header and of its message must be. A task of another form is a permanent error that names
  * the field: it goes to the dead letters and is not retried for ever.
  */
-import { PermanentError } from '../errors.ts';
-import type { Message } from '../message.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Message } from '../core/message.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
 
 type Header = Readonly<Record<string, unknown>>;

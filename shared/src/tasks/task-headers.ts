@@ -5,7 +5,7 @@
  * App Engine targets: https://cloud.google.com/tasks/docs/creating-appengine-handlers#reading-headers
  * HTTP targets: https://cloud.google.com/tasks/docs/creating-http-target-tasks#handler
  */
-import { isObject } from '../options.ts';
+import { isObject } from '../core/options.ts';
 
 export type TaskHeaders = Readonly<{
   /** The task's schedule time, milliseconds since the epoch. */

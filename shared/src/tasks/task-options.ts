@@ -1,8 +1,8 @@
 /**
  * What the stages that make tasks have in common in their options.
  */
-import { refused } from '../errors.ts';
-import { whole } from '../options.ts';
+import { refused } from '../core/errors.ts';
+import { whole } from '../core/options.ts';
 import type { TaskQueue } from './task-queue.ts';
 
 /**

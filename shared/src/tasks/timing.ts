@@ -7,8 +7,8 @@
  * republisher's clock is past it too. A clock that is slow makes a message late by as much, and never makes a loop that
  * does not sleep.
  */
-import type { Clock } from '../clock.ts';
-import type { Message } from '../message.ts';
+import type { Clock } from '../core/clock.ts';
+import type { Message } from '../core/message.ts';
 
 /**
  * The longest time from now to a task's schedule time: 29.5 days. Cloud Tasks refuses more than 720 h

@@ -15,8 +15,8 @@ import {
   SpanStatusCode,
   trace,
 } from '@opentelemetry/api';
-import { codeOf, stackOf } from '../errors.ts';
-import type { Outcome } from '../outcome.ts';
+import { codeOf, stackOf } from '../core/errors.ts';
+import type { Outcome } from '../core/outcome.ts';
 import { ATTR, LIBRARY, quietly } from './instruments.ts';
 
 export type SpanParts = Readonly<{

@@ -3,12 +3,12 @@
  * when its turn has come. Observing adds spans, measurements and the trace to the log, and passes everything through.
  */
 import { isSpanContextValid, type Span, type SpanContext, SpanKind } from '@opentelemetry/api';
-import type { Clock } from '../clock.ts';
-import { faultOf } from '../errors.ts';
-import type { Handler } from '../handler.ts';
-import { type Log, withFields } from '../log.ts';
-import type { Message, OutgoingMessage } from '../message.ts';
-import { type Outcome, outcomeOf } from '../outcome.ts';
+import type { Clock } from '../core/clock.ts';
+import { faultOf } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import { type Log, withFields } from '../core/log.ts';
+import type { Message, OutgoingMessage } from '../core/message.ts';
+import { type Outcome, outcomeOf } from '../core/outcome.ts';
 import { ATTR, type Capability, count, isMeasured, record } from './instruments.ts';
 import { errorType, inSpan, isTracing, outcomeAttributes, setOutcome, type SpanParts } from './spans.ts';
 import { withTraceContext, remoteContext } from './trace-context.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { createTraceState, ROOT_CONTEXT, trace, context } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
-import type { OutgoingMessage } from '../message.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import { withTraceContext, remoteContext } from './trace-context.ts';
 
 const TRACE = 'a'.repeat(32);

@@ -6,8 +6,8 @@
  * out where a message has no room, so it never decides whether a message can be published.
  */
 import { createTraceState, isSpanContextValid, type SpanContext, trace } from '@opentelemetry/api';
-import { ATTRIBUTE } from '../attributes.ts';
-import { type Attributes, byteLength, hasRoom, LIMITS, type OutgoingMessage } from '../message.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { type Attributes, byteLength, hasRoom, LIMITS, type OutgoingMessage } from '../core/message.ts';
 
 /** https://github.com/googleapis/nodejs-pubsub (`modernAttributeName`): put on by the client that published last. */
 const GOOGLE_CLIENT = 'googclient_traceparent';

@@ -7,10 +7,10 @@
  */
 import { AssertionError } from 'node:assert';
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { systemClock } from '../clock.ts';
-import { contextFor } from '../context.ts';
-import { refused } from '../errors.ts';
-import { callable, checkOptions, holding, required } from '../options.ts';
+import { systemClock } from '../core/clock.ts';
+import { contextFor } from '../core/context.ts';
+import { refused } from '../core/errors.ts';
+import { callable, checkOptions, holding, required } from '../core/options.ts';
 import type { ParticipantStep } from '../sagas/participant.ts';
 
 export type CommutesOptions<Tx> = Readonly<{

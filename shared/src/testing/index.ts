@@ -2,18 +2,18 @@
  * `pubsub-guarantees/testing`: a search for the crash that a handler does not survive, virtual time, a publisher that
  * remembers, and every port in memory, with the faults that a test asks for. Nothing here outlives its process.
  */
-export { type MemoryInbox, memoryInbox, type MemoryTransaction } from '../dedup/inbox-memory.ts';
+export { type MemoryInbox, memoryInbox, type MemoryTransaction } from '../dedup/inbox/memory.ts';
 export { memoryClaims } from '../dedup/memory.ts';
 export { type MemoryStreams, memoryStreams, type MemoryStreamsOptions } from '../order/memory.ts';
-export { type MemoryOutbox, memoryOutbox, type MemoryOutboxTransaction } from '../outbox/memory.ts';
+export { type MemoryOutbox, memoryOutbox, type MemoryOutboxTransaction } from '../outbox/memory/index.ts';
 export { type MemoryPayloads, memoryPayloads } from '../payload/memory.ts';
 export {
   type MemorySagas,
   memorySagas,
   type MemoryStepRecords,
   memoryStepRecords,
-} from '../sagas/memory.ts';
-export { memoryTraces } from '../sagas/memory-traces.ts';
+} from '../sagas/memory/index.ts';
+export { memoryTraces } from '../sagas/memory/traces.ts';
 export { type MemoryLedger, memoryLedger, type MemoryLedgerOptions } from '../schedules/memory.ts';
 export { memoryCounters } from '../sequence/memory.ts';
 export { type MemoryTasks, memoryTasks } from '../tasks/memory.ts';

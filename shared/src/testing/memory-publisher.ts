@@ -1,8 +1,8 @@
 /**
  * A publisher that remembers, and fails on request before or after it has taken the message.
  */
-import { TransientError } from '../errors.ts';
-import { checkOutgoing, type OutgoingMessage } from '../message.ts';
+import { TransientError } from '../core/errors.ts';
+import { checkOutgoing, type OutgoingMessage } from '../core/message.ts';
 import type { Publisher } from '../publish/publisher.ts';
 
 /** A publisher that keeps its messages, and whose calls a test can fail. */

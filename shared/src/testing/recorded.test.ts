@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { parseDeliveryOptions } from '../attributes.ts';
-import { ack } from '../outcome.ts';
-import { deskWorld } from './desk-world.ts';
+import { parseDeliveryOptions } from '../core/attributes.ts';
+import { ack } from '../core/outcome.ts';
+import { deskWorld } from '../fixtures/desk-world.ts';
 import { explore } from './explore/explore.ts';
 import { recorded } from './recorded.ts';
 

@@ -1,10 +1,10 @@
 /**
  * Messages from a file, so that a fix is explored with the very messages that failed.
  */
-import { ATTRIBUTE, without } from '../attributes.ts';
-import { refused, refusedAs, textOf } from '../errors.ts';
+import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { refused, refusedAs, textOf } from '../core/errors.ts';
 import { InputError, jsonLines, readText } from '../input/index.ts';
-import type { Message } from '../message.ts';
+import type { Message } from '../core/message.ts';
 import { readEnvelope } from '../receive/envelope.ts';
 import { isFields } from '../receive/fields.ts';
 import { START_MS } from './virtual-clock.ts';

@@ -4,7 +4,7 @@
  */
 // oxlint-disable-next-line no-restricted-imports -- not the global one, which a test runner's fake timers replace
 import { setImmediate } from 'node:timers';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../core/clock.ts';
 
 /** A clock that moves only when a test moves it. */
 export type VirtualClock = Clock &

@@ -6,7 +6,7 @@
  */
 import type { DocumentData, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { forEachAtMost } from '../async/pool.ts';
-import { newRowFields } from '../outbox/firestore-rows.ts';
+import { newRowFields } from '../outbox/firestore/rows.ts';
 import { type OutboxTarget, topicOf } from './firestore-outbox.ts';
 import { CONCURRENCY, convert, type Outcome, type Run } from './firestore-run.ts';
 

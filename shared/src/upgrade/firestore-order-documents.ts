@@ -3,8 +3,8 @@
  * passes them to the current decoder, which validates them. Both throw UpgradeProblem for an unusable document.
  */
 import { type QueryDocumentSnapshot, Timestamp } from '@google-cloud/firestore';
-import { hashOf } from '../hash.ts';
-import { heldMessage, millisOf, sortable, streamState } from '../order/firestore-documents.ts';
+import { hashOf } from '../core/hash.ts';
+import { heldMessage, millisOf, sortable, streamState } from '../order/firestore/documents.ts';
 import type { StreamState } from '../order/stream-state.ts';
 import type { HeldMessage } from '../order/stream-store.ts';
 import { convert } from './firestore-run.ts';

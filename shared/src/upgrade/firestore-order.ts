@@ -19,9 +19,9 @@ import {
   type QueryDocumentSnapshot,
 } from '@google-cloud/firestore';
 import { forEachAtMost } from '../async/pool.ts';
-import { hashOf } from '../hash.ts';
-import { heldFields, millisOf, newStreamFields } from '../order/firestore-documents.ts';
-import { shardOf } from '../order/firestore-lists.ts';
+import { hashOf } from '../core/hash.ts';
+import { heldFields, millisOf, newStreamFields } from '../order/firestore/documents.ts';
+import { shardOf } from '../order/firestore/lists.ts';
 import type { StreamState } from '../order/stream-state.ts';
 import type { StreamRef } from '../order/stream-store.ts';
 import { selectFields } from '../firestore/select.ts';

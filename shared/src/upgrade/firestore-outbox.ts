@@ -1,6 +1,6 @@
 /** Upgrades outbox rows (formats 1 and 2) and outbox streams (format 1), in place. */
 import { type DocumentData, FieldValue } from '@google-cloud/firestore';
-import { newRowFields, rowOfFields, streamFields, streamStateOf } from '../outbox/firestore-rows.ts';
+import { newRowFields, rowOfFields, streamFields, streamStateOf } from '../outbox/firestore/rows.ts';
 import { fullTopicName } from '../publish/topic-name.ts';
 import { type Run, upgradeInPlace } from './firestore-run.ts';
 

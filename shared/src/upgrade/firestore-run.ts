@@ -14,7 +14,7 @@ import {
   type WriteBatch,
 } from '@google-cloud/firestore';
 import { forEachAtMost } from '../async/pool.ts';
-import { textOf } from '../errors.ts';
+import { textOf } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';

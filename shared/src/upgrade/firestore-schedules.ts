@@ -1,8 +1,8 @@
 /** Upgrades schedule entries from format 1, in place. */
 import { FieldValue } from '@google-cloud/firestore';
-import { entryOf, fieldsOf } from '../schedules/firestore-entries.ts';
+import { entryOf, fieldsOf } from '../schedules/firestore/entries.ts';
 import { LEDGER_TIMES } from '../schedules/ledger.ts';
-import { dueText } from '../shards.ts';
+import { dueText } from '../core/shards.ts';
 import { type Run, upgradeInPlace } from './firestore-run.ts';
 
 /** `<consumer hash>/<milliseconds>/<ID>` */

@@ -5,7 +5,7 @@
  * Converting a document on its first read would not be enough: sweeps and relays find their work through indexed fields
  * whose form has changed, so they would never read it.
  */
-import { SHARDS } from '../shards.ts';
+import { SHARDS } from '../core/shards.ts';
 import { upgradeInboxRows } from './firestore-inbox.ts';
 import { upgradeOrder } from './firestore-order.ts';
 import { upgradeOutboxRows, upgradeOutboxStreams } from './firestore-outbox.ts';

@@ -40,33 +40,33 @@ async function imported<Name extends string>(path: string, ...names: Name[]): Pr
 
 const { startFirestore } = await imported('emulator/src/index.ts', 'startFirestore');
 const { clientOf } = await imported('proofs/src/servers/firestore-servers.ts', 'clientOf');
-const { systemClock } = await imported('shared/src/clock.ts', 'systemClock');
-const { request: claimRequest } = await imported('shared/src/dedup/contract.ts', 'request');
-const dedup = await imported('shared/src/dedup/firestore.ts', 'firestoreClaims');
-const { ledgerContract } = await imported('shared/src/schedules/contract.ts', 'ledgerContract');
-const { firestoreLedger } = await imported('shared/src/schedules/firestore.ts', 'firestoreLedger');
-const { streamStoreContract } = await imported('shared/src/order/contract.ts', 'streamStoreContract');
-const { firestoreStreams } = await imported('shared/src/order/firestore.ts', 'firestoreStreams');
-const { outboxContract } = await imported('shared/src/outbox/contract.ts', 'outboxContract');
-const { firestoreOutbox } = await imported('shared/src/outbox/firestore.ts', 'firestoreOutbox');
-const { firestorePayloads } = await imported('shared/src/payload/firestore.ts', 'firestorePayloads');
-const { firestoreInbox } = await imported('shared/src/dedup/firestore-inbox.ts', 'firestoreInbox');
-const { sagaStoreContract } = await imported('shared/src/sagas/contract.ts', 'sagaStoreContract');
+const { systemClock } = await imported('shared/src/core/clock.ts', 'systemClock');
+const { request: claimRequest } = await imported('shared/src/contracts/dedup/store.ts', 'request');
+const dedup = await imported('shared/src/dedup/firestore/index.ts', 'firestoreClaims');
+const { ledgerContract } = await imported('shared/src/contracts/schedules/store.ts', 'ledgerContract');
+const { firestoreLedger } = await imported('shared/src/schedules/firestore/index.ts', 'firestoreLedger');
+const { streamStoreContract } = await imported('shared/src/contracts/order/store.ts', 'streamStoreContract');
+const { firestoreStreams } = await imported('shared/src/order/firestore/index.ts', 'firestoreStreams');
+const { outboxContract } = await imported('shared/src/contracts/outbox/store.ts', 'outboxContract');
+const { firestoreOutbox } = await imported('shared/src/outbox/firestore/index.ts', 'firestoreOutbox');
+const { firestorePayloads } = await imported('shared/src/payload/firestore/index.ts', 'firestorePayloads');
+const { firestoreInbox } = await imported('shared/src/dedup/firestore/inbox.ts', 'firestoreInbox');
+const { sagaStoreContract } = await imported('shared/src/contracts/sagas/store.ts', 'sagaStoreContract');
 const { choreographyContract } = await imported(
-  'shared/src/sagas/choreography-contract.ts',
+  'shared/src/contracts/sagas/choreography.ts',
   'choreographyContract',
 );
 const sagas = await imported(
-  'shared/src/sagas/firestore.ts',
+  'shared/src/sagas/firestore/index.ts',
   'firestoreSagas',
   'firestoreStepRecords',
   'firestoreTraces',
   'firestoreLocks',
 );
-const { findUnmigrated } = await imported('shared/src/unmigrated.ts', 'findUnmigrated');
+const { findUnmigrated } = await imported('shared/src/core/unmigrated.ts', 'findUnmigrated');
 const { upgrade } = await imported('shared/src/upgrade/upgrade.ts', 'upgrade');
 const old = await imported('proofs/src/upgrade/old-documents.ts', 'everyKind', 'store');
-const { recordsContract } = await imported('shared/src/desk/contract.ts', 'recordsContract');
+const { recordsContract } = await imported('shared/src/contracts/desk/store.ts', 'recordsContract');
 const { firestoreRecords } = await imported('shared/src/desk/firestore-records.ts', 'firestoreRecords');
 
 const planned: readonly JsonObject[] = (await readPlan('complete')).resources
@@ -230,7 +230,7 @@ test('the upgrade needs no further index', async () => {
 test('every place in the library that makes a query was there', async () => {
   const library = fileURLToPath(new URL('../../../shared/src/', import.meta.url));
   const files = (await readdir(library, { recursive: true })).filter(
-    (file) => file.endsWith('.ts') && !/\.test\.ts$|testing\/|contract\.ts$/.test(file),
+    (file) => file.endsWith('.ts') && !/\.test\.ts$|(?:testing|contracts|fixtures)\//.test(file),
   );
   const made: string[] = [];
   for (const file of files) {

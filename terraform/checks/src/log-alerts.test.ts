@@ -24,8 +24,8 @@ type Made = (...given: unknown[]) => unknown;
 const imported = async <Exports = Record<string, Made>>(path: string): Promise<Exports> =>
   (await import(new URL(path, ROOT).href)) as Exports;
 
-const { jsonLog } = await imported('shared/src/log.ts');
-const { systemClock } = await imported<{ systemClock: () => object }>('shared/src/clock.ts');
+const { jsonLog } = await imported('shared/src/core/log.ts');
+const { systemClock } = await imported<{ systemClock: () => object }>('shared/src/core/clock.ts');
 const { reportEvents } = await imported<{ reportEvents: Made }>('shared/src/order/report.ts');
 const { streamSweep } = await imported<{
   streamSweep: (policy: object, visit: Made) => (handler: Made) => (context: object) => Promise<unknown>;
@@ -42,7 +42,7 @@ type World = Readonly<{
   relayOf: (options: object) => Readonly<{ sweep(context: object): Promise<unknown> }>;
 }>;
 const { world } = await imported<{ world: () => World }>('proofs/src/outbox/world.ts');
-const { encodeMessage } = await imported('shared/src/stored-message.ts');
+const { encodeMessage } = await imported('shared/src/core/stored-message.ts');
 type VirtualClock = Readonly<{ now(): number; advance(milliseconds: number): Promise<void> }>;
 type Handle = (message: object, context: unknown) => Promise<unknown>;
 type Defining = Readonly<{ retriable(name: string, step: object): object }>;
@@ -52,10 +52,10 @@ const { virtualClock, memoryInbox, memorySagas } = await imported<{
   memorySagas: (inbox: object, options: object) => object;
 }>('shared/src/testing/index.ts');
 const { contextFor } = await imported<{ contextFor: (clock: object, parts: object) => unknown }>(
-  'shared/src/context.ts',
+  'shared/src/core/context.ts',
 );
 const { inbox } = await imported<{ inbox: (store: object, options: object) => (handler: unknown) => Handle }>(
-  'shared/src/dedup/inbox.ts',
+  'shared/src/dedup/inbox/inbox.ts',
 );
 const { defineSaga, orchestrator, sweepSagas } = await imported<{
   defineSaga: (name: string, options: object) => Defining;

@@ -2,7 +2,7 @@
  * The dead table of jobs: its list, and the plans that relaunch or discard from it. The version of an item is the time of
  * its death, so a job that has run and died again since the dry run is left alone.
  */
-import { refused, refusedAs } from '../../errors.ts';
+import { refused, refusedAs } from '../../core/errors.ts';
 import type { DeadJob } from '../../jobs/job-store.ts';
 import { displayablePayload } from '../../jobs/job-views.ts';
 import { type Action, action, seesData, type Watch } from '../core/action.ts';

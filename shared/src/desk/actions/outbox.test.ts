@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError } from '../../errors.ts';
-import { silent } from '../../log.ts';
-import type { OutgoingMessage } from '../../message.ts';
+import { PermanentError } from '../../core/errors.ts';
+import { silent } from '../../core/log.ts';
+import type { OutgoingMessage } from '../../core/message.ts';
 import type { OutboxFailures } from '../../outbox/outbox-store.ts';
 import { outbox, type SlotOptions } from '../../outbox/outbox.ts';
 import { relay } from '../../outbox/relay.ts';
-import { deskWorld, topicOf } from '../../testing/desk-world.ts';
+import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 
 /** Two rows, of which Pub/Sub has refused the first for good. The cause is removed since. */
 async function afterRefusal(slot: SlotOptions) {

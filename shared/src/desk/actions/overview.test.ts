@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../clock.ts';
-import { deskWorld, EDITOR } from '../../testing/desk-world.ts';
+import { sleep } from '../../core/clock.ts';
+import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
 import { notReadable } from '../core/deployment.ts';
 import { perform } from '../perform.ts';
 

@@ -1,10 +1,10 @@
 /** The engine of plans, shown with relaunches. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../clock.ts';
-import { storeUnavailable, TransientError } from '../../errors.ts';
-import type { Attributes } from '../../message.ts';
-import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
+import { sleep } from '../../core/clock.ts';
+import { storeUnavailable, TransientError } from '../../core/errors.ts';
+import type { Attributes } from '../../core/message.ts';
+import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import type { AuditRecord } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
 import { perform } from '../perform.ts';

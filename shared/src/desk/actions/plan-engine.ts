@@ -1,7 +1,7 @@
 /** Every kind of plan, and the sweep that drives the plans which have work. */
-import { textOf } from '../../errors.ts';
-import * as is from '../../options.ts';
-import type { Swept } from '../../sweep.ts';
+import { textOf } from '../../core/errors.ts';
+import * as is from '../../core/options.ts';
+import type { Swept } from '../../core/sweep.ts';
 import { discard, edit, restore } from '../dead-letters/changes.ts';
 import { relaunch } from '../dead-letters/relaunch.ts';
 import { type Desk, notFound } from '../core/desk.ts';

@@ -1,5 +1,5 @@
 /** The actions of plans: one that drafts each kind, and those that list, show, apply, pause, resume and stop a plan. */
-import { PermanentError } from '../../errors.ts';
+import { PermanentError } from '../../core/errors.ts';
 import { type Action, action, type Actor, hasRole } from '../core/action.ts';
 import { type Desk, notPossible } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { guarded } from '../../guarded.ts';
 import { forward } from '../../publish/forward.ts';
-import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
+import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { newProbe } from '../dead-letters/probe-message.ts';
 import type { Diagnosis } from '../diagnosis/doctor.ts';
 import { perform } from '../perform.ts';

@@ -2,7 +2,7 @@
  * Sends one message to each function through its return topic, and waits until a store shows that the function has
  * handled it. The doctor infers from settings that a delivery would work; this makes one.
  */
-import { sleep } from '../../clock.ts';
+import { sleep } from '../../core/clock.ts';
 import { entryId } from '../../schedules/entry.ts';
 import { action } from '../core/action.ts';
 import { functionsOf } from '../core/deployment.ts';

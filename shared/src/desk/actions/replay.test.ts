@@ -1,8 +1,8 @@
 /** What a replay makes of messages that are hard to tell apart. `proofs/src/desk` replays from a topic's real retention. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Message } from '../../message.ts';
-import { deskWorld, topicOf } from '../../testing/desk-world.ts';
+import type { Message } from '../../core/message.ts';
+import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import type { Report } from './plan-report.ts';
 
 /** One batch with one publish time, which the function misses unless `isDelivered`. The retention gives it back reversed. */

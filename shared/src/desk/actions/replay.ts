@@ -5,10 +5,10 @@
  * plan. So the plan publishes exactly what the dry run has shown, and the subscription lives only as long as the dry run.
  */
 import { forEachAtMost } from '../../async/pool.ts';
-import { ATTRIBUTE } from '../../attributes.ts';
-import { refused } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
-import type { Message } from '../../message.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { refused } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Message } from '../../core/message.ts';
 import { dedupIdOf } from '../../publish/identity.ts';
 import { deadLetterId, findDeadLetter, nameByContent } from '../dead-letters/dead-letter.ts';
 import type { DescribedFunction } from '../core/description.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../clock.ts';
+import { sleep } from '../../core/clock.ts';
 import { defineSaga, type SagaDefinition } from '../../sagas/definition.ts';
-import { deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
-import { memoryGround } from '../../testing/saga-ground.ts';
-import { stage } from '../../testing/saga-stage.ts';
+import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
+import { memoryGround } from '../../fixtures/saga-ground.ts';
+import { stage } from '../../fixtures/saga-stage.ts';
 import { progressOf } from '../plans/plan.ts';
 
 const trip = defineSaga('trip', { version: 1 })

@@ -2,8 +2,8 @@
  * Sagas that wait for an operator: their list, and the plans that retry, cancel or settle them. Each is a call to the
  * orchestrator under an ID of the plan and the instance, which the orchestrator applies once however often it is made.
  */
-import { codeOf, refusedAs } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
+import { codeOf, refusedAs } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
 import { decodeText, InputError, parseJsonDocument } from '../../input/index.ts';
 import { MAX_STATE_BYTES } from '../../sagas/size.ts';
 import { isOpenFor } from '../../sagas/operations.ts';

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { republish } from '../../delay/republish.ts';
-import { storeUnavailable } from '../../errors.ts';
-import { silent } from '../../log.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import { silent } from '../../core/log.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
 import { sweepSchedules } from '../../schedules/sweep.ts';
-import { deskWorld, topicOf } from '../../testing/desk-world.ts';
+import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf, readItems, readPlan } from '../plans/plan.ts';
 
 const DAY_MS = 86_400_000;

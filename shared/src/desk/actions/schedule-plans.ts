@@ -4,15 +4,15 @@
  * The version of an item is its generation, and the ledger compares it in the transaction that changes the entry. So a
  * schedule that fires meanwhile is delivered at its old time or at its new one, and never at both.
  */
-import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../../attributes.ts';
-import { toMilliseconds } from '../../duration.ts';
-import { refused, refusedAs } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
-import type { Message } from '../../message.ts';
+import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../../core/attributes.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { refused, refusedAs } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Message } from '../../core/message.ts';
 import type { PayloadStore } from '../../payload/payload-store.ts';
 import { cancelByProgram, move as moveRule, type Rule } from '../../schedules/decide.ts';
 import { type Entry, versionAfter } from '../../schedules/entry.ts';
-import { encodeMessage } from '../../stored-message.ts';
+import { encodeMessage } from '../../core/stored-message.ts';
 import { load } from '../../tasks/claim-check.ts';
 import { type Delayed, deliveryOf } from '../../tasks/task-body.ts';
 import * as parameter from '../core/parameters.ts';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError, TransientError } from '../../errors.ts';
-import { silent } from '../../log.ts';
-import type { OutgoingMessage } from '../../message.ts';
+import { PermanentError, TransientError } from '../../core/errors.ts';
+import { silent } from '../../core/log.ts';
+import type { OutgoingMessage } from '../../core/message.ts';
 import { outbox } from '../../outbox/outbox.ts';
 import { relay } from '../../outbox/relay.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import { deskWorld, topicOf } from '../../testing/desk-world.ts';
+import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 
 test('of many blocked streams one is tried while the cause remains, and all once it is removed', async () => {

@@ -6,9 +6,9 @@
  * gap, because it moves the stream itself, part by part.
  */
 import { forEachAtMost } from '../../async/pool.ts';
-import { ATTRIBUTE } from '../../attributes.ts';
-import { codeOf, refusedAs } from '../../errors.ts';
-import type { Message } from '../../message.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { codeOf, refusedAs } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
 import type { StreamDetails } from '../../order/admin.ts';
 import { relay } from '../../outbox/relay.ts';
 import { CONSUMER } from '../core/consumers.ts';

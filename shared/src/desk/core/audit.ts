@@ -6,8 +6,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { cutText } from '../../dead-letter/cut-text.ts';
-import { codeOf, storeUnavailable, textOf } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
+import { codeOf, storeUnavailable, textOf } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
 import { action, type Actor, seesData } from './action.ts';
 import type { Desk } from './desk.ts';
 import * as parameter from './parameters.ts';

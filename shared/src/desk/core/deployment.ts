@@ -2,16 +2,16 @@
  * What look-up, windows, doctor and traffic may see of a deployment. No method here writes, takes a lease or
  * pulls a message, so an account with viewer roles can use all of them.
  */
-import type { Clock } from '../../clock.ts';
-import type { Duration } from '../../duration.ts';
-import { duration } from '../../environment.ts';
-import { codeOf, PermanentError } from '../../errors.ts';
-import { isMongoError } from '../../faults.ts';
-import { oneOf } from '../../options.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { Duration } from '../../core/duration.ts';
+import { duration } from '../../environment/index.ts';
+import { codeOf, PermanentError } from '../../core/errors.ts';
+import { isMongoError } from '../../core/faults.ts';
+import { oneOf } from '../../core/options.ts';
 import type { CounterStart } from '../../order/options.ts';
 import type { StreamAdmin, StreamStore } from '../../order/stream-store.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
-import { propertyOf } from '../../shown-value.ts';
+import { propertyOf } from '../../core/shown-value.ts';
 import type { DescribedFunction, Description } from './description.ts';
 import type { Cloud } from './cloud.ts';
 

@@ -5,11 +5,11 @@
  * The file repeats each function's variables as they are deployed and adds only what they do not say. A writer therefore
  * translates nothing, and the doctor can compare the file with the live service variable by variable. It has no secrets.
  */
-import type { Duration } from '../../duration.ts';
-import * as variable from '../../environment.ts';
-import { ConfigError, refused, refusedAs } from '../../errors.ts';
+import type { Duration } from '../../core/duration.ts';
+import * as variable from '../../environment/index.ts';
+import { ConfigError, refused, refusedAs } from '../../core/errors.ts';
 import { InputError, parseJsonDocument } from '../../input/index.ts';
-import * as is from '../../options.ts';
+import * as is from '../../core/options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
 
 const KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;

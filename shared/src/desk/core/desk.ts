@@ -2,12 +2,12 @@
  * The ports of the desk. It runs no handler and creates no task: it changes state that the protocols already have, and
  * the functions go on from there.
  */
-import type { Clock } from '../../clock.ts';
-import { PermanentError, refused } from '../../errors.ts';
+import type { Clock } from '../../core/clock.ts';
+import { PermanentError, refused } from '../../core/errors.ts';
 import type { JobViews } from '../../jobs/job-views.ts';
 import type { Jobs } from '../../jobs/jobs.ts';
-import type { Log } from '../../log.ts';
-import type { Message } from '../../message.ts';
+import type { Log } from '../../core/log.ts';
+import type { Message } from '../../core/message.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from '../../order/stream-store.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
 import type { PayloadStore } from '../../payload/payload-store.ts';

@@ -1,6 +1,6 @@
 /** The content of a message for a person: its attributes, and the beginning of its data in the form that reads best. */
 import { constants, gunzipSync } from 'node:zlib';
-import type { Attributes, Message } from '../../message.ts';
+import type { Attributes, Message } from '../../core/message.ts';
 import type { View } from './view.ts';
 
 export type Content = Readonly<{

@@ -2,11 +2,11 @@
  * The parameters of actions. A form, a query and a command line deliver texts, and JSON delivers values of any type; one
  * parser reads both, so that the page, the API and the command accept and refuse the same input.
  */
-import { toMilliseconds } from '../../duration.ts';
-import { refused, refusedAs } from '../../errors.ts';
-import { byteLength } from '../../message.ts';
-import * as is from '../../options.ts';
-import { parseTimestamp } from '../../timestamp.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { refused, refusedAs } from '../../core/errors.ts';
+import { byteLength } from '../../core/message.ts';
+import * as is from '../../core/options.ts';
+import { parseTimestamp } from '../../core/timestamp.ts';
 
 /** One input of an action. */
 export type Parameter<Value = unknown> = Readonly<{

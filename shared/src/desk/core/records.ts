@@ -4,7 +4,7 @@
  *
  * A record is found again by up to three sorted texts, so that no query needs an index of several fields.
  */
-import { LAST, sortedMs } from '../../shards.ts';
+import { LAST, sortedMs } from '../../core/shards.ts';
 
 export type Collection = 'dead-letters' | 'plans' | 'audit';
 export const INDEXES = ['byTime', 'byGroup', 'byKey'] as const;

@@ -2,10 +2,10 @@
  * Messages in the desk's records. The record that owns a message holds its first 512 KiB, and further records hold the
  * rest. They are written first and with an expiry, so a crash before the owner's commit leaves nothing for ever.
  */
-import { storeUnavailable } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
-import type { Message } from '../../message.ts';
-import { decodeMessage, encodeMessage } from '../../stored-message.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Message } from '../../core/message.ts';
+import { decodeMessage, encodeMessage } from '../../core/stored-message.ts';
 import { notFound } from './desk.ts';
 import type { Collection, Records, Write } from './records.ts';
 

@@ -2,8 +2,8 @@
  * The traffic of each function, read from Cloud Monitoring or the local stack: the desk keeps no time series. Two thresholds
  * say when a function no longer keeps up. Both are judged over the last hour, whatever period is shown.
  */
-import { type Duration, toMilliseconds } from '../../duration.ts';
-import { textOf } from '../../errors.ts';
+import { type Duration, toMilliseconds } from '../../core/duration.ts';
+import { textOf } from '../../core/errors.ts';
 import type { DescribedFunction } from './description.ts';
 import { askingOnce, type Point, type SeriesName } from './cloud.ts';
 import { type Deployment, functionsOf } from './deployment.ts';

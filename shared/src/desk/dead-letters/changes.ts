@@ -1,8 +1,8 @@
 /** The plans that change a stored dead letter and publish nothing: edit, discard and restore. */
-import { ATTRIBUTE, without } from '../../attributes.ts';
-import { refusedAs, storeUnavailable } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
-import { byteLength, type Message } from '../../message.ts';
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { refusedAs, storeUnavailable } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import { byteLength, type Message } from '../../core/message.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, kind, type Outcome, type Run } from '../plans/kind.ts';

@@ -4,9 +4,9 @@
  * The message is stored once and never changed; edits are applied to it when it is read. A dead letter that is open or
  * relaunched is work, and never expires.
  */
-import { ATTRIBUTE, without } from '../../attributes.ts';
-import { hashOf } from '../../hash.ts';
-import type { Attributes, Message } from '../../message.ts';
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Attributes, Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
 import { notFound } from '../core/desk.ts';
 import { keyAt, type Records, type Stored, type Write } from '../core/records.ts';

@@ -6,7 +6,7 @@
  * Among very many groups most of those queries find one that lies beyond the page. So splitting has a budget, after which
  * the scan goes from each group to the next.
  */
-import { LAST } from '../../shards.ts';
+import { LAST } from '../../core/shards.ts';
 import type { Records } from '../core/records.ts';
 import { type DeadLetter, groupPrefixOf } from './dead-letter.ts';
 

@@ -4,16 +4,16 @@
  *
  * Nothing is refused here: a message of any content on the topic becomes a record.
  */
-import { ATTRIBUTE, without } from '../../attributes.ts';
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { cutText } from '../../dead-letter/cut-text.ts';
 import { WHOLE_MESSAGE } from '../../dead-letter/dead-lettering.ts';
-import { storeUnavailable } from '../../errors.ts';
-import type { Handler } from '../../handler.ts';
-import { type Attributes, checkTypes, LIMITS, type Message } from '../../message.ts';
-import * as is from '../../options.ts';
-import { ack } from '../../outcome.ts';
-import { decodeMessage } from '../../stored-message.ts';
-import { parseTimestamp } from '../../timestamp.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import type { Handler } from '../../core/handler.ts';
+import { type Attributes, checkTypes, LIMITS, type Message } from '../../core/message.ts';
+import * as is from '../../core/options.ts';
+import { ack } from '../../core/outcome.ts';
+import { decodeMessage } from '../../core/stored-message.ts';
+import { parseTimestamp } from '../../core/timestamp.ts';
 import type { Desk } from '../core/desk.ts';
 import { keepReceipt, probeKeyOf } from './probe-message.ts';
 import { asRepeatable } from './resend.ts';

@@ -5,8 +5,8 @@
  * Such a dead letter becomes a receipt, which no list shows, which opens no alert, and which expires.
  */
 import { randomUUID } from 'node:crypto';
-import { ATTRIBUTE } from '../../attributes.ts';
-import type { Message, OutgoingMessage } from '../../message.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import type { Message, OutgoingMessage } from '../../core/message.ts';
 import type { Desk } from '../core/desk.ts';
 import { create } from '../core/stored-messages.ts';
 

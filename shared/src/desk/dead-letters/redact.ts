@@ -4,8 +4,8 @@
  * cannot confirm a guess.
  */
 import { createHmac, randomBytes } from 'node:crypto';
-import { ATTRIBUTE } from '../../attributes.ts';
-import type { Message } from '../../message.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import type { Message } from '../../core/message.ts';
 
 /** Times, numbers and flags of the wire contract: a pseudonym would make the message invalid. */
 const KEPT: ReadonlySet<string> = new Set([

@@ -1,9 +1,9 @@
 /** Each class of the dry run, beside what the library's own stages then do with the message. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MESSAGE_CODES } from '../../codes.ts';
-import type { Attributes } from '../../message.ts';
-import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../testing/desk-world.ts';
+import { MESSAGE_CODES } from '../../core/codes.ts';
+import type { Attributes } from '../../core/message.ts';
+import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 import { messageOf, readDeadLetter } from './dead-letter.ts';
 

@@ -4,11 +4,11 @@
  * The dead letter becomes `relaunched` before the publish and `settled` after the function's verdict. After a crash in
  * between the next driver publishes it again, under the same `dedupId`.
  */
-import { ATTRIBUTE, without } from '../../attributes.ts';
-import type { MESSAGE_CODES } from '../../codes.ts';
-import { fullName } from '../../environment.ts';
-import { refused, textOf, TransientError } from '../../errors.ts';
-import type { Message } from '../../message.ts';
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import type { MESSAGE_CODES } from '../../core/codes.ts';
+import { fullName } from '../../environment/index.ts';
+import { refused, textOf, TransientError } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, failed, kind } from '../plans/kind.ts';

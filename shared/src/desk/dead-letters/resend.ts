@@ -2,13 +2,13 @@
  * Sends a message to a function a second time, for a relaunch or a replay. Before, the function's claims, streams and
  * schedules say what it would do with the message; afterwards they say whether it has done so. Both only read.
  */
-import { ATTRIBUTE, parseDeliveryOptions, type Sequence, without } from '../../attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, type Sequence, without } from '../../core/attributes.ts';
 import { claimKey } from '../../dedup/identity.ts';
-import { toMilliseconds } from '../../duration.ts';
-import { duration } from '../../environment.ts';
-import { textOf } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
-import { checkOutgoing, type Message } from '../../message.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { duration } from '../../environment/index.ts';
+import { textOf } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import { checkOutgoing, type Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
 import { doneHash, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';

@@ -1,7 +1,7 @@
 /** Which dead letters a list shows or a plan takes. Both read the same filter. */
 import { forEachAtMost } from '../../async/pool.ts';
-import { PermanentError, refusedAs } from '../../errors.ts';
-import { hashOf } from '../../hash.ts';
+import { PermanentError, refusedAs } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, pagesOf } from '../plans/kind.ts';
 import { type Query, rangeOf, type Records, type Stored } from '../core/records.ts';

@@ -2,7 +2,7 @@
  * The doctor compares what is described with what is live. It only reads. A check that lacks a permission is `skipped`; one
  * whose service does not answer has failed, so that a run without a network does not pass. Neither stops the others.
  */
-import { textOf } from '../../errors.ts';
+import { textOf } from '../../core/errors.ts';
 import { ACCESS } from './checks/access.ts';
 import { type Checks, fail, type Judgement, ok, skipped } from './checks/check.ts';
 import { MESSAGING } from './checks/messaging.ts';

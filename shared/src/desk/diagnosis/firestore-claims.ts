@@ -1,11 +1,11 @@
 /** Reads the claims of a function: in Firestore, or in the store that it names, whose client is loaded by the first read. */
 import type { Firestore } from '@google-cloud/firestore';
 import { loadOnce } from '../../async/load-once.ts';
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../core/clock.ts';
 import { claimBudget } from '../../dedup/claim-budget.ts';
-import { firestoreDocuments } from '../../dedup/firestore-documents.ts';
-import { toMilliseconds } from '../../duration.ts';
-import { type Environment, optional } from '../../environment.ts';
+import { firestoreDocuments } from '../../dedup/firestore/documents.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { type Environment, optional } from '../../environment/index.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import {
   CALL_MS,

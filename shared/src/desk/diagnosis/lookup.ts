@@ -3,8 +3,8 @@
  * because records end, and the answer says so. A store that does not answer makes its own function `unknown`, and no other.
  */
 import { claimKey } from '../../dedup/identity.ts';
-import { toMilliseconds } from '../../duration.ts';
-import { refusedAs, textOf } from '../../errors.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { refusedAs, textOf } from '../../core/errors.ts';
 import { streamRef } from '../../order/options.ts';
 import { hasLiveLease, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
 import { type EntryState, entryId } from '../../schedules/entry.ts';

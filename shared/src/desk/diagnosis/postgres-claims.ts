@@ -1,8 +1,8 @@
 /** Reads claims in Postgres: one statement by the primary key, for which `select` on the table is enough. */
 import { escapeIdentifier, Pool } from 'pg';
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../core/clock.ts';
 import { ROW_VERSION } from '../../dedup/row-claims.ts';
-import { optional } from '../../environment.ts';
+import { optional } from '../../environment/index.ts';
 import { connectionsOf, jsonOf } from '../../postgres/connection.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { CALL_MS, type SeenClaim, unrecognised } from '../core/deployment.ts';

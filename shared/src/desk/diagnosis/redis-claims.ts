@@ -1,12 +1,12 @@
 /** Reads claims in Redis, and the state of the server that keeps them. It changes no key. */
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../core/clock.ts';
 import { claimBudget } from '../../dedup/claim-budget.ts';
-import { redisCalls } from '../../dedup/redis-calls.ts';
-import { connectRedis } from '../../dedup/redis-connection.ts';
-import { readInfo } from '../../dedup/redis-info.ts';
-import { fingerprintOf, recordKey } from '../../dedup/redis-records.ts';
-import { LOOK } from '../../dedup/redis-scripts.ts';
-import { redisNames } from '../../environment.ts';
+import { redisCalls } from '../../dedup/redis/calls.ts';
+import { connectRedis } from '../../dedup/redis/connection.ts';
+import { readInfo } from '../../dedup/redis/info.ts';
+import { fingerprintOf, recordKey } from '../../dedup/redis/records.ts';
+import { LOOK } from '../../dedup/redis/scripts.ts';
+import { redisNames } from '../../environment/index.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { CALL_MS, type RedisState, type SeenClaim, unrecognised } from '../core/deployment.ts';
 

@@ -2,8 +2,8 @@
  * `Cloud` over HTTP: Google's REST APIs, or the local stack. The desk reads one or two resources of each of nine APIs, which
  * is a table of URLs here and would be seven more client libraries otherwise.
  */
-import { storeUnavailable } from '../../errors.ts';
-import { propertyOf } from '../../shown-value.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import { propertyOf } from '../../core/shown-value.ts';
 import type { Cloud, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
 import { idOf, notReadable } from '../core/deployment.ts';
 

@@ -10,9 +10,9 @@ import {
   type Quantity,
   type SubscriptionWindows,
 } from '../../dedup/windows.ts';
-import { toMilliseconds } from '../../duration.ts';
-import { declaredWindows, duration, optional } from '../../environment.ts';
-import { textOf } from '../../errors.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { declaredWindows, duration, optional } from '../../environment/index.ts';
+import { textOf } from '../../core/errors.ts';
 import { LEDGER_TIMES } from '../../schedules/ledger.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Cloud, millisecondsOf, type SeriesName } from '../core/cloud.ts';

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
 import { cutText } from '../../dead-letter/cut-text.ts';
-import { PermanentError, storeUnavailable } from '../../errors.ts';
+import { PermanentError, storeUnavailable } from '../../core/errors.ts';
 import { compareVersions } from '../../schedules/entry.ts';
 import { type Actor, hasRole, seesData } from '../core/action.ts';
 import { type Desk, notPossible } from '../core/desk.ts';

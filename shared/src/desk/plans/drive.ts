@@ -7,10 +7,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
-import { sleep } from '../../clock.ts';
-import { toMilliseconds } from '../../duration.ts';
-import { codeOf, PermanentError, textOf } from '../../errors.ts';
-import type { SweepContext } from '../../handler.ts';
+import { sleep } from '../../core/clock.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
+import type { SweepContext } from '../../core/handler.ts';
 import { auditWrite } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
 import { parseInput } from '../core/parameters.ts';

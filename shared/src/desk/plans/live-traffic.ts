@@ -1,6 +1,6 @@
 /** Live messages go first: a plan starts nothing while one of its functions is behind with them. */
-import { toMilliseconds } from '../../duration.ts';
-import { textOf } from '../../errors.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { textOf } from '../../core/errors.ts';
 import type { Desk } from '../core/desk.ts';
 import { presentValue } from '../core/traffic.ts';
 import { WAITS } from './kind.ts';

@@ -6,7 +6,7 @@
  * on the plan's version, so that version stands for all of them.
  */
 import { forEachAtMost } from '../../async/pool.ts';
-import { storeUnavailable } from '../../errors.ts';
+import { storeUnavailable } from '../../core/errors.ts';
 import type { Role } from '../core/action.ts';
 import { notFound } from '../core/desk.ts';
 import { keyAt, rangeOf, type Records, type Write } from '../core/records.ts';

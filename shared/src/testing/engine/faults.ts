@@ -2,7 +2,7 @@
  * What a network, and a client that repeats requests by itself, can do to one request. The request is a function that
  * applies it; what the caller learns is how the returned promise settles.
  */
-import { type Clock, sleep } from '../../clock.ts';
+import { type Clock, sleep } from '../../core/clock.ts';
 import type { Random } from './random.ts';
 
 /** All times are milliseconds. A crash is the fault of a process: only `startProcess` plays it. */

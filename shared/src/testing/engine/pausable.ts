@@ -2,7 +2,7 @@
  * The clock of a process that can be paused: time goes on, but its timers do not fire before `resume`, when other
  * waiting work may already have run. A process whose clock is never resumed has died.
  */
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../core/clock.ts';
 
 export type PausableClock = Clock & Readonly<{ pause(): void; resume(): void }>;
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../clock.ts';
+import { sleep } from '../../core/clock.ts';
 import { virtualClock } from '../virtual-clock.ts';
-import { supervise } from './supervisor.ts';
+import { supervise } from '../../fixtures/supervisor.ts';
 import { atCalls, type Fault } from './faults.ts';
 import { type Plan, startProcess } from './process.ts';
-import { through } from './through.ts';
+import { through } from '../../fixtures/through.ts';
 
 const lost = (request: string, how: string): Error => new Error(`${request}: ${how}`);
 

@@ -6,7 +6,7 @@
  *
  * It knows no port: which requests there are, and what goes wrong with which, says the plan.
  */
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../core/clock.ts';
 import { type Fault, send } from './faults.ts';
 import { pausable } from './pausable.ts';
 

@@ -3,7 +3,7 @@
  * the order in which they strike, joined by commas; `none` is the case without one. A step is `NAME#N`: the N-th call of
  * that name in the first delivery. `@2` behind it stands for the second delivery, `@relay1` for the first pass of a relay.
  */
-import { refusedAs } from '../../errors.ts';
+import { refusedAs } from '../../core/errors.ts';
 
 /** What can go wrong at a step. */
 export const FAULT_KINDS = [

@@ -3,10 +3,10 @@
  * delivery that is refused comes again after a growing pause, one that is not answered after its deadline, and one whose
  * process died 30 s after that.
  */
-import { sleep } from '../../clock.ts';
-import { codeOf, textOf, TransientError } from '../../errors.ts';
-import type { Message } from '../../message.ts';
-import type { Outcome } from '../../outcome.ts';
+import { sleep } from '../../core/clock.ts';
+import { codeOf, textOf, TransientError } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
+import type { Outcome } from '../../core/outcome.ts';
 import { pauseAfter } from '../../async/backoff.ts';
 import { settle } from '../../receive/settle.ts';
 import type { Machine } from './machine.ts';

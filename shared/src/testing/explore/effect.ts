@@ -2,8 +2,8 @@
  * Doubles of what a handler does outside of the toolkit: a card service, a mailer, a database of its own. Every call of a
  * method is a step at which the world may fail, and what was applied is remembered for the invariants.
  */
-import { TransientError } from '../../errors.ts';
-import { callable, checkOptions, flag, listOf, text } from '../../options.ts';
+import { TransientError } from '../../core/errors.ts';
+import { callable, checkOptions, flag, listOf, text } from '../../core/options.ts';
 import type { Machine } from './machine.ts';
 import { jsonOf, shown } from './shown.ts';
 import type { World } from './world.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleep } from '../../clock.ts';
-import { PermanentError } from '../../errors.ts';
-import type { Handler } from '../../handler.ts';
-import { ack } from '../../outcome.ts';
+import { sleep } from '../../core/clock.ts';
+import { PermanentError } from '../../core/errors.ts';
+import type { Handler } from '../../core/handler.ts';
+import { ack } from '../../core/outcome.ts';
 import { type Effect, effect, type Effects } from './effect.ts';
 import { explore, type ExploreOptions } from './explore.ts';
 import { ExploreError } from './failure.ts';

@@ -3,11 +3,11 @@
  * promise. Everything is in memory and on virtual time: no server, no port, no sleep. Two runs of one case are equal,
  * in any process and on any machine, so the name of a case is all that is needed to see it again.
  */
-import type { MemoryTransaction } from '../../dedup/inbox-memory.ts';
-import type { InboxHandler } from '../../dedup/inbox-run.ts';
-import { refusedAs } from '../../errors.ts';
-import type { Handler } from '../../handler.ts';
-import { callable, checkOptions, isObject, oneOf, required, type Shape } from '../../options.ts';
+import type { MemoryTransaction } from '../../dedup/inbox/memory.ts';
+import type { InboxHandler } from '../../dedup/inbox/run.ts';
+import { refusedAs } from '../../core/errors.ts';
+import type { Handler } from '../../core/handler.ts';
+import { callable, checkOptions, isObject, oneOf, required, type Shape } from '../../core/options.ts';
 import { START_MS } from '../virtual-clock.ts';
 import type { Doubles, Effects } from './effect.ts';
 import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from './options.ts';

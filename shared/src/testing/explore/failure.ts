@@ -3,8 +3,8 @@
  * again, and what usually helps.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ATTRIBUTE } from '../../attributes.ts';
-import type { Message } from '../../message.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import type { Message } from '../../core/message.ts';
 import { nameOfCase, type PlannedFault } from './case-name.ts';
 import type { Played } from './verdict.ts';
 import { type Line, PROMISES, type Violation } from './world.ts';

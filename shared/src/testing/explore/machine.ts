@@ -3,8 +3,8 @@
  * planned. When it dies, what it had sent is applied, and it is never heard of again; another process takes its place.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { type Clock, sleep } from '../../clock.ts';
-import { TransientError } from '../../errors.ts';
+import { type Clock, sleep } from '../../core/clock.ts';
+import { TransientError } from '../../core/errors.ts';
 import type { Fault } from '../engine/faults.ts';
 import { type Process, startProcess } from '../engine/process.ts';
 import type { FaultKind } from './case-name.ts';

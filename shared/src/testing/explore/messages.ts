@@ -1,10 +1,10 @@
 /**
  * The messages that come into a run: written out in the test, or recorded.
  */
-import { ATTRIBUTE } from '../../attributes.ts';
-import { refused, textOf } from '../../errors.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { refused, textOf } from '../../core/errors.ts';
 import { encodeJson } from '../../input/json.ts';
-import type { Message } from '../../message.ts';
+import type { Message } from '../../core/message.ts';
 import { type MessageParts, outgoing } from '../../publish/compose-message.ts';
 
 /**

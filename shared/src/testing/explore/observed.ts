@@ -2,11 +2,11 @@
  * What one run showed of each message, and the promises that are checked while it goes on: no acknowledgement before the
  * work is done, one lease at a time, tokens that grow.
  */
-import { ATTRIBUTE } from '../../attributes.ts';
-import { codeOf, TransientError } from '../../errors.ts';
-import type { Context } from '../../handler.ts';
-import { checkOutgoing, type OutgoingMessage } from '../../message.ts';
-import type { Outcome } from '../../outcome.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { codeOf, TransientError } from '../../core/errors.ts';
+import type { Context } from '../../core/handler.ts';
+import { checkOutgoing, type OutgoingMessage } from '../../core/message.ts';
+import type { Outcome } from '../../core/outcome.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { Service } from './effect.ts';
 import { countDistinct, type Facts } from './facts.ts';

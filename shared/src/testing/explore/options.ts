@@ -1,8 +1,8 @@
 /**
  * What `explore` and `exploreOnStack` have in common: their options, the variable `EXPLORE`, and what they print.
  */
-import { refused } from '../../errors.ts';
-import { callable, type Check, isObject, listOf, required, type Shape, whole } from '../../options.ts';
+import { refused } from '../../core/errors.ts';
+import { callable, type Check, isObject, listOf, required, type Shape, whole } from '../../core/options.ts';
 import { parseCase } from './case-name.ts';
 import { type AppliedCalls, type Effects, isEffect } from './effect.ts';
 import { type GivenMessage, messagesOf } from './messages.ts';

@@ -2,10 +2,10 @@
  * One run in memory: the messages come in, processes deliver them, and the planned faults strike. Everything must end
  * within an hour of virtual time after the last message is due.
  */
-import { ATTRIBUTE, parseDeliveryOptions, without } from '../../attributes.ts';
-import { type Clock, sleep } from '../../clock.ts';
-import { textOf } from '../../errors.ts';
-import type { Message, OutgoingMessage } from '../../message.ts';
+import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.ts';
+import { type Clock, sleep } from '../../core/clock.ts';
+import { textOf } from '../../core/errors.ts';
+import type { Message, OutgoingMessage } from '../../core/message.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { PlannedFault } from './case-name.ts';
 import { type Running, subscription } from './deliveries.ts';

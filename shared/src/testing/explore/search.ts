@@ -2,7 +2,7 @@
  * Which cases are played, and in which order: none, each fault alone, then pairs. Fewest faults first, so that the first
  * failure is a smallest one. Where there are more cases than runs, a seed draws which are played.
  */
-import type { Message } from '../../message.ts';
+import type { Message } from '../../core/message.ts';
 import { randomFrom } from '../engine/random.ts';
 import { FAULT_KINDS, type PlannedFault } from './case-name.ts';
 import { broken, differing, type ExploreError, notRepeatable, traceOf } from './failure.ts';

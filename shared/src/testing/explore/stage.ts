@@ -2,13 +2,13 @@
  * A stage as it is explored: the stores of a run, which are sound and shared by its processes, and what a process of it
  * runs around the handler. Faults stand between a process and the stores.
  */
-import { ATTRIBUTE } from '../../attributes.ts';
-import type { Context, Handler } from '../../handler.ts';
-import { silent } from '../../log.ts';
-import type { Message, OutgoingMessage } from '../../message.ts';
-import { callable } from '../../options.ts';
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import type { Context, Handler } from '../../core/handler.ts';
+import { silent } from '../../core/log.ts';
+import type { Message, OutgoingMessage } from '../../core/message.ts';
+import { callable } from '../../core/options.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import type { Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../core/outcome.ts';
 import { deliver } from '../../receive/deliver.ts';
 import { SAGA_ATTRIBUTE } from '../../sagas/attributes.ts';
 import type { Task } from '../../tasks/task-queue.ts';
@@ -17,7 +17,7 @@ import type { Machine } from './machine.ts';
 import { SOURCE } from './messages.ts';
 import type { Observed } from './observed.ts';
 import { shown } from './shown.ts';
-import { storeUnavailable } from '../../errors.ts';
+import { storeUnavailable } from '../../core/errors.ts';
 import { PROMISES, type StepKind, type World } from './world.ts';
 
 /** What a run has. */

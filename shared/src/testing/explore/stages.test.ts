@@ -3,10 +3,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { InboxHandler } from '../../dedup/inbox-run.ts';
-import type { MemoryTransaction } from '../../dedup/inbox-memory.ts';
-import type { Handler } from '../../handler.ts';
-import { ack } from '../../outcome.ts';
+import type { InboxHandler } from '../../dedup/inbox/run.ts';
+import type { MemoryTransaction } from '../../dedup/inbox/memory.ts';
+import type { Handler } from '../../core/handler.ts';
+import { ack } from '../../core/outcome.ts';
 import { complete } from '../../jobs/outcome.ts';
 import { defineSaga } from '../../sagas/definition.ts';
 import { done, refused, undone } from '../../sagas/participant.ts';

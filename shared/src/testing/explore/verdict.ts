@@ -2,8 +2,8 @@
  * The end of a run, in memory and on the local stack alike: the comparison with the run without a fault, and the user's
  * own invariants.
  */
-import { textOf } from '../../errors.ts';
-import type { Message } from '../../message.ts';
+import { textOf } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
 import type { PlannedFault } from './case-name.ts';
 import type { AppliedCalls, Effects, Service } from './effect.ts';
 import { compare, type Facts } from './facts.ts';

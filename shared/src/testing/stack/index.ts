@@ -2,11 +2,11 @@
  * `pubsub-guarantees/testing/stack`: the search of `explore` with Google's real clients, in a real process that is killed
  * at each of its calls to the local stack.
  */
-import type { Clock } from '../../clock.ts';
-import { refused } from '../../errors.ts';
-import type { Handler } from '../../handler.ts';
-import { type Check, checkOptions, port, required } from '../../options.ts';
-import type { Sweep } from '../../sweep.ts';
+import type { Clock } from '../../core/clock.ts';
+import { refused } from '../../core/errors.ts';
+import type { Handler } from '../../core/handler.ts';
+import { type Check, checkOptions, port, required } from '../../core/options.ts';
+import type { Sweep } from '../../core/sweep.ts';
 import type { Effects } from '../explore/effect.ts';
 import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from '../explore/options.ts';
 import type { Explored, Level } from '../explore/search.ts';

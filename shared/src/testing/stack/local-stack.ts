@@ -1,7 +1,7 @@
 /**
  * What the kit needs of the local stack, which is another package, and how it reads the gRPC calls that arrive there.
  */
-import type { Attributes, OutgoingMessage } from '../../message.ts';
+import type { Attributes, OutgoingMessage } from '../../core/message.ts';
 import type { FaultKind } from '../explore/case-name.ts';
 import type { StepKind } from '../explore/world.ts';
 

@@ -3,7 +3,7 @@
  * at the stack is a step of that delivery, and the kit knows without a timer when the run is over. Between two rounds of
  * deliveries it moves the stack's clock past the leases, and runs the service's sweep.
  */
-import { refusedAs, TransientError } from '../../errors.ts';
+import { refusedAs, TransientError } from '../../core/errors.ts';
 import type { FaultKind, PlannedFault } from '../explore/case-name.ts';
 import { openServices } from '../explore/effect.ts';
 import { AFTER, AGAIN_MS, announce, type Call, STALL_MS } from '../explore/machine.ts';

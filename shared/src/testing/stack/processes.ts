@@ -6,7 +6,7 @@
 import { fork } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
-import { codeOf, PermanentError, textOf } from '../../errors.ts';
+import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
 import type { Answer, EffectCall, FromService, ToService } from './protocol.ts';
 
 export type ServiceProcess = Readonly<{

@@ -1,7 +1,7 @@
 /**
  * What the test's process and a process of the explored service say to each other over Node's IPC channel.
  */
-import type { Message } from '../../message.ts';
+import type { Message } from '../../core/message.ts';
 
 export type ToService = Readonly<
   /** A run begins: the process makes its handler anew, with doubles of these effects. */

@@ -3,11 +3,11 @@
  * that the test's process asks for. Effects live in the test's process, so that they outlast this one.
  */
 import { flushCompileCache } from 'node:module';
-import { type Clock, systemClock } from '../../clock.ts';
-import { contextFor } from '../../context.ts';
-import { codeOf, PermanentError, textOf, TransientError } from '../../errors.ts';
-import type { Message } from '../../message.ts';
-import { callable } from '../../options.ts';
+import { type Clock, systemClock } from '../../core/clock.ts';
+import { contextFor } from '../../core/context.ts';
+import { codeOf, PermanentError, textOf, TransientError } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
+import { callable } from '../../core/options.ts';
 import { settle } from '../../receive/settle.ts';
 import { doubleOf } from '../explore/effect.ts';
 import { CONSUMER, deliverTo } from '../explore/stage.ts';

@@ -1,5 +1,5 @@
 /** Do topics and subscriptions exist as they are described, and do they lead where they should? */
-import { toMilliseconds } from '../../../duration.ts';
+import { toMilliseconds } from '../../../core/duration.ts';
 import type { Resources } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
 import { presentValue } from '../../core/traffic.ts';

@@ -1,5 +1,5 @@
 /** Does everything run that moves messages: the function, its queues, the republisher, the sweep? Would an alert say if not? */
-import { toMilliseconds } from '../../../duration.ts';
+import { toMilliseconds } from '../../../core/duration.ts';
 import {
   delayQueues,
   drainingQueues,
@@ -8,7 +8,7 @@ import {
   fullName,
   optional,
   taskQueue,
-} from '../../../environment.ts';
+} from '../../../environment/index.ts';
 import { type Cloud, millisecondsOf } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
 import { presentValue } from '../../core/traffic.ts';

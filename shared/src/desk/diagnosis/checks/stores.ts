@@ -1,8 +1,8 @@
 /** Do the stores answer, are they set up as the protocols need them, and do they still have what was written? */
-import { toMilliseconds } from '../../../duration.ts';
-import { hashOf } from '../../../hash.ts';
+import { toMilliseconds } from '../../../core/duration.ts';
+import { hashOf } from '../../../core/hash.ts';
 import type { ListedStream } from '../../../order/stream-store.ts';
-import { findUnmigrated } from '../../../unmigrated.ts';
+import { findUnmigrated } from '../../../core/unmigrated.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';

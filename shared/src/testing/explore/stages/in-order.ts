@@ -2,13 +2,13 @@
  * In-order delivery, explored: streams in memory of which each request is a step, and a sweep once a minute. The handler
  * sees the numbers of a stream one after the other, whatever overtakes what.
  */
-import { parseDeliveryOptions, type Sequence } from '../../../attributes.ts';
-import { contextFor } from '../../../context.ts';
-import { storeUnavailable } from '../../../errors.ts';
+import { parseDeliveryOptions, type Sequence } from '../../../core/attributes.ts';
+import { contextFor } from '../../../core/context.ts';
+import { storeUnavailable } from '../../../core/errors.ts';
 import { guarded } from '../../../guarded.ts';
-import type { Handler } from '../../../handler.ts';
-import { silent } from '../../../log.ts';
-import type { Message } from '../../../message.ts';
+import type { Handler } from '../../../core/handler.ts';
+import { silent } from '../../../core/log.ts';
+import type { Message } from '../../../core/message.ts';
 import { type OrderedDelivery, orderedDelivery } from '../../../order/in-order.ts';
 import { type MemoryStreams, memoryStreams } from '../../../order/memory.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from '../../../order/stream-store.ts';

@@ -3,17 +3,17 @@
  * commit in memory, of which each request is a step. A relay publishes what a crash left behind, once a minute.
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
-import { documentInbox } from '../../../dedup/document-inbox.ts';
-import { inbox } from '../../../dedup/inbox.ts';
+import { documentInbox } from '../../../dedup/inbox/documents.ts';
+import { inbox } from '../../../dedup/inbox/inbox.ts';
 import {
   type MemoryInboxDocuments,
   memoryInboxDocuments,
   type MemoryTransaction,
-} from '../../../dedup/inbox-memory.ts';
-import type { InboxHandler } from '../../../dedup/inbox-run.ts';
-import { compose, type Handler } from '../../../handler.ts';
-import { silent } from '../../../log.ts';
-import type { Network } from '../../../outbox/memory-table.ts';
+} from '../../../dedup/inbox/memory.ts';
+import type { InboxHandler } from '../../../dedup/inbox/run.ts';
+import { compose, type Handler } from '../../../core/handler.ts';
+import { silent } from '../../../core/log.ts';
+import type { Network } from '../../../outbox/memory/table.ts';
 import { relay } from '../../../outbox/relay.ts';
 import type { Publisher } from '../../../publish/publisher.ts';
 import type { Machine } from '../machine.ts';

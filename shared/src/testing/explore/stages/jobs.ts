@@ -3,21 +3,21 @@
  * a store in memory. A poll that finds nothing is no step. A relay publishes what completed jobs have left in the outbox.
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
-import { storeUnavailable } from '../../../errors.ts';
-import { compose } from '../../../handler.ts';
+import { storeUnavailable } from '../../../core/errors.ts';
+import { compose } from '../../../core/handler.ts';
 import { enqueueing } from '../../../jobs/enqueueing.ts';
 import type { NewJob } from '../../../jobs/job.ts';
 import type { Exchange, ExchangeAnswer, JobStore } from '../../../jobs/job-store.ts';
 import { jobs } from '../../../jobs/jobs.ts';
-import { type MemoryJobTransaction, memoryJobs } from '../../../jobs/memory.ts';
-import { type JobTable, memoryJobTable } from '../../../jobs/memory-table.ts';
+import { type MemoryJobTransaction, memoryJobs } from '../../../jobs/memory/index.ts';
+import { type JobTable, memoryJobTable } from '../../../jobs/memory/table.ts';
 import type { JobHandler } from '../../../jobs/outcome.ts';
 import { worker } from '../../../jobs/worker.ts';
 import type { RoleOptions } from '../../../jobs/worker-options.ts';
-import { silent } from '../../../log.ts';
-import type { Message } from '../../../message.ts';
-import { callable, checkOptions, isObject, required } from '../../../options.ts';
-import { memoryOutbox } from '../../../outbox/memory.ts';
+import { silent } from '../../../core/log.ts';
+import type { Message } from '../../../core/message.ts';
+import { callable, checkOptions, isObject, required } from '../../../core/options.ts';
+import { memoryOutbox } from '../../../outbox/memory/index.ts';
 import { relay } from '../../../outbox/relay.ts';
 import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';

@@ -2,14 +2,14 @@
  * Delayed delivery, explored: the stage, a task queue in memory, and the republisher, whose publish comes in again. Never
  * early, whatever fails. Messages with a `scheduleKey` have an entry in a ledger, and a sweep.
  */
-import { ATTRIBUTE } from '../../../attributes.ts';
-import { contextFor } from '../../../context.ts';
+import { ATTRIBUTE } from '../../../core/attributes.ts';
+import { contextFor } from '../../../core/context.ts';
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import { delay } from '../../../delay/delay.ts';
 import { republish } from '../../../delay/republish.ts';
 import { guarded } from '../../../guarded.ts';
-import type { Handler, Middleware } from '../../../handler.ts';
-import { silent } from '../../../log.ts';
+import type { Handler, Middleware } from '../../../core/handler.ts';
+import { silent } from '../../../core/log.ts';
 import type { Publisher } from '../../../publish/publisher.ts';
 import { type MemoryLedger, memoryLedger } from '../../../schedules/memory.ts';
 import { sweepSchedules } from '../../../schedules/sweep.ts';

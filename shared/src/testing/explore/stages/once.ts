@@ -9,10 +9,10 @@ import {
 } from '../../../dedup/document-claims.ts';
 import { dedup } from '../../../dedup/dedup.ts';
 import { memoryDocuments } from '../../../dedup/memory.ts';
-import { storeUnavailable } from '../../../errors.ts';
+import { storeUnavailable } from '../../../core/errors.ts';
 import { guarded } from '../../../guarded.ts';
-import type { Handler, Middleware } from '../../../handler.ts';
-import type { Clock } from '../../../clock.ts';
+import type { Handler, Middleware } from '../../../core/handler.ts';
+import type { Clock } from '../../../core/clock.ts';
 import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { currentName, deliverTo, type Ground, type Stage, watched } from '../stage.ts';

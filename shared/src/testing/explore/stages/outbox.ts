@@ -2,12 +2,16 @@
  * The outbox, explored: a call of the service (a request, or a message that comes in) writes in a transaction and adds
  * messages to the outbox there; the process publishes them after its commit, and a relay does once a minute.
  */
-import { ATTRIBUTE } from '../../../attributes.ts';
-import type { Clock } from '../../../clock.ts';
-import type { Context } from '../../../handler.ts';
-import { silent } from '../../../log.ts';
-import { callable } from '../../../options.ts';
-import { type MemoryOutbox, type MemoryOutboxTransaction, memoryOutbox } from '../../../outbox/memory.ts';
+import { ATTRIBUTE } from '../../../core/attributes.ts';
+import type { Clock } from '../../../core/clock.ts';
+import type { Context } from '../../../core/handler.ts';
+import { silent } from '../../../core/log.ts';
+import { callable } from '../../../core/options.ts';
+import {
+  type MemoryOutbox,
+  type MemoryOutboxTransaction,
+  memoryOutbox,
+} from '../../../outbox/memory/index.ts';
 import { type Outbox, outbox } from '../../../outbox/outbox.ts';
 import { relay } from '../../../outbox/relay.ts';
 import type { Publisher } from '../../../publish/publisher.ts';

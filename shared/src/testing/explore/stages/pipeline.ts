@@ -4,7 +4,7 @@
 import { memoryDocuments } from '../../../dedup/memory.ts';
 import { retryLater } from '../../../delay/retry-later.ts';
 import { guarded } from '../../../guarded.ts';
-import type { Handler } from '../../../handler.ts';
+import type { Handler } from '../../../core/handler.ts';
 import { TOPIC } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { aboutMessage, deliverTo, type Stage, watched } from '../stage.ts';

@@ -3,11 +3,11 @@
  * `message.nack()` or by rejecting. At the stage `plain` it also acknowledges by resolving, as a push endpoint answers 2xx;
  * at the stage `pull` it does not, as a listener of Google's client does not.
  */
-import { TransientError } from '../../../errors.ts';
-import type { Context } from '../../../handler.ts';
-import type { Message } from '../../../message.ts';
-import { callable } from '../../../options.ts';
-import { ack, type Outcome, retry } from '../../../outcome.ts';
+import { TransientError } from '../../../core/errors.ts';
+import type { Context } from '../../../core/handler.ts';
+import type { Message } from '../../../core/message.ts';
+import { callable } from '../../../core/options.ts';
+import { ack, type Outcome, retry } from '../../../core/outcome.ts';
 import type { Machine } from '../machine.ts';
 import { type Ground, deliverTo, type Service, type Stage, watched } from '../stage.ts';
 

@@ -1,8 +1,8 @@
 /**
  * The outbox rows of a run, which the inbox, the outbox, jobs and sagas all have, and their relay.
  */
-import { ATTRIBUTE } from '../../../attributes.ts';
-import { type MemoryRow, memoryTable, type Network, type Table } from '../../../outbox/memory-table.ts';
+import { ATTRIBUTE } from '../../../core/attributes.ts';
+import { type MemoryRow, memoryTable, type Network, type Table } from '../../../outbox/memory/table.ts';
 import { outgoingOf } from '../../../outbox/rows.ts';
 import { currentMachine } from '../machine.ts';
 import { type Ground, type Pass, storeCall } from '../stage.ts';

@@ -3,16 +3,16 @@
  * reply and timer that they publish comes in again as a delivery, so each of them can fail, repeat or come late.
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
-import type { MemoryTransaction } from '../../../dedup/inbox-memory.ts';
-import { refusedAs } from '../../../errors.ts';
-import { compose, type Handler } from '../../../handler.ts';
-import type { Message } from '../../../message.ts';
-import { checkOptions, isObject, listOf, required } from '../../../options.ts';
+import type { MemoryTransaction } from '../../../dedup/inbox/memory.ts';
+import { refusedAs } from '../../../core/errors.ts';
+import { compose, type Handler } from '../../../core/handler.ts';
+import type { Message } from '../../../core/message.ts';
+import { checkOptions, isObject, listOf, required } from '../../../core/options.ts';
 import { publishing } from '../../../publish/publishing.ts';
 import { SAGA_ATTRIBUTE as NAME } from '../../../sagas/attributes.ts';
 import type { SagaDefinition } from '../../../sagas/definition.ts';
 import { isEnded } from '../../../sagas/instance.ts';
-import { memorySagas, memoryStepRecords } from '../../../sagas/memory.ts';
+import { memorySagas, memoryStepRecords } from '../../../sagas/memory/index.ts';
 import { orchestrator } from '../../../sagas/orchestrator.ts';
 import { type OutsideStep, outsideParticipant } from '../../../sagas/outside-participant.ts';
 import { type ParticipantStep, participant } from '../../../sagas/participant.ts';

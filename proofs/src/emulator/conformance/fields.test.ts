@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
+import { seedFrom } from '../../../../emulator/src/seed/seed.ts';
+import { SERVICES, TITLE } from '../../../../emulator/src/stack/services.ts';
+import { startStack } from '../../../../emulator/src/stack/stack.ts';
+import { FIELDS_PAGE, regenerateFields, verdictsIn } from './fields.ts';
+
+const page = readFileSync(FIELDS_PAGE, 'utf8');
+const withVerdict = (text: string, wanted: string): readonly string[] =>
+  [...verdictsIn(text)].flatMap(([field, verdict]) => (verdict === wanted ? field : []));
+
+test('fields.md has a verdict on every method and field of the descriptors', () => {
+  assert.deepEqual(withVerdict(regenerateFields(page), 'undecided'), []);
+  assert.equal(regenerateFields(page), page, 'npm run conformance writes it');
+});
+
+test('a field that the page lacks shows up as undecided', () => {
+  assert.deepEqual(withVerdict(regenerateFields(page.replace('kmsKeyName', '')), 'undecided'), [
+    'Pub/Sub Topic.kmsKeyName',
+  ]);
+});
+
+test('the servers refuse every field that the page calls refused', async (t) => {
+  const seed = seedFrom({
+    project: 'demo-p',
+    topics: { orders: { subscriptions: ['billing'] } },
+    queues: ['q'],
+  });
+  const stack = await startStack({ seed });
+  t.after(stack.close);
+  const [project, topic, location] = ['', '/topics/orders', '/locations/us-central1'].map(
+    (path) => `projects/demo-p${path}`,
+  );
+  const queue = `${location}/queues/q`;
+  /** A request that is legal but for the field, by the message that has the field. */
+  const requests: Record<string, (field: object, resource?: string) => [string, object]> = {
+    Topic: (field) => ['CreateTopic', { name: `${topic}-2`, ...field }],
+    Subscription: (field) => ['CreateSubscription', { topic, ...field }],
+    CreateSnapshotRequest: (field) => [
+      'CreateSnapshot',
+      { subscription: `${project}/subscriptions/billing`, ...field },
+    ],
+    Policy: (policy, resource) => ['SetIamPolicy', { resource, policy }],
+    Value: (a) => [
+      'UpdateDocument',
+      { document: { name: `${project}/databases/d/documents/c/d`, fields: { a } } },
+    ],
+    Queue: (field) => ['CreateQueue', { parent: location, queue: { name: `${queue}2`, ...field } }],
+    HttpRequest: (field) => [
+      'CreateTask',
+      { parent: queue, task: { httpRequest: { url: 'https://localhost/', ...field } } },
+    ],
+  };
+  const samples: Record<string, unknown> = {
+    tags: { a: 'b' },
+    messageTransforms: [{}],
+    auditConfigs: [{}],
+    stackdriverLoggingConfig: { samplingRatio: 1 },
+  };
+  for (const service of SERVICES) {
+    const client = caller(stack.addresses[service], definitionOf(service));
+    t.after(client.close);
+    for (const key of withVerdict(page, 'refused').filter((each) => each.startsWith(TITLE[service]))) {
+      const [message = '', field = ''] = key.slice(TITLE[service].length + 1).split('.');
+      const answer =
+        message === 'methods'
+          ? client.stream(field).end({}).toArray()
+          : client.call(
+              ...requests[message]!({ [field]: samples[field] ?? {} }, service === 'tasks' ? queue : topic),
+            );
+      await assert.rejects(
+        answer,
+        message === 'Value' ? { code: 3, details: new RegExp(field) } : { code: 12 },
+        key,
+      );
+    }
+  }
+});

@@ -1,0 +1,68 @@
+/**
+ * The tables of emulator/fields.md. Methods, messages and fields come from the descriptors; the verdict on each is read
+ * from the page itself. So a field that a newer client adds shows up as undecided until a person moves it to its column.
+ */
+import protobuf from 'protobufjs';
+import { kindOf } from '../../../../emulator/src/edge/proto-json.ts';
+import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
+import { type Service, SERVICES, TITLE } from '../../../../emulator/src/stack/services.ts';
+
+export const FIELDS_PAGE = new URL('../../../../emulator/fields.md', import.meta.url);
+
+const VERDICTS = ['honoured', 'given back', 'ignored', 'never set', 'refused', 'undecided'] as const;
+type Verdict = (typeof VERDICTS)[number];
+type Verdicts = ReadonlyMap<string, Verdict>;
+
+/** By `SERVICE MESSAGE.field`, as in `Pub/Sub Topic.labels`; methods are the fields of `methods`. */
+export function verdictsIn(page: string): Verdicts {
+  const verdicts = new Map<string, Verdict>();
+  let title = '';
+  for (const line of page.split('\n')) {
+    if (line.startsWith('## ')) title = line.slice(3);
+    if (!line.startsWith('| `')) continue;
+    const [, [message] = [], ...cells] = line.split('|').map((cell) => cell.match(/[\w.]+/g) ?? []);
+    for (const [column, verdict] of VERDICTS.entries()) {
+      for (const field of cells[column] ?? []) verdicts.set(`${title} ${message}.${field}`, verdict);
+    }
+  }
+  return verdicts;
+}
+
+/** The page with its tables made anew. What stands before them is kept. */
+export function regenerateFields(page: string): string {
+  const verdicts = verdictsIn(page);
+  return [page.split('\n## ', 1)[0], ...SERVICES.map((service) => tableOf(service, verdicts))].join('\n');
+}
+
+function tableOf(service: Service, verdicts: Verdicts): string {
+  const rows = new Map<string, string>();
+  const row = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+
+  /** Adds a row, and gives the members whose messages need one too. The others share their verdict with all below them. */
+  function add<Member extends { name: string }>(
+    message: string,
+    members: readonly Member[],
+  ): readonly Member[] {
+    const groups = Map.groupBy(
+      members,
+      ({ name }) => verdicts.get(`${TITLE[service]} ${message}.${name}`) ?? 'undecided',
+    );
+    const cells = VERDICTS.map((verdict) => (groups.get(verdict) ?? []).map(({ name }) => name).join(', '));
+    rows.set(message, row([`\`${message}\``, ...cells]));
+    return (['honoured', 'given back', 'undecided'] as const).flatMap((verdict) => groups.get(verdict) ?? []);
+  }
+
+  function visit({ fullName, fieldsArray }: protobuf.Type): void {
+    const message = fullName.replace(/^[a-z0-9.]+/, '');
+    if (rows.has(message) || fieldsArray.length === 0) return;
+    for (const field of add(message, fieldsArray)) {
+      if (field.resolvedType instanceof protobuf.Type && kindOf(field) === 'message')
+        visit(field.resolvedType);
+    }
+  }
+
+  const methods = Object.entries(definitionOf(service)).map(([name, rpc]) => ({ name, ...rpc }));
+  for (const { request, response } of add('methods', methods)) [request, response].forEach(visit);
+  const head = ['message', ...VERDICTS];
+  return [`## ${TITLE[service]}`, '', row(head), row(head.map(() => '---')), ...rows.values(), ''].join('\n');
+}

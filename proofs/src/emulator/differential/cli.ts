@@ -1,0 +1,132 @@
+/**
+ * `npm run differential -- [--programs N] [--seed N] [--only SERVICE]`: random programs against the local servers and Google's emulators,
+ * half of them for each service. Prints how often each decided difference occurred, and the shortest programs of the first
+ * undecided ones; ends with 1 if there is one. Skipped in a line where Google's emulators are not installed.
+ */
+import { parseArgs } from 'node:util';
+import fc from 'fast-check';
+import { type Caller, caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
+import { startFirestore } from '../../../../emulator/src/firestore/index.ts';
+import { manualClock } from '../../../../emulator/src/manual-clock.ts';
+import {
+  findOfficial,
+  startOfficialFirestore,
+  startOfficialPubsub,
+} from '../../../../emulator/src/official/index.ts';
+import { startPubsub } from '../../../../emulator/src/pubsub/index.ts';
+import {
+  compare,
+  type Decision,
+  type Difference,
+  type Open,
+  type Rules,
+  type Session,
+  shrink,
+} from './compare.ts';
+import { FIRESTORE_RULES, PUBSUB_RULES } from './decisions.ts';
+import { firestorePrograms } from './firestore-programs.ts';
+import { firestoreSession } from './firestore.ts';
+import { pubsubPrograms, pubsubSession } from './pubsub.ts';
+
+const AT_ONCE = 8;
+/** Shrinking runs a program dozens of times. */
+const MOST_SHRUNK = 5;
+const CALL_LIMIT_MS = 120_000;
+/** What a step takes by the clock of a local server: longer than its pause after a nack. */
+const STEP_MS = 60;
+
+const START = {
+  // Google's emulator gains threads with the programs that it runs: thousands of them bring a machine to a halt.
+  pubsub: { ours: startPubsub, google: startOfficialPubsub, programsPerStart: 250 },
+  firestore: { ours: startFirestore, google: startOfficialFirestore, programsPerStart: 2_500 },
+};
+
+const {
+  values: { only, ...values },
+} = parseArgs({
+  options: {
+    programs: { type: 'string', default: '300' },
+    seed: { type: 'string', default: '1' },
+    only: { type: 'string' },
+  },
+});
+for (const [name, value] of Object.entries(values)) {
+  if (/^[1-9]\d{0,8}$/.test(value)) continue;
+  console.error(`error: --${name} is ${JSON.stringify(value)}; accepted: a whole number from 1`);
+  process.exit(2);
+}
+if (only !== undefined && !Object.hasOwn(START, only)) {
+  console.error(`error: --only is ${JSON.stringify(only)}; accepted: ${Object.keys(START).join(', ')}`);
+  process.exit(2);
+}
+
+async function fuzz<Step>(
+  service: keyof typeof START,
+  arbitrary: fc.Arbitrary<readonly Step[]>,
+  session: (client: Caller, project: string, now: () => number) => Session<Step>,
+  rules: Rules<Step>,
+): Promise<void> {
+  if (only !== undefined && only !== service) return;
+  const programs = fc.sample(arbitrary, {
+    seed: Number(values.seed),
+    numRuns: Math.ceil(Number(values.programs) / 2),
+    unbiased: true,
+  });
+  const decided: Decision<Step>[] = [];
+  let [projects, alike, undecided] = [0, 0, 0];
+
+  /** Each worker has a server and a clock of its own, so that no program moves the clock of another. */
+  async function work(queue: Iterable<readonly Step[]>, google: Caller): Promise<void> {
+    const clock = manualClock();
+    const server = await START[service].ours({ clock });
+    const client = caller(server.address, definitionOf(service), CALL_LIMIT_MS);
+    const open: Open<Step> = () => {
+      const project = `program-${++projects}`;
+      server.load({});
+      const ours = session(client, project, clock.now);
+      return {
+        ours: (step) => ours(step).finally(() => clock.advance(STEP_MS)),
+        google: session(google, project, Date.now),
+      };
+    };
+    for (const program of queue) {
+      const result = await compare(program, open, rules);
+      alike += result.alike;
+      decided.push(...result.decided);
+      if (result.undecided && ++undecided <= MOST_SHRUNK) report(await shrink(result.undecided, open, rules));
+    }
+    client.close();
+    await server.close();
+  }
+
+  const { programsPerStart } = START[service];
+  for (let done = 0; done < programs.length; done += programsPerStart) {
+    const queue = programs.slice(done, done + programsPerStart).values();
+    const emulator = await START[service].google();
+    const google = caller(emulator.address, definitionOf(service), CALL_LIMIT_MS);
+    await Promise.all(Array.from({ length: AT_ONCE }, () => work(queue, google)));
+    google.close();
+    await emulator.close();
+  }
+  console.log(
+    `${service}: ${programs.length} programs, ${alike} steps alike, ${decided.length} differences decided, ${undecided} undecided`,
+  );
+  for (const decision of rules.decisions) {
+    const count = decided.filter((each) => each === decision).length;
+    console.log(`${String(count).padStart(6)}  Google's emulator ${decision.what}. ${decision.why}`);
+  }
+  if (undecided > 0) process.exitCode = 1;
+}
+
+function report<Step>({ before, step, ours, google }: Difference<Step>): void {
+  console.log('undecided:');
+  for (const each of [...before, step]) console.log(`  ${JSON.stringify(each)}`);
+  console.log(`  ours:     ${JSON.stringify(ours)}\n  Google's: ${JSON.stringify(google)}`);
+}
+
+const found = findOfficial();
+if (found.ok) {
+  await fuzz('pubsub', pubsubPrograms, pubsubSession, PUBSUB_RULES);
+  await fuzz('firestore', firestorePrograms, firestoreSession, FIRESTORE_RULES);
+} else console.log(`skipped: Google's emulators: ${found.missing}`);

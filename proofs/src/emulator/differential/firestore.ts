@@ -1,0 +1,119 @@
+/**
+ * Carries out the steps of a program for Firestore. Transactions do not overlap: Google's emulator answers contention with
+ * timeouts in real time, so the conformance cases cover that.
+ */
+import type { Caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import { fromJson, toJson } from '../../../../emulator/src/edge/proto-json.ts';
+import { firestoreDefinition, type Rpc } from '../../../../emulator/src/edge/protos.ts';
+import type { Session } from './compare.ts';
+import type { FirestoreStep } from './firestore-programs.ts';
+
+type Document = Readonly<{ name: string }>;
+
+/** The fields of all answers that a step looks at. */
+type Answer = Readonly<{
+  transaction?: string;
+  document?: Document;
+  result?: object;
+  targetChange?: { targetChangeType?: string; targetIds?: number[]; cause?: object };
+  documentChange?: { document: Document; targetIds?: number[] };
+  documentDelete?: { document: string };
+  documentRemove?: { document: string };
+}>;
+
+const EVERYTHING = { from: [{ allDescendants: true }] };
+
+export function firestoreSession(client: Caller, project: string): Session<FirestoreStep> {
+  const database = `projects/${project}/databases/(default)`;
+  const root = `${database}/documents`;
+  const rpcOf = (method: string) => firestoreDefinition()[method] as Rpc;
+  const toRequest = (method: string, json: object): object =>
+    fromJson(rpcOf(method).request, JSON.parse(JSON.stringify(json).replaceAll('~', root)));
+  /** Without its times, which are the server's own. */
+  const toAnswer = (method: string, message: unknown): Answer =>
+    JSON.parse(
+      JSON.stringify(toJson(rpcOf(method).response, message as object)).replaceAll(root, '~'),
+      (key, value: unknown) => (key.endsWith('Time') ? undefined : value),
+    );
+  const call = async (method: string, json: object): Promise<readonly Answer[]> =>
+    [await client.call(method, toRequest(method, json))].flat().map((each) => toAnswer(method, each));
+
+  const query = async (structuredQuery: object): Promise<readonly Document[]> =>
+    (await call('RunQuery', { parent: '~', structuredQuery })).flatMap(({ document }) => document ?? []);
+  const set = (update: object) => call('Commit', { database, writes: [{ update }] });
+  /** With all documents after it, so that a difference shows in the step that makes it. */
+  const commit = async (request: object) => ({
+    results: await call('Commit', { database, ...request }),
+    documents: await query(EVERYTHING),
+  });
+
+  /** What a listener shows after a write. A second target that becomes current marks the end of what the write caused. */
+  async function listen(structuredQuery: object, written: object): Promise<readonly Document[]> {
+    const stream = client.stream('Listen', { 'google-cloud-resource-prefix': database });
+    const add = (addTarget: object) => stream.write(toRequest('Listen', { database, addTarget }));
+    const shown = new Map<string, Document>();
+    let hasWritten = false;
+    try {
+      add({ targetId: 1, query: { parent: '~', structuredQuery } });
+      for await (const message of stream) {
+        const { targetChange, documentChange, documentDelete, documentRemove } = toAnswer('Listen', message);
+        const { targetChangeType: type, targetIds = [], cause } = targetChange ?? {};
+        if (cause) throw Object.assign(new Error('the target was removed'), cause);
+        if (type === 'RESET' && targetIds.includes(1)) shown.clear();
+        shown.delete((documentDelete ?? documentRemove)?.document ?? documentChange?.document.name ?? '');
+        if (documentChange?.targetIds?.includes(1))
+          shown.set(documentChange.document.name, documentChange.document);
+        if (type === 'CURRENT' && targetIds.includes(2)) break;
+        if (type !== 'CURRENT' || hasWritten) continue;
+        hasWritten = true;
+        await set(written);
+        add({ targetId: 2, documents: { documents: ['~/end/end'] } });
+      }
+    } finally {
+      stream.on('error', () => {}).cancel();
+    }
+    return [...shown.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  return async (step) => {
+    switch (step.do) {
+      case 'set':
+        return set(step.document);
+      case 'commit':
+        return commit({ writes: step.writes });
+      case 'query':
+        return query(step.query);
+      case 'aggregate': {
+        const structuredAggregationQuery = { structuredQuery: step.query, aggregations: [step.aggregation] };
+        return (await call('RunAggregationQuery', { parent: '~', structuredAggregationQuery })).flatMap(
+          ({ result }) => result ?? [],
+        );
+      }
+      case 'list': {
+        const { showMissing, mask } = step;
+        return call('ListDocuments', { parent: '~', collectionId: 'c', showMissing, mask });
+      }
+      case 'listen':
+        return listen(step.query, step.document);
+      case 'transaction':
+      case 'rollback':
+      case 'readOnly': {
+        const options = step.do === 'readOnly' ? { readOnly: {} } : { readWrite: {} };
+        const [{ transaction } = {}] = await call('BeginTransaction', { database, options });
+        const read = () => call('BatchGetDocuments', { database, documents: [step.name], transaction });
+        const rollback = () => call('Rollback', { database, transaction });
+        const first = await read();
+        if (step.do === 'rollback') await rollback();
+        if (step.do === 'readOnly')
+          return { first, ...(await commit({ writes: step.writes })), again: await read() };
+        try {
+          return { first, ...(await commit({ writes: step.writes, transaction })) };
+        } catch (error) {
+          // As Google's clients do after a commit that failed.
+          await rollback().catch(() => {});
+          throw error;
+        }
+      }
+    }
+  };
+}

@@ -1,0 +1,74 @@
+/** What every store of the desk's records promises. `make` answers an empty one. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { INDEXES, rangeOf, type Records, type Write } from '../../desk/core/records.ts';
+
+const write = (id: string, over: string, more: Partial<Write> = {}): Write => ({
+  collection: 'plans',
+  id,
+  over,
+  value: { over },
+  ...more,
+});
+
+export function recordsContract(name: string, make: () => Records): void {
+  test(`${name}: of two writes over one version exactly one is applied`, async () => {
+    const records = make();
+    assert.equal(await records.commit([write('a', 'absent')]), true);
+    const { version } = (await records.get('plans', 'a'))!;
+    const both = await Promise.all(
+      [1, 2].map((by) => records.commit([write('a', version, { value: { by } })])),
+    );
+    assert.equal(both.filter(Boolean).length, 1);
+    assert.deepEqual((await records.get('plans', 'a'))?.value, { by: both.indexOf(true) + 1 });
+  });
+
+  test(`${name}: applies no write of a commit that has a refused one`, async () => {
+    const records = make();
+    await records.commit([write('a', 'absent')]);
+    assert.equal(await records.commit([write('b', 'absent'), write('a', 'absent')]), false);
+    assert.equal(await records.commit([write('b', 'absent'), write('c', 'present')]), false);
+    assert.equal(await records.get('plans', 'b'), undefined);
+  });
+
+  test(`${name}: a write keeps the bytes and replaces the keys`, async () => {
+    const records = make();
+    const bytes = Buffer.from([0, 255]);
+    await records.commit([write('a', 'absent', { bytes, keys: { byKey: 'k' } })]);
+    await records.commit([write('a', 'present')]);
+    assert.deepEqual(await records.bytes('plans', 'a'), bytes);
+    assert.equal(await records.count('plans', rangeOf('byKey', ''), 9), 0);
+  });
+
+  test(`${name}: finds nothing under a text that is no ID`, async () => {
+    for (const id of ['a/b', '..', '__name__']) assert.equal(await make().get('plans', id), undefined);
+  });
+
+  test(`${name}: lists and counts a range of each index, in both directions`, async () => {
+    const records = make();
+    for (const collection of ['dead-letters', 'plans', 'audit'] as const) {
+      const keysOf = (id: string) => ({ byTime: id, byGroup: id, byKey: id });
+      await records.commit(
+        ['b2', 'a', 'b1', 'c', 'b3'].map((id) => write(id, 'absent', { collection, keys: keysOf(id) })),
+      );
+      for (const index of INDEXES) {
+        const range = { index, from: 'b1', to: 'c' };
+        for (const isDescending of [false, true]) {
+          const first = await records.list(collection, { ...range, limit: 2, isDescending });
+          const second = await records.list(collection, {
+            ...range,
+            limit: 2,
+            isDescending,
+            after: first.next,
+          });
+          const ids = [...first.items, ...second.items].map(({ id }) => id);
+          assert.deepEqual([ids.join(), second.next], [isDescending ? 'b3,b2,b1' : 'b1,b2,b3', undefined]);
+        }
+        assert.deepEqual(
+          [await records.count(collection, range, 2), await records.count(collection, range, 9)],
+          [2, 3],
+        );
+      }
+    }
+  });
+}

@@ -1,0 +1,12 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { virtualClock } from '../../testing/virtual-clock.ts';
+import { withSilenceLimit } from './silence-limit.ts';
+
+test('a client that stays silent is reported as a transaction without an answer', async () => {
+  const clock = virtualClock();
+  await assert.rejects(clock.until(withSilenceLimit(clock, () => new Promise(() => {}))), {
+    code: 'STORE_UNAVAILABLE',
+    message: /the transaction was not answered within 15000 ms/,
+  });
+});

@@ -1,0 +1,46 @@
+/**
+ * The table of the inbox in Postgres. Version 1. Times are milliseconds since the epoch, by the server's clock.
+ *
+ * State of a record: 0 claimed, 1 done. `expires_ms` is written with the claim and not with a renewal or the completion, and
+ * no other column that those change stands in an index: they leave no dead entries behind (heap-only tuples). What has
+ * expired is deleted by `tidy` only where it does not count any more.
+ */
+import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
+import { quote } from '../../postgres/names.ts';
+
+export const INBOX_VERSION = 1;
+
+/** Beyond the retention, which counts from the completion: no delivery renews its claim for so long. */
+export const EXPIRY_MARGIN_MS = 3_600_000;
+
+function inboxTables(name: string): readonly string[] {
+  const s = quote(name);
+  return [
+    // Revisions, which are fencing tokens too, are greater than those that a store with times in microseconds gave.
+    `create sequence ${s}.inbox_revision as bigint`,
+    `select setval('${s}.inbox_revision', floor(extract(epoch from clock_timestamp()) * 1000000)::bigint)`,
+    `create table ${s}.inbox_message (
+      key text collate "C" primary key,
+      v smallint not null default 1,
+      state smallint not null check (state between 0 and 1),
+      owner text not null,
+      fingerprint text not null,
+      message_id text not null,
+      lease_ms bigint not null,
+      retention_ms bigint not null,
+      nonce integer not null default 0,
+      since_ms bigint not null,
+      expires_ms bigint not null,
+      revision bigint not null default nextval('${s}.inbox_revision')
+    ) with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
+      autovacuum_vacuum_cost_delay = 0)`,
+    `create index inbox_expiry on ${s}.inbox_message (expires_ms)`,
+  ];
+}
+
+export const INBOX_TABLES: StoreTables = {
+  defaultSchema: 'inbox',
+  table: 'inbox_version',
+  migrations: (schema) => [{ version: INBOX_VERSION, statements: inboxTables(schema) }],
+  privileges: { tables: { inbox_message: READ_WRITE }, sequences: ['inbox_revision'] },
+};

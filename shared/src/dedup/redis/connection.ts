@@ -1,0 +1,123 @@
+/**
+ * The Redis connection of the deployed functions and Desk. It replaces a connection that has gone silent. If the URL
+ * leads to a node of a Redis Cluster, it switches to a cluster client, so a cluster needs no configuration of its own.
+ */
+import { Cluster, Redis } from 'ioredis';
+import { withTimeLimit } from '../../async/time-limit.ts';
+import { type Clock, systemClock } from '../../core/clock.ts';
+import { type Duration, toMilliseconds } from '../../core/duration.ts';
+import type { ClaimStore } from '../claim-store.ts';
+import { unavailable } from './calls.ts';
+import { infoFields } from './info.ts';
+import { redisClaims, redisTls } from './index.ts';
+
+export { evictionPolicy } from './index.ts';
+
+type Client = Redis | Cluster;
+
+type RedisConnectionOptions = Readonly<{
+  /** The limit on a wait for the connection, and on each call of the claim store. */
+  callTimeout: Duration;
+  /** How long a server may leave a command without any reply before its connection is replaced. Default `5s`. */
+  socketTimeout?: Duration;
+  onError(error: Error): void;
+  /** Called after every connect and reconnect. */
+  onReady?(client: Client): void;
+  clock?: Clock;
+}>;
+
+type RedisConnection = Readonly<{
+  /** Waits until the client is ready, or rejects with `STORE_UNAVAILABLE`. The client keeps reconnecting. */
+  client(): Promise<Client>;
+  claims(prefix: string): ClaimStore;
+  close(): void;
+}>;
+
+export function connectRedis(url: string, options: RedisConnectionOptions): RedisConnection {
+  const { callTimeout, socketTimeout = '5s', onError, onReady, clock = systemClock() } = options;
+  const callMs = toMilliseconds(callTimeout, 'callTimeout');
+  const socketMs = toMilliseconds(socketTimeout, 'socketTimeout');
+  const seed = new Redis(url, {
+    // A queued claim could be sent after its delivery has given up.
+    enableOfflineQueue: false,
+    maxRetriesPerRequest: 1,
+    socketTimeout: socketMs,
+    ...redisTls(url),
+  });
+  /** Undefined until the first connection has shown whether the server is part of a cluster. */
+  let current: Client | undefined;
+  let nextReady = Promise.withResolvers<Client>();
+  let isClosed = false;
+
+  const announce = (redis: Client): void => {
+    nextReady.resolve(redis);
+    nextReady = Promise.withResolvers();
+    onReady?.(redis);
+  };
+  const chooseClient = async (): Promise<void> => {
+    const isCluster = await hasOtherNodes(seed);
+    if (isClosed || current?.isCluster === true) return;
+    if (!isCluster) return announce((current = seed));
+    const cluster = clusterOf(seed, socketMs);
+    cluster.on('error', onError).on('node error', onError);
+    cluster.on('ready', () => announce(cluster));
+    seed.disconnect();
+    current = cluster;
+  };
+  // If the connection breaks during the check, the next `ready` repeats it.
+  seed.on('error', onError).on('ready', () => void chooseClient().catch(onError));
+
+  const notConnected = (): Error =>
+    unavailable(`the connection is "${(current ?? seed).status}"; check that Redis runs at REDIS_URL`);
+  const client = async (): Promise<Client> =>
+    current?.status === 'ready'
+      ? current
+      : withTimeLimit(clock, callMs, () => nextReady.promise, notConnected);
+
+  return {
+    client,
+    claims(prefix) {
+      const stores = new Map<Client, ClaimStore>();
+      const store = async (): Promise<ClaimStore> => {
+        // The store waits for a reconnect by itself, within the timeout of its call.
+        const redis = current ?? (await client());
+        const found = stores.get(redis) ?? redisClaims(redis, { prefix, callTimeout, clock });
+        stores.set(redis, found);
+        return found;
+      };
+      return {
+        claim: async (request) => (await store()).claim(request),
+        renew: async (held, nonce) => (await store()).renew(held, nonce),
+        complete: async (held) => (await store()).complete(held),
+        release: async (held) => (await store()).release(held),
+      };
+    },
+    close() {
+      isClosed = true;
+      (current ?? seed).disconnect();
+    },
+  };
+}
+
+/** A cluster of one node needs no routing, and the address that it announces may be unreachable from here. */
+async function hasOtherNodes(redis: Redis): Promise<boolean> {
+  try {
+    if (infoFields(await redis.info('cluster'))['cluster_enabled'] !== '1') return false;
+    return Number(infoFields(await redis.cluster('INFO'))['cluster_known_nodes']) > 1;
+  } catch (error) {
+    // A proxy or an ACL may forbid these commands.
+    if (error instanceof Error && error.name === 'ReplyError') return false;
+    throw error;
+  }
+}
+
+function clusterOf(seed: Redis, socketTimeout: number): Cluster {
+  const { host, port, username, password, family, tls } = seed.options;
+  return new Cluster([{ host, port }], {
+    enableOfflineQueue: false,
+    slotsRefreshTimeout: socketTimeout,
+    // By default ioredis connects to the resolved address, which the server's certificate does not name.
+    dnsLookup: (hostname, callback) => callback(null, hostname),
+    redisOptions: { username, password, family, tls, socketTimeout, maxRetriesPerRequest: 1 },
+  });
+}

@@ -1,0 +1,250 @@
+/**
+ * How the store of jobs talks to MongoDB: it reads from the primary, and a write counts once a majority has it in its journal,
+ * whatever the caller's client is set to. A call that takes too long is abandoned, and may still be applied. Each request
+ * also has its own time limit (requests.ts).
+ *
+ * Only types are imported from the driver: errors are told apart by their codes and labels.
+ */
+import type { ClientSession, Collection, Db, DbOptions, MongoError } from 'mongodb';
+import { retryMomentary } from '../../async/backoff.ts';
+import { forEachAtMost } from '../../async/pool.ts';
+import { withTimeLimit } from '../../async/time-limit.ts';
+import type { Clock } from '../../core/clock.ts';
+import {
+  ConfigError,
+  PermanentError,
+  refusedAs,
+  storeUnavailable,
+  textOf,
+  TransientError,
+} from '../../core/errors.ts';
+import { type Collections, collectionsOf, type JobDocument } from './documents.ts';
+import {
+  createRequests,
+  limitCollection,
+  type LimitedCollection,
+  MAX_PARALLEL_REQUESTS,
+} from './requests.ts';
+
+type LimitedCollections = {
+  readonly [Name in keyof Collections]: Collections[Name] extends Collection<infer Schema>
+    ? LimitedCollection<Schema>
+    : never;
+};
+
+export type Deadline = Readonly<{
+  isHalfOver(): boolean;
+  /** Throws STORE_UNAVAILABLE once the call is abandoned. */
+  throwIfOver(): void;
+}>;
+
+export type Database = LimitedCollections &
+  Readonly<{
+    /** The primary's time in milliseconds since the epoch, and the ID of its election. */
+    primary(): Promise<Readonly<{ nowMs: number; election: string }>>;
+    /** Rejects with STORE_UNAVAILABLE when the time of a call is over. */
+    inTime<Result>(what: string, work: () => Promise<Result>): Promise<Result>;
+    /** The time of a call that begins now. */
+    deadline(): Deadline;
+    /** Writes `next` if the job is still as it was `seen`. */
+    replace(seen: JobDocument, next: JobDocument, session?: ClientSession): Promise<boolean>;
+    /**
+     * Writes what `decide` makes of a job, and decides again where another write came first. Answers the document as it is
+     * afterwards, and whether this call wrote it.
+     */
+    change(
+      seen: JobDocument | null,
+      decide: (document: JobDocument) => JobDocument | undefined,
+      session?: ClientSession,
+    ): Promise<
+      Readonly<
+        { document: JobDocument; isChanged: true } | { document: JobDocument | null; isChanged: false }
+      >
+    >;
+    /** A session with a transaction. The caller ends it, which rolls back what is not committed. */
+    begin(): ClientSession;
+    /** Runs `work` within the time of a call and then ends the session, also if `work` still waits for a lost commit. */
+    finish<Result>(session: ClientSession, work: () => Promise<Result>): Promise<Result>;
+    transact<Result>(work: (session: ClientSession) => Promise<Result>): Promise<Result>;
+    /** Calls `work` again while other transactions are in its way, for at most `forMs` (default: the time of a call). */
+    retried<Result>(work: () => Promise<Result>, forMs?: number): Promise<Result>;
+  }>;
+
+/** How long a part of an exchange waits for other transactions: the worker's renewals wait behind it. */
+export const CONTENTION_MS = 500;
+
+const DURABLE = {
+  readPreference: 'primary',
+  readConcern: { level: 'local' } as NonNullable<DbOptions['readConcern']>,
+  writeConcern: { w: 'majority', journal: true },
+} as const;
+
+export function databaseOf(
+  { client, databaseName }: Db,
+  name: string,
+  clock: Clock,
+  limitMs: number,
+): Database {
+  const db = client.db(databaseName, {
+    ...DURABLE,
+    ignoreUndefined: true,
+    // Integers are read as numbers, whatever the client is set to. The store writes none above 2^53.
+    promoteValues: true,
+    promoteLongs: true,
+    useBigInt64: false,
+    raw: false,
+  });
+  const requests = createRequests(db, clock, limitMs);
+  const collections = Object.fromEntries(
+    Object.entries(collectionsOf(db, name)).map(([key, collection]) => [
+      key,
+      limitCollection(collection as unknown as Collection, requests),
+    ]),
+  ) as unknown as LimitedCollections;
+  const inTime: Database['inTime'] = (what, work) =>
+    withTimeLimit(clock, limitMs, work, () =>
+      storeUnavailable(`MongoDB: no answer to ${what} within ${limitMs} ms`),
+    );
+
+  // Outside of a transaction a write waits for a transaction that has the document, and holds a connection meanwhile.
+  const replace: Database['replace'] = async ({ _id, revision }, next, session) =>
+    (await collections.jobs.replaceOne({ _id, revision }, next, session && { session })).matchedCount === 1;
+  const begin = (): ClientSession => {
+    const session = client.startSession();
+    session.startTransaction({ ...DURABLE, maxCommitTimeMS: requests.maxTimeMS });
+    return session;
+  };
+  const finish: Database['finish'] = async (session, work) => {
+    try {
+      return await inTime('a transaction', work);
+    } finally {
+      // If the abort is lost too, the server aborts the transaction at the end of its lifetime.
+      await inTime('a rollback', () => session.endSession()).catch(() => {});
+    }
+  };
+
+  return {
+    ...collections,
+    replace,
+    begin,
+    finish,
+    inTime,
+    deadline() {
+      const beganMs = clock.monotonic();
+      return {
+        isHalfOver: () => clock.monotonic() - beganMs >= limitMs / 2,
+        throwIfOver() {
+          if (clock.monotonic() - beganMs >= limitMs)
+            throw storeUnavailable(`MongoDB: a call took more than ${limitMs} ms`);
+        },
+      };
+    },
+    async primary() {
+      const hello = await requests.send((signal) =>
+        db.command({ hello: 1 }, { readPreference: 'primary', signal }),
+      );
+      if (hello['setName'] === undefined && hello['isreplicaset'] !== true)
+        throw refusedAs(
+          'db',
+          'on a standalone server or a sharded cluster',
+          'a replica set, also of one member',
+        );
+      if (hello['isWritablePrimary'] !== true)
+        throw storeUnavailable('MongoDB: the server is not the primary');
+      return { nowMs: Number(hello['localTime']), election: String(hello['electionId']) };
+    },
+    async change(seen, decide, session) {
+      let document = seen;
+      while (document !== null) {
+        const next = decide(document);
+        if (next === undefined) break;
+        if (await replace(document, next, session)) return { document: next, isChanged: true };
+        document = await collections.jobs.findOne({ _id: document._id }, session ? { session } : {});
+      }
+      return { document, isChanged: false };
+    },
+    transact(work) {
+      const session = begin();
+      return finish(session, async () => {
+        const result = await work(session);
+        await session.commitTransaction();
+        return result;
+      });
+    },
+    retried(work, forMs = limitMs) {
+      const until = clock.monotonic() + forMs;
+      return retryMomentary(
+        clock,
+        { until, signal: undefined, isMomentary: isContention, random: Math.random },
+        work,
+      );
+    },
+  };
+}
+
+/** Answers in the order of `items`. */
+export async function mapAtOnce<Item, Answer>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Answer>,
+): Promise<readonly Answer[]> {
+  const answers: Answer[] = [];
+  await forEachAtMost(MAX_PARALLEL_REQUESTS, items, async (item, index) => {
+    answers[index] = await work(item);
+  });
+  return answers;
+}
+
+/** https://www.mongodb.com/docs/manual/reference/error-codes/ */
+const CODE = {
+  unauthorized: 13,
+  authenticationFailed: 18,
+  lockTimeout: 24,
+  writeConflict: 112,
+  noSuchTransaction: 251,
+
+  duplicateKey: 11_000,
+} as const;
+
+const hasCode = (error: unknown, ...codes: readonly unknown[]): boolean =>
+  error instanceof Error && 'code' in error && codes.includes(error.code);
+
+/** The server has aborted the transaction: it was open for too long, one of its requests failed, or the primary changed. */
+export const isAborted = (error: unknown): boolean => hasCode(error, CODE.noSuchTransaction);
+
+/** By this label the driver says that the same transaction may succeed when it runs again. */
+export const isTransient = (error: unknown): boolean =>
+  (error as Partial<MongoError> | null | undefined)?.hasErrorLabel?.('TransientTransactionError') === true;
+
+export const isDuplicate = (error: unknown): boolean => hasCode(error, CODE.duplicateKey);
+
+/** Each insert here follows a read that found nothing, so a duplicate key also means that another writer came first. */
+export const isContention = (error: unknown): boolean =>
+  hasCode(error, CODE.writeConflict, CODE.lockTimeout, CODE.duplicateKey);
+
+/** Errors of the library stay as they are. Of an error that is not listed, the outcome is unknown. */
+export function translate(what: string, error: unknown): Error {
+  if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
+    return error;
+  const text = `MongoDB: ${what}: ${textOf(error)}`;
+  if (hasCode(error, CODE.unauthorized, CODE.authenticationFailed))
+    return new ConfigError('STORE_DENIED', text, { cause: error });
+  return storeUnavailable(text, error);
+}
+
+/** The same methods, each of which waits for `ready`, has a time limit and rejects with the errors of this library. */
+export function translating<
+  Methods extends Readonly<Record<string, (...given: never[]) => Promise<unknown>>>,
+>({ inTime }: Database, ready: () => Promise<unknown>, methods: Methods): Methods {
+  const entries = Object.entries(methods).map(([name, method]) => [
+    name,
+    async (...given: never[]) => {
+      try {
+        await ready();
+        return await inTime(name, () => method(...given));
+      } catch (error) {
+        throw translate(name, error);
+      }
+    },
+  ]);
+  return Object.fromEntries(entries) as Methods;
+}

@@ -1,0 +1,144 @@
+/**
+ * Jobs as documents of MongoDB. One document holds a job from its enqueue until 14 days after its end, with its key and its
+ * ends. So every change of state is a write of one document, which is atomic without a transaction.
+ */
+import { randomUUID } from 'node:crypto';
+import type { Db, IndexDescription } from 'mongodb';
+import type { Change, JobRecord } from '../decide.ts';
+import type { JobState, Json } from '../job.ts';
+import { type HeldJob, KEY_RETENTION_MS, type Settled } from '../job-store.ts';
+
+type End = Readonly<{
+  outcome: JobState;
+  token: number;
+  finishedMs: number;
+  pickedUpMs?: number;
+  ranMs?: number;
+}>;
+
+export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
+  Readonly<{
+    _id: number;
+    /** Changes with each write, and each write is conditional on it. */
+    revision: string;
+    state: JobState | 'discarded';
+    /** As JSON text, which comes back as it was written. Absent once the job can never run again. */
+    payload: string | undefined;
+    fingerprint: string | undefined;
+    /** The queue in which a ready job stands: of its role and priority, and the same for its limit key alone. */
+    level?: string | undefined;
+    keyLevel?: string | undefined;
+    /** Of a running job: the ID of its lease. */
+    run?: string | undefined;
+    /** Of a running job: the election of the primary that granted its claim. */
+    election?: string | undefined;
+    /** Oldest first: a job that was relaunched has several. */
+    ends: readonly End[];
+    finishedMs?: number | undefined;
+    keyUntilMs?: number | undefined;
+  }>;
+
+export type Collections = ReturnType<typeof collectionsOf>;
+
+export const collectionsOf = (db: Db, name: string) => ({
+  jobs: db.collection<JobDocument>(name),
+  /** Of runs that were renewed or rescued, or that ended blamelessly while a transaction locked their job (`isReleased`). */
+  leases: db.collection<{ _id: string; untilMs: number; isRevoked?: true; isReleased?: true }>(
+    `${name}_lease`,
+  ),
+  /** Claims of roles whose starts are limited. */
+  starts: db.collection<{ role: string; limitKey: string | undefined; atMs: number }>(`${name}_start`),
+  /** `_id` is the minute, in milliseconds since the epoch. */
+  samples: db.collection<{ _id: number; backlog: number }>(`${name}_sample`),
+  recurrences: db.collection<{ _id: string; madeMs: number }>(`${name}_recurrence`),
+  /** `_id` is the role. */
+  wakeUps: db.collection<{ _id: string; n: number }>(`${name}_wake`),
+  /** The version, the last ID, the time of each election, and a count of the claims of each role with limits. */
+  numbers: db.collection<{ _id: string; n: number }>(`${name}_number`),
+});
+
+export const DOCUMENTS_VERSION = 1;
+
+/** Named by queries that sort by ID, which the server might otherwise answer by a walk over all finished jobs. */
+export const BY_STATE = { state: 1, role: 1, _id: 1 } as const;
+
+/** Partial, because a client with the strict Stable API cannot use sparse indexes. Those have the default names. */
+const whereSet = (field: keyof JobDocument): IndexDescription => ({
+  key: { [field]: 1 },
+  name: `${field}_partial`,
+  partialFilterExpression: { [field]: { $exists: true } },
+});
+
+export const JOB_INDEXES: readonly IndexDescription[] = [
+  { key: { level: 1, runAtMs: 1, _id: 1 } },
+  { key: { keyLevel: 1, runAtMs: 1, _id: 1 } },
+  { key: BY_STATE },
+  { key: { runAtMs: 1 }, partialFilterExpression: { state: 'waiting' } },
+  { ...whereSet('key'), unique: true },
+  whereSet('keyUntilMs'),
+  whereSet('finishedMs'),
+  whereSet('uncountedFailures'),
+];
+
+export const UNFINISHED: readonly JobRecord['state'][] = ['ready', 'running', 'waiting'];
+/** Ends that a document keeps, so that relaunches cannot grow it without a limit. */
+const MOST_ENDS = 100;
+
+export const suspectLevel = (role: string, priority: number): string => `${role} suspect ${priority}`;
+export const runOf = ({ id, token }: HeldJob): string => `${id} ${token}`;
+export const isUnfinished = ({ state }: JobDocument): boolean => UNFINISHED.some((one) => one === state);
+export const stateOf = ({ state }: JobDocument): JobState => (state === 'discarded' ? 'dead' : state);
+
+/** The record of a job that has ended is `waiting`, so no run holds it. */
+export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument): JobRecord {
+  const unfinished = UNFINISHED.find((one) => one === state) ?? 'waiting';
+  return { ...rest, id: _id, state: unfinished, payload: JSON.parse(payload) as Json };
+}
+
+/** The document after a change. */
+export function documentOf(
+  { fingerprint, ends, election }: Pick<JobDocument, 'fingerprint' | 'ends' | 'election'>,
+  change: Change,
+  nowMs: number,
+): JobDocument {
+  const { id, ...record } = change.record;
+  const { role, priority, crashes, limitKey = '', token, claimedMs, runAtMs } = record;
+  const state = change.kind === 'kept' ? record.state : change.state;
+  const level = crashes > 0 ? suspectLevel(role, priority) : `${role} ${priority}`;
+  const document: JobDocument = {
+    ...record,
+    _id: id,
+    revision: randomUUID(),
+    state,
+    payload: JSON.stringify(record.payload),
+    fingerprint,
+    level: state === 'ready' ? level : undefined,
+    keyLevel: state === 'ready' ? `${level} ${limitKey}` : undefined,
+    run: state === 'running' ? runOf({ id: String(id), token: String(token) }) : undefined,
+    election: state === 'running' ? election : undefined,
+    ends,
+    finishedMs: undefined,
+  };
+  if (change.kind === 'kept') return document;
+  const times = record.state === 'running' && { pickedUpMs: claimedMs - runAtMs, ranMs: nowMs - claimedMs };
+  const end: End = { outcome: state, token, finishedMs: nowMs, ...times };
+  const ended = { ...document, ends: [...ends, end].slice(-MOST_ENDS), finishedMs: nowMs };
+  return state === 'dead' ? { ...ended, error: change.reason } : retired(ended, nowMs);
+}
+
+/** A job that can never run again loses its payload now, and its key after the retention. */
+export const retired = (document: JobDocument, nowMs: number): JobDocument => ({
+  ...document,
+  revision: randomUUID(),
+  payload: undefined,
+  error: undefined,
+  keyUntilMs: document.key === undefined ? undefined : nowMs + KEY_RETENTION_MS,
+});
+
+/** What a document says of a run that no longer holds its job. */
+export function settledBefore(document: JobDocument | null, { token }: HeldJob): Settled {
+  const end = document?.ends.find((one) => String(one.token) === token);
+  if (end !== undefined) return { kind: 'already', state: end.outcome };
+  const isOwn = document?.owner !== undefined && String(document.token) === token;
+  return isOwn ? { kind: 'already', state: stateOf(document) } : { kind: 'stolen' };
+}

@@ -1,0 +1,205 @@
+/**
+ * Runs in MongoDB: renewals, settlements, and the rescue of runs whose lease is over.
+ *
+ * A renewal does not write the job. A transaction of MongoDB fails at a document that has changed since the transaction began, so
+ * a handler's transaction would fail at its own renewals. The renewed lease is a document of its own, and a rescue revokes it
+ * before it takes the job: of a renewal and a rescue at the same time, one fails.
+ */
+import type { ClientSession } from 'mongodb';
+import { claimedJob, jobOf, promote, rescue, settle } from '../decide.ts';
+import type { JobState } from '../job.ts';
+import type {
+  Ending,
+  Exchange,
+  ExchangeAnswer,
+  JobStore,
+  Renewed,
+  Settled,
+  Settlement,
+} from '../job-store.ts';
+import { claimJobs } from './claims.ts';
+import { CONTENTION_MS, type Database, isContention, isDuplicate, mapAtOnce } from './database.ts';
+import {
+  BY_STATE,
+  documentOf,
+  type JobDocument,
+  recordOf,
+  runOf,
+  settledBefore,
+  stateOf,
+} from './documents.ts';
+
+type Leases = Pick<JobStore<unknown>, 'exchange' | 'adopt' | 'rescue'>;
+
+export function leasesOf(db: Database, afterElectionMs: number): Leases {
+  /** When the first worker saw this primary. The server tells the time of its election to administrators only. */
+  let elected: Readonly<{ _id: string; n: number }> | null = null;
+  const electedMs = async (election: string, nowMs: number): Promise<number> => {
+    const _id = `election ${election}`;
+    if (elected?._id !== _id) {
+      const options = { upsert: true, returnDocument: 'after' } as const;
+      elected = await db.numbers.findOneAndUpdate({ _id }, { $setOnInsert: { n: nowMs } }, options);
+    }
+    return elected?.n ?? nowMs;
+  };
+
+  return {
+    async exchange(owner, call, what) {
+      // The claim comes first, so that it does not take what this call releases.
+      const claimed = what.claim === undefined ? [] : await claimJobs(db, { owner, call }, what.claim);
+      return { ...(await renewAndSettle(db, what)), claimed };
+    },
+    async adopt(owner, call) {
+      // A read of what a majority has does not wait. This write does, for every claim that the primary applied before it.
+      await db.numbers.updateOne({ _id: 'adoptions' }, { $inc: { n: 1 } }, { upsert: true });
+      const options = { sort: { _id: 1 }, hint: BY_STATE, readConcern: { level: 'majority' } } as const;
+      const found = await db.jobs.find({ state: 'running', owner, call }, options).toArray();
+      return found.map((document) => claimedJob(recordOf(document)));
+    },
+    async rescue(limit, { judgeLeases = true, onDead } = {}) {
+      const { nowMs, election } = await db.primary();
+      const due = await db.jobs
+        .find({ state: 'waiting', runAtMs: { $lte: nowMs } }, { sort: { runAtMs: 1 }, limit })
+        .toArray();
+      const promoted = await mapAtOnce(due, async (seen) => {
+        const record = promote(recordOf(seen), nowMs);
+        return record !== undefined && db.replace(seen, documentOf(seen, { kind: 'kept', record }, nowMs));
+      });
+      const mayRescue = nowMs >= (await electedMs(election, nowMs)) + afterElectionMs;
+      const expired = judgeLeases && mayRescue ? await expiredRuns(db, nowMs, limit) : [];
+      const states = await mapAtOnce(expired, async (seen) => {
+        const state = await rescueRun(db, seen, nowMs);
+        if (state === 'dead') onDead?.(jobOf(recordOf(seen)));
+        return state;
+      });
+      const countOf = (state: JobState): number => states.filter((one) => one === state).length;
+      return {
+        promoted: promoted.filter(Boolean).length,
+        rescued: countOf('ready'),
+        dead: countOf('dead'),
+        cancelled: countOf('cancelled'),
+        more: due.length === limit || expired.length === limit,
+      };
+    },
+  };
+}
+
+async function renewAndSettle(db: Database, what: Exchange): Promise<Omit<ExchangeAnswer, 'claimed'>> {
+  const ids = [...what.renew, ...what.settle.map(({ held }) => held)].map(({ id }) => Number(id));
+  if (ids.length === 0) return { renewed: [], settled: [] };
+  const [{ nowMs, election }, found] = await Promise.all([
+    db.primary(),
+    db.jobs.find({ _id: { $in: ids } }).toArray(),
+  ]);
+  const documents = new Map(found.map((document) => [String(document._id), document]));
+
+  const renewed = await mapAtOnce(what.renew, async ({ leaseMs, ...held }): Promise<Renewed> => {
+    const document = documents.get(held.id);
+    if (document?.run !== runOf(held)) return { kind: 'lost' };
+    const lease = { _id: runOf(held), isRevoked: { $exists: false } };
+    const renewal = () =>
+      db.leases.updateOne(lease, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
+    // The first insert may also have met an earlier renewal of this run that arrived late.
+    return (await isApplied(renewal())) || (await isApplied(renewal()))
+      ? { kind: 'renewed', cancelAsked: document.cancelAsked }
+      : { kind: 'lost' };
+  });
+  const settled = await mapAtOnce(what.settle, ({ held, ending }) => {
+    const document = documents.get(held.id) ?? null;
+    const isExcused = isDriverFailure(ending) && (document?.election ?? election) !== election;
+    return settleRun(
+      db,
+      document,
+      { held, ending: isExcused ? { ...ending, counts: false } : ending },
+      nowMs,
+    );
+  });
+  return { renewed, settled };
+}
+
+/** An election aborts the handler's transaction with the same error as an expired lifetime, which does count as an attempt. */
+const isDriverFailure = (ending: Ending): ending is Extract<Ending, { kind: 'failed' }> =>
+  ending.kind === 'failed' && ending.error.code.startsWith('Mongo');
+
+/**
+ * A failure or a release may follow a commit that never arrived, whose transaction still has the job. A plain write would wait a
+ * minute for it, and the worker's renewals with it. A transaction fails at once, and the job is left to the rescue,
+ * which counts no crash if the lease is marked as released.
+ */
+async function settleRun(
+  db: Database,
+  found: JobDocument | null,
+  { held, ending }: Settlement,
+  nowMs: number,
+): Promise<Settled> {
+  const decide = (seen: JobDocument): JobDocument | undefined => {
+    const change = settle(recordOf(seen), held, ending, nowMs);
+    return change && documentOf(seen, change, nowMs);
+  };
+  const write = async (session?: ClientSession): Promise<Settled> => {
+    const { document, isChanged } = await db.change(found, decide, session);
+    return isChanged ? { kind: 'settled', state: stateOf(document) } : settledBefore(document, held);
+  };
+  if (ending.kind === 'done') return write();
+  try {
+    return await db.retried(() => db.transact(write), CONTENTION_MS);
+  } catch (error) {
+    if (!isContention(error)) throw error;
+    if (ending.kind === 'released' || (ending.kind === 'failed' && !ending.counts)) {
+      const mark = { $set: { isReleased: true }, $max: { untilMs: nowMs } } as const;
+      await db.leases.updateOne({ _id: runOf(held) }, mark, { upsert: true });
+    }
+    return { kind: 'refused', error };
+  }
+}
+
+type ExpiredRun = JobDocument & Readonly<{ lease: readonly Readonly<{ isReleased?: true }>[] }>;
+
+const expiredRuns = (db: Database, nowMs: number, limit: number): Promise<ExpiredRun[]> =>
+  db.jobs
+    .aggregate<ExpiredRun>([
+      { $match: { state: 'running', leaseUntilMs: { $lt: nowMs } } },
+      { $lookup: { from: db.leases.collectionName, localField: 'run', foreignField: '_id', as: 'lease' } },
+      { $match: { 'lease.untilMs': { $not: { $gte: nowMs } } } },
+      { $limit: limit },
+    ])
+    .toArray();
+
+/** Undefined: a renewal or another write came first. After a crash between its two writes, the next pass makes both again. */
+async function rescueRun(
+  db: Database,
+  { lease, ...seen }: ExpiredRun,
+  nowMs: number,
+): Promise<JobState | undefined> {
+  const record = recordOf(seen);
+  const held = { id: String(seen._id), token: String(seen.token) };
+  const change = lease[0]?.isReleased
+    ? settle(record, held, { kind: 'released' }, nowMs)
+    : rescue(record, nowMs);
+  if (change === undefined || seen.run === undefined) return undefined;
+  const revocation = db.leases.updateOne(
+    { _id: seen.run, untilMs: { $lt: nowMs } },
+    { $set: { isRevoked: true }, $setOnInsert: { untilMs: seen.leaseUntilMs } },
+    { upsert: true },
+  );
+  const next = documentOf(seen, change, nowMs);
+  if (!(await isApplied(revocation))) return undefined;
+  try {
+    // A plain write would wait for the transaction of a worker that died in its commit, and fail the whole pass.
+    return (await db.transact((session) => db.replace(seen, next, session))) ? stateOf(next) : undefined;
+  } catch (error) {
+    if (isContention(error)) return undefined;
+    throw error;
+  }
+}
+
+/** An upsert whose document is there and fails the condition is refused as a duplicate. */
+async function isApplied(upsert: Promise<unknown>): Promise<boolean> {
+  try {
+    await upsert;
+    return true;
+  } catch (error) {
+    if (isDuplicate(error)) return false;
+    throw error;
+  }
+}

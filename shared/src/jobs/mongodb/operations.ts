@@ -1,0 +1,227 @@
+/**
+ * What operators ask of jobs in MongoDB: cancellations, dead jobs, counts, health, deletions, and single jobs.
+ */
+import type { Filter } from 'mongodb';
+import { cancel, CRASHED, jobOf, relaunch } from '../decide.ts';
+import { FAILING_AFTER, SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS, windowOf } from '../health.ts';
+import { PRIORITIES } from '../job.ts';
+import { type JobStore, LOG_RETENTION_MS, MOST_COUNTED } from '../job-store.ts';
+import type { JobView, JobViews } from '../job-views.ts';
+import { LONGEST_PERIOD_MS } from '../limits.ts';
+import { type Database, mapAtOnce } from './database.ts';
+import {
+  BY_STATE,
+  documentOf,
+  isUnfinished,
+  type JobDocument,
+  recordOf,
+  retired,
+  stateOf,
+  suspectLevel,
+  UNFINISHED,
+} from './documents.ts';
+import { FREE_KEY } from './transactions.ts';
+
+type Operations = Pick<
+  JobStore<unknown>,
+  'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
+>;
+type Jobs = Filter<JobDocument>;
+
+/** Documents of one deletion, and deletions of one call. */
+const BATCH = 1_000;
+const BATCHES = 20;
+/** The newest runs by which the pick-up time is judged. */
+const JUDGED_RUNS = 10_000;
+/** After its end a lease is kept for longer than a renewal can be on its way. */
+const LEASE_RETENTION_MS = 86_400_000;
+
+export function operationsOf(db: Database): Operations {
+  const count = (filter: Jobs): Promise<number> => db.jobs.countDocuments(filter, { limit: MOST_COUNTED });
+  const backlogAt = async (nowMs: number): Promise<number> => {
+    const [ready, due] = await Promise.all([
+      count({ state: 'ready' }),
+      count({ state: 'waiting', runAtMs: { $lte: nowMs } }),
+    ]);
+    return Math.min(MOST_COUNTED, ready + due);
+  };
+  const longestWait = async (filter: Jobs, nowMs: number): Promise<number> => {
+    const stages = [
+      { $match: filter },
+      { $limit: MOST_COUNTED },
+      { $group: { _id: null, sinceMs: { $min: '$runAtMs' } } },
+    ];
+    const [oldest] = await db.jobs.aggregate<{ sinceMs: number }>(stages).toArray();
+    return nowMs - (oldest?.sinceMs ?? nowMs);
+  };
+  const changeDead = async (
+    ids: readonly string[],
+    next: (dead: JobDocument, nowMs: number) => JobDocument,
+  ) => {
+    const { nowMs } = await db.primary();
+    const found = await db.jobs.find({ _id: { $in: ids.map(Number) }, state: 'dead' }).toArray();
+    return (await mapAtOnce(found, (dead) => db.replace(dead, next(dead, nowMs)))).filter(Boolean).length;
+  };
+  const inBatches = async (filter: Jobs, write: (batch: Jobs) => Promise<number>): Promise<number> => {
+    let sum = 0;
+    for (let left = BATCHES; left > 0; left -= 1) {
+      const found = await db.jobs.find(filter, { projection: { _id: 1 }, limit: BATCH }).toArray();
+      if (found.length > 0) sum += await write({ _id: { $in: found.map(({ _id }) => _id) } });
+      if (found.length < BATCH) break;
+    }
+    return sum;
+  };
+
+  return {
+    async cancel(id) {
+      const { nowMs } = await db.primary();
+      const { document, isChanged } = await db.change(await db.jobs.findOne({ _id: Number(id) }), (seen) =>
+        isUnfinished(seen) ? documentOf(seen, cancel(recordOf(seen)), nowMs) : undefined,
+      );
+      if (!isChanged) return 'tooLate';
+      return document.state === 'running' ? 'requested' : 'cancelled';
+    },
+    async dead({ role, limit, after }) {
+      const { documents, next } = await pageOf(db, { state: 'dead', ...ofRole(role) }, limit, after);
+      const items = documents.map((dead) => ({
+        ...jobOf(recordOf(dead)),
+        reason: dead.error ?? CRASHED,
+        diedMs: dead.finishedMs ?? 0,
+      }));
+      return { items, ...(next !== undefined && { next }) };
+    },
+    relaunch: (ids) =>
+      changeDead(ids, (dead, nowMs) =>
+        documentOf(dead, { kind: 'kept', record: relaunch(recordOf(dead), nowMs) }, nowMs),
+      ),
+    discard: (ids) => changeDead(ids, (dead, nowMs) => retired({ ...dead, state: 'discarded' }, nowMs)),
+    async look(role) {
+      const inState = (state: JobDocument['state']) => count({ state, ...ofRole(role) });
+      const roles = role === undefined ? await readyRoles(db) : [role];
+      const [ready, waiting, running, dead, suspects] = await Promise.all([
+        inState('ready'),
+        inState('waiting'),
+        inState('running'),
+        inState('dead'),
+        count({
+          level: { $in: roles.flatMap((one) => PRIORITIES.map((priority) => suspectLevel(one, priority))) },
+        }),
+      ]);
+      return { ready, waiting, running, dead, suspects };
+    },
+    async vitals(windowMs) {
+      const { nowMs } = await db.primary();
+      const inWindow = { $gt: nowMs - windowMs };
+      const newest = {
+        sort: { finishedMs: -1 },
+        limit: JUDGED_RUNS,
+        projection: { 'ends.pickedUpMs': 1 },
+      } as const;
+      const [backlog, dead, failing, samples, finished, readyMs, dueMs] = await Promise.all([
+        backlogAt(nowMs),
+        count({ state: 'dead' }),
+        count({ state: { $in: UNFINISHED }, uncountedFailures: { $gte: FAILING_AFTER } }),
+        db.samples.find({ _id: inWindow }).toArray(),
+        db.jobs.find({ finishedMs: inWindow }, newest).toArray(),
+        longestWait({ state: 'ready' }, nowMs),
+        longestWait({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
+      ]);
+      const waitsMs = finished.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
+      const longestWaitMs = Math.max(readyMs, dueMs);
+      return {
+        backlog,
+        longestWaitMs,
+        dead,
+        ...(failing > 0 && { failing }),
+        ...windowOf(samples, waitsMs),
+        snapshot: undefined,
+        unseen: [],
+      };
+    },
+    async tidy() {
+      const { nowMs } = await db.primary();
+      const minute = { _id: nowMs - (nowMs % SAMPLE_EVERY_MS) };
+      await db.samples.updateOne(
+        minute,
+        { $setOnInsert: { backlog: await backlogAt(nowMs) } },
+        { upsert: true },
+      );
+      await db.samples.deleteMany({ _id: { $lt: nowMs - SAMPLE_RETENTION_MS } });
+      await db.starts.deleteMany({ atMs: { $lt: nowMs - LONGEST_PERIOD_MS } });
+      await db.leases.deleteMany({ untilMs: { $lt: nowMs - LEASE_RETENTION_MS } });
+      const keys = await inBatches(
+        { keyUntilMs: { $lte: nowMs } },
+        async (batch) => (await db.jobs.updateMany(batch, FREE_KEY)).modifiedCount,
+      );
+      const logged = await inBatches(
+        { finishedMs: { $lte: nowMs - LOG_RETENTION_MS }, state: { $ne: 'dead' }, key: { $exists: false } },
+        async (batch) => (await db.jobs.deleteMany(batch)).deletedCount,
+      );
+      return { keys, logged };
+    },
+  };
+}
+
+export const viewsOf = (db: Database): JobViews => ({
+  async list({ role, state, pageSize, pageToken }) {
+    const filter = { state: state ?? { $in: UNFINISHED }, ...ofRole(role) };
+    const { documents, next } = await pageOf(db, filter, pageSize, pageToken);
+    return { jobs: documents.map(viewOf), ...(next !== undefined && { nextPageToken: next }) };
+  },
+  async show(id) {
+    const document = await db.jobs.findOne({ _id: Number(id) });
+    if (document === null) return undefined;
+    const { run, owner = '', leaseUntilMs, cancelAsked, payload, ends } = document;
+    const renewed = run === undefined ? null : await db.leases.findOne({ _id: run });
+    return {
+      ...viewOf(document),
+      state: stateOf(document),
+      ...(payload !== undefined && { payload: recordOf(document).payload }),
+      ...(run !== undefined && { lease: { owner, until: new Date(renewed?.untilMs ?? leaseUntilMs) } }),
+      cancelAsked,
+      ends: ends.map(({ finishedMs, token: _token, ...end }) => ({
+        ...end,
+        finishedAt: new Date(finishedMs),
+      })),
+    };
+  },
+});
+
+function viewOf(document: JobDocument): JobView {
+  const { id, role, kind, state, priority, attempts, maxAttempts, crashes, error } = recordOf(document);
+  const times = { createdAt: new Date(document.createdMs), runAt: new Date(document.runAtMs) };
+  return {
+    id: String(id),
+    role,
+    kind,
+    state,
+    priority,
+    attempts,
+    maxAttempts,
+    crashes,
+    ...times,
+    ...(error && { error }),
+  };
+}
+
+/** One index seek for each role. The command `distinct` is not in the Stable API. */
+async function readyRoles(db: Database): Promise<readonly string[]> {
+  const stages = [
+    { $match: { state: 'ready' } },
+    { $sort: { state: 1, role: 1 } },
+    { $group: { _id: '$role' } },
+  ];
+  return (await db.jobs.aggregate<{ _id: string }>(stages).toArray()).map(({ _id }) => _id);
+}
+
+const ofRole = (role: string | undefined) => (role === undefined ? {} : { role });
+
+/** Newest first. */
+async function pageOf(db: Database, filter: Jobs, size: number, after: string | undefined) {
+  const older = after === undefined ? {} : { _id: { $lt: Number(after) } };
+  const found = await db.jobs
+    .find({ ...filter, ...older }, { sort: { _id: -1 }, limit: size + 1, hint: BY_STATE })
+    .toArray();
+  const documents = found.slice(0, size);
+  return { documents, next: found.length > size ? String(documents.at(-1)?._id) : undefined };
+}

@@ -1,0 +1,95 @@
+/**
+ * Time limits for single requests to MongoDB. The server stops a request at `maxTimeMS`. The client aborts its signal at the same
+ * time, which makes the driver close the connection. Otherwise a silent connection would keep its place in the pool.
+ */
+import type { Collection, Db, Document } from 'mongodb';
+import { withTimeLimit } from '../../async/time-limit.ts';
+import type { Clock } from '../../core/clock.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+
+type Request<Result> = (signal: AbortSignal) => Promise<Result>;
+
+export type Requests = Readonly<{
+  maxTimeMS: number;
+  /** Rejects with STORE_UNAVAILABLE if the server does not respond in time. */
+  send<Result>(request: Request<Result>): Promise<Result>;
+}>;
+
+/** Writes that are sent together share a flush of the journal. Each takes one of the client's 100 connections. */
+export const MAX_PARALLEL_REQUESTS = 16;
+const MAX_SERVER_TIME_MS = 2 ** 31 - 1;
+/** The driver applies the signal only to the request for a cursor's first batch, which holds up to 16 MB. */
+const ONE_BATCH = 1_000_000;
+
+export function createRequests(db: Db, clock: Clock, limitMs: number): Requests {
+  const sendOnce = <Result>(request: Request<Result>, onTimeout?: () => void): Promise<Result> => {
+    const timeout = new AbortController();
+    const abort = (): Error => {
+      const error = storeUnavailable(`MongoDB did not respond within ${limitMs} ms`);
+      timeout.abort(error);
+      onTimeout?.();
+      return error;
+    };
+    return withTimeLimit(clock, limitMs, () => request(timeout.signal), abort);
+  };
+
+  // Connections usually go silent together. Without this probe, each idle one would cost a later call its whole time limit.
+  let probe: Promise<unknown> | undefined;
+  const probeIdleConnections = (): void => {
+    const ping = () => sendOnce((signal) => db.command({ ping: 1 }, { signal }));
+    probe ??= Promise.allSettled(Array.from({ length: MAX_PARALLEL_REQUESTS }, ping)).then(
+      () => (probe = undefined),
+    );
+  };
+  return {
+    maxTimeMS: Math.min(limitMs, MAX_SERVER_TIME_MS),
+    send: (request) => sendOnce(request, probeIdleConnections),
+  };
+}
+
+/** The methods that the store uses, each with the position of its options. */
+const OPTIONS_POSITION = {
+  aggregate: 1,
+  countDocuments: 1,
+  createIndexes: 1,
+  deleteMany: 1,
+  find: 1,
+  findOne: 1,
+  findOneAndUpdate: 2,
+  insertMany: 1,
+  insertOne: 1,
+  replaceOne: 2,
+  updateMany: 2,
+  updateOne: 2,
+} as const;
+
+/** A promise, or a cursor for `find` and `aggregate`. */
+type Pending = Promise<unknown> & Readonly<{ toArray(): Promise<unknown> }>;
+
+/** Of a cursor, only `toArray` is available. */
+export type LimitedCollection<Schema extends Document> = Pick<
+  Collection<Schema>,
+  keyof typeof OPTIONS_POSITION | 'collectionName'
+>;
+
+export function limitCollection<Schema extends Document>(
+  collection: Collection<Schema>,
+  { send, maxTimeMS }: Requests,
+): LimitedCollection<Schema> {
+  const methods = Object.entries(OPTIONS_POSITION).map(([name, position]) => {
+    const call = (given: readonly (object | undefined)[], limits: object): Pending =>
+      (Reflect.get(collection, name) as (...all: object[]) => Pending).apply(collection, [
+        ...Array.from({ length: position }, (_, index) => given[index] ?? {}),
+        { ...given[position], maxTimeMS, ...limits },
+      ]);
+    return name === 'find' || name === 'aggregate'
+      ? [
+          name,
+          (...given: object[]) => ({
+            toArray: () => send((signal) => call(given, { signal, batchSize: ONE_BATCH }).toArray()),
+          }),
+        ]
+      : [name, (...given: object[]) => send((signal) => call(given, { signal }))];
+  });
+  return { ...Object.fromEntries(methods), collectionName: collection.collectionName };
+}

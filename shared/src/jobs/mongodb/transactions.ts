@@ -1,0 +1,186 @@
+/**
+ * What takes a transaction in MongoDB: an enqueue, the jobs of a recurrence, and a completion together with a handler's writes.
+ *
+ * MongoDB does not wait for a transaction that writes the same key. It aborts the later one, which then runs again and finds the key.
+ */
+import type { ClientSession } from 'mongodb';
+import { ConfigError, PermanentError, TransientError } from '../../core/errors.ts';
+import { fingerprintOf, keyHash, newRecord, settle } from '../decide.ts';
+import { type CheckedJob, checkJobs, type Completion, type Enqueued } from '../job.ts';
+import {
+  type HeldJob,
+  type JobOutboxOf,
+  type JobStore,
+  type JobTransaction,
+  keyConflict,
+  type RecurrenceId,
+  type Settled,
+} from '../job-store.ts';
+import { type Database, isAborted, isTransient, mapAtOnce, translate } from './database.ts';
+import { documentOf, type JobDocument, recordOf, settledBefore, stateOf } from './documents.ts';
+
+/** Rejects with the errors of the driver. */
+export async function writeJobs(
+  db: Database,
+  session: ClientSession,
+  jobs: readonly CheckedJob[],
+): Promise<readonly Enqueued[]> {
+  if (jobs.length === 0) return [];
+  const [{ nowMs }, firstId] = await Promise.all([db.primary(), reserveIds(db, jobs.length)]);
+  const keys = jobs.map(({ key }) => (key === undefined ? undefined : keyHash(key)));
+  const holders = await holdersOf(
+    db,
+    session,
+    keys.filter((key) => key !== undefined),
+    nowMs,
+  );
+  const fresh: JobDocument[] = [];
+  const answers = jobs.map((job, index): Enqueued => {
+    const key = keys[index];
+    const fingerprint = key && fingerprintOf(job);
+    const holder = holders.get(key);
+    if (holder !== undefined) {
+      const id = String(holder._id);
+      return holder.fingerprint === fingerprint
+        ? { kind: 'repeated', id, state: stateOf(holder) }
+        : { kind: 'conflict', first: id };
+    }
+    const record = newRecord(job, firstId + index, key, nowMs);
+    const document = documentOf({ fingerprint, ends: [] }, { kind: 'kept', record }, nowMs);
+    fresh.push(document);
+    if (key !== undefined) holders.set(key, document);
+    return { kind: 'enqueued', id: String(record.id) };
+  });
+  // In the order of keys, so that of two batches with the same keys one gets through.
+  const sorted = fresh.toSorted(({ key: one = '' }, { key: other = '' }) => (one < other ? -1 : 1));
+  if (sorted.length > 0) await db.jobs.insertMany(sorted, { session });
+  return answers;
+}
+
+/** Answers the first. Outside of the transaction, as a sequence is: within it all enqueues would conflict at the counter. */
+async function reserveIds(db: Database, count: number): Promise<number> {
+  const before = await db.numbers.findOneAndUpdate(
+    { _id: 'last ID' },
+    { $inc: { n: count } },
+    { upsert: true },
+  );
+  return Number(before?.n ?? 0) + 1;
+}
+
+/** The jobs that hold these keys. A key whose retention is over is freed. */
+async function holdersOf(
+  db: Database,
+  session: ClientSession,
+  keys: readonly string[],
+  nowMs: number,
+): Promise<Map<string | undefined, JobDocument>> {
+  const found = keys.length === 0 ? [] : await db.jobs.find({ key: { $in: keys } }, { session }).toArray();
+  const { held = [], expired = [] } = Object.groupBy(found, ({ keyUntilMs = Infinity }) =>
+    keyUntilMs > nowMs ? 'held' : 'expired',
+  );
+  if (expired.length > 0)
+    await db.jobs.updateMany({ _id: { $in: expired.map(({ _id }) => _id) } }, FREE_KEY, { session });
+  return new Map(held.map((document) => [document.key, document]));
+}
+
+export const FREE_KEY = { $unset: { key: true, fingerprint: true, keyUntilMs: true } } as const;
+
+export function recurrencesOf(db: Database): Pick<JobStore<unknown>, 'recurrences' | 'recur'> {
+  const idOf = ({ role, name, cron }: RecurrenceId): string => `${role} ${name} ${cron}`;
+  return {
+    async recurrences(ids) {
+      const { nowMs } = await db.primary();
+      const madeMs = await mapAtOnce(ids.map(idOf), async (_id) => {
+        const known = await db.recurrences.findOneAndUpdate(
+          { _id },
+          { $setOnInsert: { madeMs: nowMs } },
+          { upsert: true },
+        );
+        return known?.madeMs ?? nowMs;
+      });
+      return { nowMs, madeMs };
+    },
+    async recur({ id, fromMs, toMs, jobs }) {
+      const checked = checkJobs(jobs);
+      const decide = async (session: ClientSession): Promise<boolean> => {
+        const seen = { _id: idOf(id), madeMs: fromMs };
+        const { matchedCount } = await db.recurrences.updateOne(
+          seen,
+          { $set: { madeMs: toMs } },
+          { session },
+        );
+        if (matchedCount === 1) await writeJobs(db, session, checked);
+        return matchedCount === 1;
+      };
+      return db.retried(() => db.transact(decide));
+    },
+  };
+}
+
+export async function handlerTransaction(
+  db: Database,
+  held: HeldJob,
+  outbox: JobOutboxOf<ClientSession> | undefined,
+): Promise<JobTransaction<ClientSession>> {
+  const { election } = await db.primary();
+  const isSamePrimary = (): Promise<boolean> =>
+    db.primary().then(
+      (now) => now.election === election,
+      () => false,
+    );
+  const session = db.begin();
+
+  const complete = async ({ publish, enqueue }: Completion): Promise<Settled> => {
+    if (!session.inTransaction())
+      throw new PermanentError('TRANSACTION_OVER', 'the transaction of the job has ended');
+    const { nowMs } = await db.primary();
+    const seen = await db.jobs.findOne({ _id: Number(held.id) }, { session });
+    const change = seen && settle(recordOf(seen), held, { kind: 'done' }, nowMs);
+    if (!change) return settledBefore(seen, held);
+    const conflict = (await writeJobs(db, session, checkJobs(enqueue))).find(
+      (one) => one.kind === 'conflict',
+    );
+    if (conflict !== undefined) throw keyConflict(conflict.first);
+    if (publish.length > 0) {
+      const text = 'a handler publishes, and the store has no outbox; accepted: mongodbJobs(db, { outbox })';
+      if (outbox === undefined) throw new ConfigError('OUTBOX_MISSING', text);
+      try {
+        await outbox.add(session, held, publish);
+      } catch (error) {
+        if (isTransient(error)) throw error;
+        return { kind: 'refused', error };
+      }
+    }
+    // The fence: a rescue since the transaction began makes this a write conflict.
+    await db.replace(seen, documentOf(seen, change, nowMs), session);
+    await session.commitTransaction();
+    return { kind: 'settled', state: 'done' };
+  };
+
+  let isCommitting = false;
+  return {
+    tx: session,
+    async commit(completion) {
+      isCommitting = true;
+      try {
+        return await db.finish(session, () => complete(completion));
+      } catch (error) {
+        if (isAborted(error) && (await isSamePrimary())) {
+          // This counts as an attempt: a handler that always keeps its transaction for too long must come to an end.
+          const text = 'MongoDB has aborted the transaction of the job; by default it allows 60 s';
+          return {
+            kind: 'refused',
+            error: new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error }),
+          };
+        }
+        const known = translate('a completion', error);
+        if (known instanceof TransientError) throw known;
+        return { kind: 'refused', error: known };
+      }
+    },
+    async rollback() {
+      // The driver refuses a session that has ended, so a handler that goes on writes nothing outside of its transaction.
+      if (!isCommitting) await db.inTime('a rollback', () => session.endSession()).catch(() => {});
+    },
+  };
+}

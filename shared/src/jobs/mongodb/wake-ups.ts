@@ -1,0 +1,48 @@
+/**
+ * Wake-ups from a change stream. The stream is read with plain commands: unlike the driver's cursors they take a signal, which
+ * closes a silent connection.
+ */
+import type { Db, Document } from 'mongodb';
+import { withSignal } from '../../async/time-limit.ts';
+import type { Clock } from '../../core/clock.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+
+type Cursor = Readonly<{
+  id: bigint;
+  nextBatch?: readonly Readonly<{ documentKey?: Readonly<{ _id: string }> }>[];
+}>;
+
+/** The server responds to an idle change stream after this time. */
+const IDLE_MS = 1_000;
+
+/** Resolves if the server ends the stream. Rejects if the stream breaks or goes silent, and when `signal` is aborted. */
+export async function watchWakeUps(
+  db: Db,
+  collection: string,
+  woken: (role?: string) => void,
+  { clock, limitMs, signal }: Readonly<{ clock: Clock; limitMs: number; signal: AbortSignal }>,
+): Promise<void> {
+  await db.client.withSession(async (session) => {
+    const options = { session, readPreference: 'primary', useBigInt64: true } as const;
+    const send = (command: Document): Promise<Cursor> =>
+      withSignal(clock, IDLE_MS + limitMs, signal, async (limited) => {
+        const { cursor } = await db
+          .command(command, { ...options, signal: limited })
+          .catch((error: unknown) => {
+            throw limited.aborted ? storeUnavailable('MongoDB: the change stream is silent') : error;
+          });
+        return { ...cursor, id: BigInt(cursor.id) };
+      });
+    let cursor = await send({
+      aggregate: collection,
+      pipeline: [{ $changeStream: {} }],
+      cursor: { batchSize: 0 },
+    });
+    // Wake-ups from before the stream was open are lost.
+    woken();
+    while (cursor.id !== 0n) {
+      cursor = await send({ getMore: cursor.id, collection, maxTimeMS: IDLE_MS });
+      for (const { documentKey } of cursor.nextBatch ?? []) if (documentKey) woken(documentKey._id);
+    }
+  });
+}

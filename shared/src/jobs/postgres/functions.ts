@@ -1,0 +1,206 @@
+/**
+ * The exchange of a worker as functions of the schema: renewals, settlements and a claim are one call, so one round trip and
+ * one commit. Each function is the SQL of a rule in `decide.ts`; the contract suite runs over both.
+ *
+ * A function's plans are made once for a connection of the server, whatever pooler stands in front of it, where the text of
+ * a statement would be parsed and planned with each call. They must hold for an empty table and for one of a million rows:
+ * so each function says by itself that tables are read by their indexes, from the first entry that is asked for.
+ *
+ * Times are compared with `statement_timestamp()`, which an index can be asked for, and written by `clock_timestamp()`.
+ * Numbers that need 64 bits, and times, are texts and milliseconds in JSON: no setting of the client can change them.
+ */
+import { quote } from '../../postgres/names.ts';
+import { choosingWithin, startsOf } from './limits.ts';
+import { claimedJobSql, endings } from './statements.ts';
+
+/** The functions for version 4 or 5 of the tables. */
+export function exchangeFunctions(name: string, version: number): readonly string[] {
+  const s = quote(name);
+  return [
+    renewFunction(s),
+    settleFunction(s, version),
+    claimFunction(s, version),
+    claimWithinFunction(s, version),
+    exchangeFunction(s),
+  ];
+}
+
+/** Few rows are asked for, of however many there are. Compiling a plan takes longer than running it. */
+const BY_INDEX = `set jit = off set enable_seqscan = off set enable_bitmapscan = off`;
+/** Of two lists the second one is never read whole: so one plan serves every call, however many rows there are. */
+const ONE_BY_ONE = `${BY_INDEX} set enable_hashjoin = off set enable_mergejoin = off set plan_cache_mode = force_generic_plan`;
+
+const MILLISECONDS = `* interval '1 ms'`;
+
+/**
+ * Locks the rows of runs that hold their jobs, one lookup each, in the order of their IDs. What is decided about them is another
+ * statement, which sees them as they are now: a cancellation in between is seen.
+ */
+const heldOf = (s: string, asked: string, columns: string): string => `(select r.*, t.place
+    from jsonb_to_recordset(${asked}) as r(n integer, id bigint, token bigint, ${columns}) cross join lateral
+      (select t.ctid as place from ${s}.job t where t.id = r.id and t.token = r.token and t.state = 1 for update) t
+    order by r.id) h`;
+
+/** `renewals`: n, id, token, lease_ms. Answers n and cancelAsked of each that holds its job. */
+const renewFunction = (s: string): string => `
+create or replace function ${s}.renew_jobs(renewals jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+#variable_conflict use_column
+declare
+  places tid[];
+  ns integer[];
+  leases float8[];
+  answer text;
+begin
+  select array_agg(h.place), array_agg(h.n), array_agg(h.lease_ms) into places, ns, leases
+    from ${heldOf(s, 'renewals', 'lease_ms float8')};
+  with renewed as (update ${s}.job t set lease_until = clock_timestamp() + r.lease_ms ${MILLISECONDS}
+    from unnest(places, ns, leases) as r(place, n, lease_ms) where t.ctid = r.place
+    returning r.n, t.cancel_asked as "cancelAsked")
+  select coalesce(json_agg(r), '[]') from renewed r into answer;
+  return answer;
+end $$`;
+
+/** Whether a settlement ends the job, of its row `t` and its line `s`. */
+const ENDS = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_asked
+  or (s.ending = 'failed' and s.counts and t.attempts >= t.max_attempts))`;
+
+const OUTCOME = `case when s.ending in ('done', 'dead') then s.ending
+  when s.ending = 'cancelled' or t.cancel_asked then 'cancelled' else 'dead' end`;
+
+const UNCOUNTED_FAILURES = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
+        when s.counts then 0 else t.uncounted_failures + 1 end,`;
+
+/** `settlements`: n, id, token, ending, delay_ms, counts, error. Answers n and state of each that holds its job. */
+const settleFunction = (s: string, version: number): string => `
+create or replace function ${s}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+#variable_conflict use_column
+declare
+  places tid[];
+  ns integer[];
+  endings text[];
+  delays float8[];
+  counted boolean[];
+  errors jsonb[];
+  answer text;
+begin
+  select array_agg(h.place), array_agg(h.n), array_agg(h.ending), array_agg(h.delay_ms), array_agg(h.counts), array_agg(h.error)
+    into places, ns, endings, delays, counted, errors
+    from ${heldOf(s, 'settlements', 'ending text, delay_ms float8, counts boolean, error jsonb')};
+  with ended as (delete from ${s}.job t
+      using unnest(places, ns, endings, counted, errors) as s(place, n, ending, counts, error)
+    where t.ctid = s.place and ${ENDS}
+    returning s.n, ${OUTCOME} as outcome, s.error as why, t.*),
+  kept as (update ${s}.job t set
+      state = case when s.ending = 'failed' and s.delay_ms > 0 then 2 else 0 end,
+      attempts = t.attempts - case when s.ending = 'failed' and s.counts then 0 else 1 end,
+      ${version < 5 ? '' : UNCOUNTED_FAILURES}
+      error = case when s.ending = 'failed' then s.error else t.error end,
+      run_at = case when s.ending = 'failed' then clock_timestamp() + s.delay_ms ${MILLISECONDS} else t.run_at end
+    from unnest(places, ns, endings, delays, counted, errors) as s(place, n, ending, delay_ms, counts, error)
+    where t.ctid = s.place and not ${ENDS}
+    returning s.n, case t.state when 2 then 'waiting' else 'ready' end as state),
+  ${endings(s, 'ended').join(',\n')}
+  select coalesce(json_agg(x), '[]')
+    from (select n, outcome as state from ended union all select n, state from kept) x into answer;
+  return answer;
+end $$`;
+
+/**
+ * Levels are the roles of the worker times the priorities. Each has a head, which the index finds at once; levels are
+ * taken in the order of their heads, less the ageing of their priority. One suspect is taken where it is before all heads,
+ * or where there is room.
+ *
+ * `levels`: role, priority, lease_ms, and the bounds of levels.ts. Answers the jobs, in the order of the claim.
+ */
+const claimFunction = (s: string, version: number): string => `
+create or replace function ${s}.claim_jobs(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
+  takes_suspect boolean) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+#variable_conflict use_column
+declare
+  places tid[];
+  leases float8[];
+  resumes boolean := levels @? '$[*].resume';
+  answer text;
+begin
+  loop
+    with level as materialized (select x.role, x.priority, x.lease_ms,
+        coalesce(to_timestamp(greatest(x.since, case when resumes then x.resume end)), '-infinity') as since
+      from jsonb_to_recordset(levels) as x(role text, priority smallint, since float8, resume float8, lease_ms float8)),
+    head as materialized (
+      select l.role, l.priority, l.lease_ms, l.since, h.run_at - l.priority * ageing_ms ${MILLISECONDS} as rank
+      from level l cross join lateral (select t.run_at from ${s}.job t
+        where t.state = 0 and t.crashes = 0 and t.role = l.role and t.priority = l.priority and t.run_at >= l.since
+        order by t.run_at, t.id limit 1) h
+      order by rank),
+    suspect as materialized (
+      select x.place, r.lease_ms, x.run_at - x.priority * ageing_ms ${MILLISECONDS} as rank
+      from (select role, min(lease_ms) as lease_ms from level where takes_suspect group by role) r cross join lateral
+        (select t.ctid as place, t.run_at, t.priority from ${s}.job t
+          where t.state = 0 and t.crashes > 0 and t.role = r.role
+          order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update skip locked) x
+      order by rank limit 1),
+    due as materialized (select x.* from suspect x
+      where not exists (select from head) or x.rank <= (select min(h.rank) from head h)),
+    taken as materialized (
+      select x.place, h.lease_ms from head h cross join lateral (select t.ctid as place from ${s}.job t
+        where t.state = 0 and t.crashes = 0 and t.role = h.role and t.priority = h.priority and t.run_at >= h.since
+        order by t.run_at, t.id limit most for update skip locked) x
+      limit most)
+    select array_agg(c.place), array_agg(c.lease_ms) into places, leases
+      from (select place, lease_ms from due union all select place, lease_ms from taken union all
+        select x.place, x.lease_ms from suspect x where not exists (select from due) limit most) c;
+    exit when not resumes or cardinality(places) = most;
+    -- Rows that this call has locked are not skipped: the second round finds them again.
+    resumes := false;
+  end loop;
+  -- Another statement, which sees the rows as they were when they were locked.
+  with claimed as (update ${s}.job t set ${CLAIM}, lease_until = clock_timestamp() + c.lease_ms ${MILLISECONDS}
+    from unnest(places, leases) with ordinality as c(place, lease_ms, ord) where t.ctid = c.place
+    returning c.ord, ${claimedJobSql(version)} as job)
+  ${ANSWER}
+  return answer;
+end $$`;
+
+/** \`limited\`: the roles that have limits. What hash joins are for are the keys of a role, which may be thousands. */
+const claimWithinFunction = (s: string, version: number): string => `
+create or replace function ${s}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
+  takes_suspect boolean, limited jsonb) returns text language plpgsql volatile ${BY_INDEX} as $$
+#variable_conflict use_column
+declare
+  answer text;
+begin
+  with ${[...choosingWithin(s), claimingListed(s, version), ...startsOf(s)].join(',\n')}
+  ${ANSWER}
+  return answer;
+end $$`;
+
+const CLAIM = `state = 1, owner = claimer, call = its_call, attempts = t.attempts + 1, claimed_at = clock_timestamp(),
+      token = greatest(t.token + 1, (date_part('epoch', clock_timestamp()) * 1e6)::bigint)`;
+
+/** By a list: where lists may be joined by hashes, a join could read all of the table for few rows. */
+const claimingListed = (s: string, version: number): string => `claimed as (update ${s}.job t set ${CLAIM},
+      lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${MILLISECONDS}
+    where t.id = any (array(select c.id from chosen c))
+    returning (select c.ord from chosen c where c.id = t.id) as ord, ${claimedJobSql(version)} as job, t.role, t.limit_key)`;
+
+const ANSWER = `select coalesce(json_agg(c.job order by c.ord), '[]') from claimed c into answer;`;
+
+/**
+ * Null for what is not asked. The claim comes first: it does not see what is being settled here, and while it waits for
+ * others that claim within the same limits, this call has locked no row.
+ */
+const exchangeFunction = (s: string): string => `
+create or replace function ${s}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,
+  claimer text, its_call bigint, takes_suspect boolean, limited jsonb,
+  out renewed text, out settled text, out claimed text) language plpgsql volatile as $$
+begin
+  if levels is null then
+    claimed := '[]';
+  elsif limited is null then
+    claimed := ${s}.claim_jobs(levels, most, ageing_ms, claimer, its_call, takes_suspect);
+  else
+    claimed := ${s}.claim_jobs_within(levels, most, ageing_ms, claimer, its_call, takes_suspect, limited);
+  end if;
+  renewed := case when renewals is null then '[]' else ${s}.renew_jobs(renewals) end;
+  settled := case when settlements is null then '[]' else ${s}.settle_jobs(settlements) end;
+end $$`;

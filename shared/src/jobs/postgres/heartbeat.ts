@@ -1,0 +1,74 @@
+/**
+ * Watches the connection of a handler's transaction, which may stay open for the whole `runTimeout`.
+ *
+ * The server ends the transaction after it has been idle for one lease, so a stopped or disconnected worker loses its
+ * locks together with its job. A live worker prevents that with a heartbeat.
+ *
+ * The client cannot tell a slow statement from a silent connection. While a statement is pending, it checks on another
+ * connection whether the server process still exists. If not, the statement fails with `STORE_UNAVAILABLE`, which does
+ * not use up an attempt.
+ */
+import { type Clock, sleep } from '../../core/clock.ts';
+import type { Transaction } from '../../postgres/begin.ts';
+import type { PostgresQueries, Statement } from '../../postgres/connection.ts';
+import { propertyOf } from '../../core/shown-value.ts';
+
+export type Heartbeat = Readonly<{
+  /** For the handler's statements. */
+  own: PostgresQueries;
+  stop(): void;
+}>;
+
+const BEATS_PER_LEASE = 5;
+/** `SET TRANSACTION` and `LOCK` must be able to run before the first query, which takes the snapshot. */
+const PRECEDES_SNAPSHOT = /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(?:set|lock|show)\b/i;
+
+const ignore = (): undefined => undefined;
+
+/** `elsewhere` runs a statement on another connection. */
+export function startHeartbeat(
+  transaction: Transaction,
+  { clock, leaseMs, elsewhere }: Readonly<{ clock: Clock; leaseMs: number; elsewhere: Statement }>,
+): Heartbeat {
+  const stopped = new AbortController();
+  let pending = 0;
+  let pid: Promise<unknown> | undefined;
+
+  const send: PostgresQueries['query'] = (text, values) => {
+    pending += 1;
+    return transaction.own.query(text, values).finally(() => (pending -= 1));
+  };
+  const isSilent = async (): Promise<boolean> => {
+    const known = await pid;
+    if (known === undefined) return false;
+    // A failed statement reverts SET LOCAL, so the server does not end that transaction. It only stays idle.
+    const text = `select 1 from pg_stat_activity where pid = $1
+      and (state like 'idle%' and state_change < clock_timestamp() - $2::float8 * interval '1 ms') is not true`;
+    return (await elsewhere('a connection check', text, [known, leaseMs]).catch(ignore))?.length === 0;
+  };
+  const beat = async (): Promise<void> => {
+    for (;;) {
+      await sleep(clock, leaseMs / BEATS_PER_LEASE, stopped.signal);
+      if (stopped.signal.aborted) return;
+      // An empty statement takes no snapshot, and also works after a failed statement.
+      if (pending === 0) send('/* heartbeat */').catch(ignore);
+      else if (await isSilent()) return transaction.rollback();
+    }
+  };
+  void beat();
+
+  return {
+    own: {
+      query(given: unknown, values) {
+        // Query builders pass an object with a `text`.
+        if (pid === undefined && !PRECEDES_SNAPSHOT.test(String(propertyOf(given, 'text') ?? given))) {
+          // Behind a pooler, only the transaction itself knows its server process.
+          const asked = transaction.query('begin', 'select pg_backend_pid()::text as pid');
+          pid = asked.then(([row]) => row?.['pid'], ignore);
+        }
+        return send(given as string, values);
+      },
+    },
+    stop: () => stopped.abort(),
+  };
+}

@@ -1,0 +1,216 @@
+/**
+ * Jobs in Postgres 13 and later, in tables beside the caller's own data.
+ *
+ * Each call is one statement and one commit, unnamed and without session state, so that everything but `listen` works
+ * through PgBouncer in transaction mode. Plans are kept all the same, by the functions that the statements call. A call has 5 s: then its connection is destroyed and its outcome is unknown.
+ */
+import { type Clock, systemClock } from '../../core/clock.ts';
+import { type Duration, toMilliseconds } from '../../core/duration.ts';
+import { consoleLog, type Log } from '../../core/log.ts';
+import {
+  callable,
+  checkOptions,
+  clock as aClock,
+  duration,
+  isObject,
+  log as aLog,
+  port,
+  durationFrom,
+} from '../../core/options.ts';
+import { connectionsOf, type PostgresPool } from '../../postgres/connection.ts';
+import { type ListeningClient, listening } from '../../postgres/listen.ts';
+import { MIGRATION_TIMEOUT_MS, migrateBy } from '../../postgres/migrations.ts';
+import { checkIdentifier, isIdentifier, quote } from '../../postgres/names.ts';
+import { checkPool } from '../../postgres/pool.ts';
+import { openSchema } from '../../postgres/schema.ts';
+import { statementIn } from '../../postgres/statements.ts';
+import type { PostgresTransaction } from '../../postgres/transaction.ts';
+import { checkJobs, checkName, type ClaimedJob } from '../job.ts';
+import type { HeldJob, JobStore } from '../job-store.ts';
+import { exchanging, type Talk } from './exchange.ts';
+import { exchangeFunctions } from './functions.ts';
+import { startHeartbeat } from './heartbeat.ts';
+import { jobJsonOf } from './json.ts';
+import { claimLevels } from './levels.ts';
+import { limitTables } from './limits.ts';
+import { operationsOf } from './operations.ts';
+import { recurrencesOf, recurrenceTables } from './recurrences.ts';
+import { rescueOf } from './rescue.ts';
+import { claimedJobSql } from './statements.ts';
+import { grantsOf, OLDEST_TABLES_VERSION, TABLES_VERSION, tablesOf, version5 } from './tables.ts';
+import { handlerTransaction, type JobOutbox, writeJobs } from './transaction.ts';
+import { refused } from '../../core/errors.ts';
+
+export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
+export type { PostgresClient, PostgresPool, PostgresQueries } from '../../postgres/connection.ts';
+export type { ListeningClient } from '../../postgres/listen.ts';
+
+export { jobOutbox } from './outbox.ts';
+export type { JobOutbox } from './transaction.ts';
+
+export type PostgresJobsOptions = Readonly<{
+  /** Where the tables are (default jobs). */
+  schema?: string;
+  /** Makes a connection to the server itself, for wake-ups: `() => new Client(options)`. Without it workers poll. */
+  listen?: () => ListeningClient;
+  /** For handlers that publish. Without one such an outcome is refused (`OUTBOX_MISSING`). */
+  outbox?: JobOutbox;
+  /** Bound on one call (default `5s`, at least `1ms`). */
+  callTimeout?: Duration;
+  /** For how long no lease is judged after a server starts or a standby is promoted (default `60s`, from `0ms`). */
+  rescueAfterStart?: Duration;
+  /** Default: the machine's. */
+  clock?: Clock;
+  /** Default: warnings and errors as JSON lines on standard error. */
+  log?: Log;
+}>;
+
+export type MigrateOptions = Readonly<{
+  /** Default jobs. It is made if it is not there. */
+  schema?: string;
+  /**
+   * Accounts of the database, and the roles that each may work; `*` is every role (default: none). The owner of the
+   * tables sees all.
+   */
+  grants?: Readonly<Record<string, '*' | readonly string[]>>;
+  /** Default: the machine's. */
+  clock?: Clock;
+}>;
+
+const SCHEMA = 'jobs';
+const LIMIT_MS = 5_000;
+/** Renewals wait behind a blocked exchange, however long the call timeout is. */
+const MAX_LOCK_WAIT_MS = 1_500;
+/** For a caller of `begin` that does not give the limits of its run. */
+const DEFAULT_RUN_LIMITS = { leaseMs: 30_000, runTimeoutMs: 86_400_000 };
+
+/**
+ * Makes the tables, or brings them to this version, as the account that is to own them. Any number of processes at once.
+ * Rejects with ConfigError for an option that is not valid, and with STORE_UNAVAILABLE.
+ *
+ * @example
+ * await migrate(pool, { schema: 'jobs', grants: { app_export: ['export'] } });
+ */
+export async function migrate(pool: PostgresPool, options: MigrateOptions = {}): Promise<void> {
+  checkPool(pool);
+  checkOptions<MigrateOptions>(options, { schema: checkIdentifier, grants: isObject, clock: aClock });
+  const { schema = SCHEMA, grants = {}, clock = systemClock() } = options;
+  for (const [account, roles] of Object.entries(grants)) {
+    checkIdentifier('grants', account);
+    if (roles === '*') continue;
+    if (!Array.isArray(roles) || roles.length === 0)
+      throw refused(`grants.${account}`, roles, '"*" or a list of roles');
+    for (const role of roles) checkRole(`grants.${account}`, role);
+  }
+  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, {
+    schema,
+    table: 'job_version',
+    migrations: [
+      { version: 1, statements: tablesOf(schema) },
+      { version: 2, statements: recurrenceTables(schema) },
+      { version: 3, statements: limitTables(schema) },
+      { version: 4, statements: exchangeFunctions(schema, 4) },
+      { version: TABLES_VERSION, statements: [...version5(schema), ...exchangeFunctions(schema, 5)] },
+    ],
+    always: grantsOf(schema, grants),
+  });
+}
+
+function checkRole(path: string, role: unknown): void {
+  try {
+    checkName(path, role);
+  } catch {
+    throw refused(path, role, 'names of roles');
+  }
+}
+
+/**
+ * Throws ConfigError for an option that is not valid. The pool stays the caller's, and needs a connection for the exchange
+ * and one for each handler that uses `transaction`.
+ *
+ * @example
+ * const store = postgresJobs(new Pool(), { listen: () => new Client({ host: 'direct' }) });
+ */
+export function postgresJobs(
+  pool: PostgresPool,
+  options: PostgresJobsOptions = {},
+): JobStore<PostgresTransaction> {
+  checkPool(pool);
+  checkOptions<PostgresJobsOptions>(options, {
+    schema: checkIdentifier,
+    listen: callable,
+    outbox: port(['add'], 'an outbox of jobs, for example jobOutbox(postgresOutbox(pool))'),
+    callTimeout: durationFrom('1ms'),
+    rescueAfterStart: duration,
+    clock: aClock,
+    log: aLog,
+  });
+  const { schema = SCHEMA, clock = systemClock(), log = consoleLog(), outbox, listen } = options;
+  const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
+  const afterStartMs = toMilliseconds(options.rescueAfterStart ?? '60s', 'rescueAfterStart');
+  const s = quote(schema);
+  const tables = openSchema(pool, clock, limitMs, {
+    schema,
+    table: 'job_version',
+    oldest: OLDEST_TABLES_VERSION,
+    current: TABLES_VERSION,
+  });
+  const { query } = tables;
+  const exchangePorts = {
+    schema: s,
+    levels: claimLevels(clock),
+    // The limit applies to each wait, and a row that has other waiters takes two.
+    lockTimeoutMs: Math.ceil(Math.min(limitMs / 3, MAX_LOCK_WAIT_MS)),
+    storable: tables.storable,
+    monotonic: () => clock.monotonic(),
+  };
+  const onReserved = exchanging({ ...exchangePorts, query: tables.kept });
+  const onPool = exchanging({ ...exchangePorts, query });
+  const waitingOwners = new Set<string>();
+  /** A worker overlaps its calls only if the first is overdue, so the reserved connection may be silent. */
+  const exchange: Talk = (owner, call, what) => {
+    if (waitingOwners.has(owner)) return onPool(owner, call, what);
+    waitingOwners.add(owner);
+    return onReserved(owner, call, what).finally(() => waitingOwners.delete(owner));
+  };
+
+  const begin = async (held: HeldJob, { leaseMs, runTimeoutMs } = DEFAULT_RUN_LIMITS) => {
+    const transaction = await tables.begin({
+      timeoutMs: Math.max(runTimeoutMs, limitMs),
+      idleTimeoutMs: leaseMs,
+    });
+    const heartbeat = startHeartbeat(transaction, { clock, leaseMs, elsewhere: tables.kept });
+    return handlerTransaction({ schema: s, transaction, heartbeat, query, outbox }, held);
+  };
+
+  return {
+    ...operationsOf(s, tables),
+    rescue: rescueOf(s, query, afterStartMs),
+    ...recurrencesOf(s, query),
+    exchange,
+    begin,
+    reserve: tables.keepUntil,
+    async write(tx, jobs) {
+      const own = checkJobs(jobs);
+      if (typeof tx?.query !== 'function') throw refused('tx', tx, 'a transaction: what has a method query');
+      return writeJobs(s, (what, text, values) => statementIn(tx, what, text, values), own);
+    },
+    submit: async (jobs) => writeJobs(s, query, checkJobs(jobs)),
+    async adopt(owner, call) {
+      const text = `select ${claimedJobSql(await tables.version())}::text as job from ${s}.job t where t.state = 1 and t.owner = $1 and t.call = $2
+        order by t.id`;
+      const rows = await query('an adoption', text, [owner, call]);
+      return rows.map((row) => jobJsonOf<ClaimedJob>(row, 'job'));
+    },
+    async wake(role) {
+      await query('a wake-up', 'select pg_notify($1, $2)', [channelOf(schema), role]);
+    },
+    ...(listen !== undefined && {
+      listen: (woken: (role?: string) => void, signal: AbortSignal) =>
+        listening({ open: listen, clock, log, random: Math.random }, channelOf(schema), woken, signal),
+    }),
+  };
+}
+
+/** `pg_notify` rejects a name of more than 63 bytes. */
+const channelOf = (schema: string): string => (isIdentifier(`${schema}_jobs`) ? `${schema}_jobs` : schema);

@@ -1,0 +1,78 @@
+/**
+ * Promotes due jobs and rescues jobs whose lease has expired.
+ *
+ * Workers cannot renew while the database is down, so leases are not judged during a grace period after a server has
+ * become the primary. After a restart, the period begins at the server's start time. A promoted standby has been up for
+ * much longer, and Postgres does not record the time of a promotion. Its period begins when this store first sees the
+ * new timeline, unless a backlog sample proves that the promotion is older. None of this needs a privilege.
+ */
+import { jsonOf, type Statement } from '../../postgres/connection.ts';
+import { mayRunAgain } from '../../postgres/errors.ts';
+import { CRASHED } from '../decide.ts';
+import { MOST_CRASHES } from '../job.ts';
+import type { JobStore } from '../job-store.ts';
+import { promoteStatement, rescueStatement } from './statements.ts';
+
+type Primary = Readonly<{
+  timeline: string;
+  nowMs: number;
+  /** The server was promoted, and no sample that it took itself is older than the grace period. */
+  mayBeNew: boolean;
+  hasExpiredLeases: boolean;
+}>;
+
+/**
+ * `$1`: the grace period in milliseconds. A WAL file's name begins with its timeline. A sample's time is truncated to
+ * the minute, and a sample that is later than the last replayed commit was taken on this server.
+ */
+const primaryStatement = (s: string): string => `
+  select json_build_object('timeline', w.timeline, 'nowMs', date_part('epoch', statement_timestamp()) * 1000,
+    'mayBeNew', w.timeline <> '00000001' and pg_last_wal_replay_lsn() is not null and not exists (
+      select from ${s}.job_sample m where m.at > greatest(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())
+        and m.at < statement_timestamp() - interval '1 minute' - $1::float8 * interval '1 ms'),
+    'hasExpiredLeases', exists (
+      select from ${s}.job t where t.state = 1 and t.lease_until < statement_timestamp()))::text as answer
+  from (select left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline) w`;
+
+/** A rejected timeline check is retried about every ten minutes, so that it does not flood the server's log. */
+const PASSES_AFTER_REJECTION = 600;
+
+export function rescueOf(s: string, query: Statement, graceMs: number): JobStore<unknown>['rescue'] {
+  let firstSeen: Primary | undefined;
+  let passesToSkip = 0;
+
+  const shouldJudgeLeases = async (): Promise<boolean> => {
+    passesToSkip -= 1;
+    if (passesToSkip >= 0) return true;
+    let primary: Primary;
+    try {
+      const [row] = await query('a timeline check', primaryStatement(s), [graceMs]);
+      primary = jsonOf<Primary>(row, 'answer');
+    } catch (error) {
+      if (mayRunAgain(error)) throw error;
+      // This service withholds the WAL functions. The rescue statement still checks the server's start time.
+      passesToSkip = PASSES_AFTER_REJECTION;
+      return true;
+    }
+    if (firstSeen?.timeline !== primary.timeline) firstSeen = primary;
+    const isInGrace = primary.mayBeNew && primary.nowMs - firstSeen.nowMs < graceMs;
+    return primary.hasExpiredLeases && !isInGrace;
+  };
+
+  return async (limit, { judgeLeases = true, onDead } = {}) => {
+    const promoted = await query('a promotion', promoteStatement(s), [limit]);
+    const ends =
+      judgeLeases && (await shouldJudgeLeases())
+        ? await query('a rescue', rescueStatement(s), [limit, MOST_CRASHES, graceMs, JSON.stringify(CRASHED)])
+        : [];
+    for (const row of ends) if (row['state'] === 'dead') onDead?.(jsonOf(row, 'job'));
+    const countOf = (state: string): number => ends.filter((row) => row['state'] === state).length;
+    return {
+      promoted: promoted.length,
+      rescued: countOf('ready'),
+      dead: countOf('dead'),
+      cancelled: countOf('cancelled'),
+      more: promoted.length === limit || ends.length === limit,
+    };
+  };
+}

@@ -1,0 +1,144 @@
+/**
+ * The transaction of a handler over Postgres, which its job's end commits: writes, messages, next jobs and the completion,
+ * all or nothing. The job's row is touched last, so that no renewal waits for a handler.
+ */
+import { ConfigError, PermanentError } from '../../core/errors.ts';
+import type { Transaction } from '../../postgres/begin.ts';
+import { jsonOf, type Statement } from '../../postgres/connection.ts';
+import { isUnknown, translate } from '../../postgres/errors.ts';
+import { lendTransaction } from '../../postgres/lent-transaction.ts';
+import type { PostgresTransaction } from '../../postgres/transaction.ts';
+import {
+  type CheckedJob,
+  checkJobs,
+  type Completion,
+  DEFAULT_ATTEMPTS,
+  DEFAULT_PRIORITY,
+  type Enqueued,
+  type JobState,
+} from '../job.ts';
+import {
+  type HeldJob,
+  type JobOutboxOf,
+  type JobTransaction,
+  keyConflict,
+  type Settled,
+} from '../job-store.ts';
+import { settledBefore } from './exchange.ts';
+import type { Heartbeat } from './heartbeat.ts';
+
+/** What puts the messages of a completed job into its transaction. */
+export type JobOutbox = JobOutboxOf<PostgresTransaction>;
+
+export type TransactionPorts = Readonly<{
+  /** The quoted schema. */
+  schema: string;
+  transaction: Transaction;
+  heartbeat: Heartbeat;
+  /** For what is asked after the end of the transaction. */
+  query: Statement;
+  outbox: JobOutbox | undefined;
+}>;
+
+/** Begun already. */
+export function handlerTransaction(
+  ports: TransactionPorts,
+  held: HeldJob,
+): JobTransaction<PostgresTransaction> {
+  const { schema, transaction, heartbeat, query, outbox } = ports;
+  let isOver = false;
+  const { tx, close, assertNoneRefused } = lendTransaction(heartbeat.own);
+
+  const undo = (): Promise<void> => {
+    close();
+    heartbeat.stop();
+    return transaction.rollback();
+  };
+  const prepare = async ({ publish, enqueue }: Completion): Promise<void> => {
+    const answers = await writeJobs(schema, transaction.query, checkJobs(enqueue));
+    const conflict = answers.find(({ kind }) => kind === 'conflict');
+    if (conflict?.kind === 'conflict') throw keyConflict(conflict.first);
+    if (publish.length === 0) return;
+    if (outbox === undefined) {
+      const text =
+        'a handler publishes, and the store has no outbox; accepted: postgresJobs(pool, { outbox })';
+      throw new ConfigError('OUTBOX_MISSING', text);
+    }
+    await outbox.add(tx, held, publish);
+  };
+  const complete = async (): Promise<Settled | undefined> => {
+    const done = JSON.stringify([{ n: 0, ...held, ending: 'done' }]);
+    const text = `select ${transaction.shortenIdleSql}, ${schema}.settle_jobs($1) as settled`;
+    const [row] = await transaction.query('a completion', text, [done]);
+    const [found] = jsonOf<readonly Readonly<{ state: JobState }>[]>(row, 'settled');
+    return found === undefined ? undefined : { kind: 'settled', state: found.state };
+  };
+
+  return {
+    tx,
+    async commit(completion) {
+      if (isOver) throw new PermanentError('TRANSACTION_OVER', 'the transaction of the job has ended');
+      isOver = true;
+      try {
+        await prepare(completion);
+        close();
+        heartbeat.stop();
+        assertNoneRefused();
+        const settled = await complete();
+        if (settled !== undefined) {
+          await transaction.commit();
+          return settled;
+        }
+      } catch (error) {
+        const known = translate('a completion', error);
+        await undo();
+        if (isUnknown(known)) throw known;
+        return { kind: 'refused', error: known };
+      }
+      await undo();
+      const [before] = await settledBefore(schema, query, [held]);
+      return before ?? { kind: 'stolen' };
+    },
+    async rollback() {
+      if (isOver) return;
+      isOver = true;
+      await undo();
+    },
+  };
+}
+
+/** In whatever transaction the statement runs. */
+export async function writeJobs(
+  schema: string,
+  query: Statement,
+  jobs: readonly CheckedJob[],
+): Promise<readonly Enqueued[]> {
+  if (jobs.length === 0) return [];
+  const text = `select n::text as n, answer, id::text as id, state from ${schema}.enqueue_jobs($1::jsonb)`;
+  const rows = await query('an enqueue', text, [JSON.stringify(jobs.map(lineOf))]);
+  const answers: Enqueued[] = [];
+  for (const { n, answer, id, state } of rows) {
+    const ours = typeof id === 'string' ? id : '';
+    answers[Number(n) - 1] =
+      answer === 'enqueued'
+        ? { kind: 'enqueued', id: ours }
+        : answer === 'repeated'
+          ? { kind: 'repeated', id: ours, state: state as JobState }
+          : { kind: 'conflict', first: ours };
+  }
+  return answers;
+}
+
+/** As `enqueue_jobs` reads it. Defaults are left out, because the server parses each number twice. */
+export const lineOf = (job: CheckedJob) => ({
+  role: job.role,
+  kind: job.kind,
+  payload: job.payload,
+  key: job.key,
+  limit_key: job.limitKey,
+  priority: job.priority === DEFAULT_PRIORITY ? undefined : job.priority,
+  at: job.atMs === undefined ? undefined : new Date(job.atMs).toISOString(),
+  after_ms: job.delayMs === 0 ? undefined : job.delayMs,
+  max_attempts: job.maxAttempts === DEFAULT_ATTEMPTS ? undefined : job.maxAttempts,
+  traceparent: job.traceparent,
+});

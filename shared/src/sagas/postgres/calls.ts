@@ -1,0 +1,83 @@
+/**
+ * What the stores of sagas, step records and traces have in common: options, a bound on each call, and tables that are of
+ * this version.
+ */
+import { type Clock, systemClock } from '../../core/clock.ts';
+import { type Duration, toMilliseconds } from '../../core/duration.ts';
+import { consoleLog, type Log } from '../../core/log.ts';
+import { checkOptions, clock as aClock, durationFrom, log as aLog, text } from '../../core/options.ts';
+import type { Transaction } from '../../postgres/begin.ts';
+import { type Cleanup, expiryCleanup } from '../../postgres/cleanup.ts';
+import type { PostgresPool, Statement } from '../../postgres/connection.ts';
+import { checkIdentifier, quote } from '../../postgres/names.ts';
+import { checkPool } from '../../postgres/pool.ts';
+import { openSchema } from '../../postgres/schema.ts';
+import { VERSION } from './instances.ts';
+import { EXPIRING, SAGA_TABLES, SAGAS_VERSION } from './tables.ts';
+
+export type PostgresSagasOptions = Readonly<{
+  /** Where the tables are (default `sagas`). */
+  schema?: string;
+  /** The project of topics that are given by their ID alone. Without it they are given by their full names. */
+  projectId?: string;
+  /** Bound on one call outside of the inbox's transaction (default `5s`, at least `1ms`). */
+  callTimeout?: Duration;
+  /** Default: the machine's. */
+  clock?: Clock;
+  /** Default: warnings and errors as JSON lines on standard error. */
+  log?: Log;
+}>;
+
+export type SagaCalls = Readonly<{
+  schema: string;
+  /** Quoted. */
+  s: string;
+  clock: Clock;
+  projectId: string | undefined;
+  query: Statement;
+  /** For a short transaction that runs no user code. */
+  begin(): Promise<Transaction>;
+  /** Covers instances, step records and traces. */
+  cleanup: Cleanup;
+}>;
+
+const LIMIT_MS = 5_000;
+
+/** Throws ConfigError for an option that is not valid. */
+export function sagaCalls(pool: PostgresPool, options: PostgresSagasOptions): SagaCalls {
+  checkPool(pool);
+  checkOptions<PostgresSagasOptions>(options, {
+    schema: checkIdentifier,
+    projectId: text,
+    callTimeout: durationFrom('1ms'),
+    clock: aClock,
+    log: aLog,
+  });
+  const { defaultSchema, table } = SAGA_TABLES;
+  const { schema = defaultSchema, projectId, clock = systemClock(), log = consoleLog() } = options;
+  const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
+  const s = quote(schema);
+  const { query, begin } = openSchema(pool, clock, limitMs, {
+    schema,
+    table,
+    oldest: 1,
+    current: SAGAS_VERSION,
+  });
+  // A row of another format stays, because only that format's code knows when it expires.
+  const statements = EXPIRING.map(
+    (name) => `with x as (delete from ${s}.${name} where id = any (array(select id from ${s}.${name}
+        where expires_ms < (select ${s}.saga_now_ms()) and v = ${VERSION}
+        order by expires_ms limit $1 for update skip locked)) returning 1)
+      select count(*)::text as answer from x`,
+  );
+  return {
+    schema,
+    s,
+    clock,
+    projectId,
+    query,
+    // A lock wait ends before the call timeout, so it is retried as contention.
+    begin: () => begin({ timeoutMs: limitMs, lockTimeoutMs: limitMs / 2 }),
+    cleanup: expiryCleanup({ query, clock, log, event: 'saga_tidy_failed', statements }),
+  };
+}

@@ -1,0 +1,252 @@
+/**
+ * Sagas and step records in Postgres, in the transactions of `postgresInbox`: instance, record, the message as done, the
+ * outgoing messages and the handler's own rows are one commit, or none of them is there.
+ *
+ * Two events of one instance, or two commands of one step, follow each other: the second one waits for the first, also where
+ * there is no row yet.
+ */
+import { type Growth, pauseAfter } from '../../async/backoff.ts';
+import { sleep } from '../../core/clock.ts';
+import { storeUnavailable, TransientError } from '../../core/errors.ts';
+import { commitAfter } from '../../postgres/begin.ts';
+import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
+import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
+import { asQueries, lockedIn, sendIn, statementIn } from '../../postgres/statements.ts';
+import { asciiJson } from '../../postgres/text.ts';
+import type { PostgresTransaction } from '../../postgres/transaction.ts';
+import { dueMsOf, LAST } from '../../core/shards.ts';
+import { instanceId, isEnded } from '../instance.ts';
+import { type PostgresSagasOptions, sagaCalls } from './calls.ts';
+import { instanceOf, recordOf, type StoredInstance, type StoredStep, VERSION } from './instances.ts';
+import { SAGA_TABLES } from './tables.ts';
+import { SAGA_TIMES, type SagaStore } from '../saga-store.ts';
+import { dueRange, isListed, listRange, sortKeys } from '../sort-keys.ts';
+import { STEP_RETENTION_MS, type StepRecord, stepRecordId, type StepRecords } from '../step-records.ts';
+
+export type { PostgresSagasOptions } from './calls.ts';
+export { postgresTraces } from './traces.ts';
+
+/** The store that `postgresSagas` makes for an orchestrator. */
+export type PostgresSagas = SagaStore<PostgresTransaction> &
+  Readonly<{
+    /**
+     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
+     * only to clear a large backlog. Any number of processes may call it at once.
+     */
+    tidy(): Promise<number>;
+  }>;
+
+/** One range: an index in Postgres has no part that a single server writes. */
+const SHARDS = 1;
+/** Replaces `LAST`, which only a UTF-8 database can represent. Sort keys contain only ASCII characters below it. */
+const LAST_ASCII = '~';
+const PAUSES: Growth = { minMs: 20, maxMs: 1_000 };
+/** Of a change of a step record. */
+const TRIES = 10;
+
+/**
+ * Makes the tables of sagas, step records and traces, or brings them to this version. Any number of processes at once.
+ * Rejects with STORE_UNAVAILABLE.
+ *
+ * @example
+ * await migrateSagas(new Pool(), { schema: 'sagas', grants: ['worker'] });
+ */
+export async function migrateSagas(pool: PostgresPool, options: MigrateStoreOptions = {}): Promise<void> {
+  await migrateStore(pool, options, SAGA_TABLES);
+}
+
+const STORED = `json_build_object('id', t.id, 'v', t.v, 'writtenMs', t.written_ms, 'instance', t.instance)`;
+
+/**
+ * The pool stays the caller's. Throws ConfigError for an option that is not valid.
+ *
+ * @example
+ * const store = postgresSagas(pool, { projectId: 'shop' });
+ * const rows = postgresOutbox(pool, { projectId: 'shop' });
+ * const handle = inbox(postgresInbox(pool, { outbox: rows }), { publisher })(orchestrator(store, [placeOrder], { topic: 'saga' }));
+ */
+export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions = {}): PostgresSagas {
+  const { schema, s, projectId, query, cleanup } = sagaCalls(pool, options);
+  // As a subquery the server computes it once, so that it can bound the scan of an index.
+  const now = `(select ${s}.saga_now_ms())`;
+
+  return {
+    ...(projectId !== undefined && { project: () => projectId }),
+    shards: SHARDS,
+    async readIn(tx, ref) {
+      const id = instanceId(ref);
+      const what = 'a saga';
+      const text = `select json_build_object('nowMs', ${now}, 'stored', ${STORED})::text as answer
+        from ${s}.saga t where t.id = $1`;
+      type Found = Readonly<{ nowMs: number; stored: StoredInstance }>;
+      const found = await lockedIn<Found>(tx, { what, text, id, scope: schema });
+      if (found !== undefined) return { nowMs: found.nowMs, instance: instanceOf(found.stored) };
+      const [row] = await statementIn(tx, what, `select ${now}::text as answer`, []);
+      return { nowMs: jsonOf<number>(row, 'answer'), instance: undefined };
+    },
+    writeIn(tx, instance) {
+      const { ref, state, version, startedAtMs, atMs } = instance;
+      const { wake, byState } = sortKeys(instance, SHARDS);
+      const text = `insert into ${s}.saga as t (id, v, consumer, saga, saga_id, state, version, started_ms, instance,
+          written_ms, wake, by_state, expires_ms)
+        values ($1, ${VERSION}, $2, $3, $4, $5, $6, $7::bigint, $8::json, ${now}, $9, $10, $11::bigint)
+        on conflict (id) do update set v = excluded.v, state = excluded.state, version = excluded.version,
+          started_ms = excluded.started_ms, instance = excluded.instance, written_ms = excluded.written_ms,
+          wake = excluded.wake, by_state = excluded.by_state, expires_ms = excluded.expires_ms`;
+      sendIn(tx, text, [
+        instanceId(ref),
+        ref.consumer,
+        ref.saga,
+        ref.id,
+        state,
+        version,
+        Math.floor(startedAtMs),
+        asciiJson(instance),
+        wake,
+        byState,
+        isEnded(instance) ? Math.ceil(atMs + SAGA_TIMES.endedRetentionMs) : null,
+      ]);
+      cleanup.wrote();
+    },
+    async read(ref) {
+      const text = `select json_build_object('nowMs', ${now}, 'stored', case when t.id is not null then ${STORED} end)::text
+        as answer from (select 1) x left join ${s}.saga t on t.id = $1`;
+      const [row] = await query('a saga', text, [instanceId(ref)]);
+      const { nowMs, stored } = jsonOf<Readonly<{ nowMs: number; stored: StoredInstance | null }>>(
+        row,
+        'answer',
+      );
+      return { nowMs, instance: stored === null ? undefined : instanceOf(stored) };
+    },
+    async due(consumer, shard, graceMs, limit, after) {
+      if (after === undefined) await cleanup.ifDue();
+      // The end of the range is the server's time, as sortedMs writes it.
+      const { from } = dueRange(consumer, shard, 0);
+      const text = `select json_build_object('saga', t.saga, 'id', t.saga_id, 'wake', t.wake)::text as answer
+        from ${s}.saga t where t.wake >= $1 and t.wake < $1 || lpad((${now} - $2::bigint)::text, 16, '0') || $3
+          and t.wake > $4 order by t.wake limit $5`;
+      const values = [from, Math.ceil(graceMs), LAST_ASCII, after ?? '', limit];
+      type Due = Readonly<{ saga: string; id: string; wake: string }>;
+      const found = (await query('sagas to wake', text, values)).map((row) => jsonOf<Due>(row, 'answer'));
+      const items = found.map(({ saga, id, wake }) => ({
+        ref: { consumer, saga, id },
+        wakeAtMs: dueMsOf(wake),
+      }));
+      const next = found.length === limit ? found.at(-1)?.wake : undefined;
+      return { items, ...(next !== undefined && { next }) };
+    },
+    async list(asked) {
+      const { from, to } = listRange(asked);
+      const text = `select json_build_object('key', t.by_state, 'stored', ${STORED})::text as answer from ${s}.saga t
+        where t.by_state >= $1 and t.by_state < $2 and t.by_state > $3 order by t.by_state limit $4`;
+      const rows = await query('sagas', text, [
+        from,
+        to.replace(LAST, LAST_ASCII),
+        asked.after ?? '',
+        asked.limit,
+      ]);
+      const found = rows.map((row) =>
+        jsonOf<Readonly<{ key: string; stored: StoredInstance }>>(row, 'answer'),
+      );
+      const items = found
+        .map(({ stored }) => instanceOf(stored))
+        .filter((instance) => isListed(instance, asked));
+      const next = found.length === asked.limit ? found.at(-1)?.key : undefined;
+      return { items, ...(next !== undefined && { next }) };
+    },
+    tidy: cleanup.tidy,
+  };
+}
+
+/**
+ * The pool stays the caller's. Throws ConfigError for an option that is not valid.
+ *
+ * What a step writes before it is refused is rolled back to a savepoint; unlike in Firestore a step may read after it has
+ * written.
+ *
+ * @example
+ * const records = postgresStepRecords(pool, { projectId: 'shop' });
+ * const credit = participant(records, {
+ *   replyTo: ['saga'],
+ *   steps: {
+ *     credit: {
+ *       async do({ id, total }: { id: string; total: number }, { transaction }) {
+ *         const taken = await transaction.query('update account set free = free - $2 where id = $1 and free >= $2 returning 1', [id, total]);
+ *         return taken.rows.length > 0 ? done() : refused('LIMIT');
+ *       },
+ *     },
+ *   },
+ * });
+ */
+export function postgresStepRecords(
+  pool: PostgresPool,
+  options: PostgresSagasOptions = {},
+): StepRecords<PostgresTransaction> {
+  const { schema, s, clock, projectId, begin, cleanup } = sagaCalls(pool, options);
+  const columns = `'id', t.id, 'v', t.v, 'consumer', t.consumer, 'saga', t.saga, 'sagaId', t.saga_id, 'step', t.step,
+    'state', t.state, 'reply', t.reply, 'code', t.code, 'body', t.body`;
+  const look = `select json_build_object(${columns})::text as answer from ${s}.saga_step t where t.id = $1`;
+  const write = `insert into ${s}.saga_step as t (id, v, consumer, saga, saga_id, step, state, reply, code, body,
+      written_ms, expires_ms)
+    values ($1, ${VERSION}, $2, $3, $4, $5, $6, $7, $8, $9, ${s}.saga_now_ms(), ${s}.saga_now_ms() + ${STEP_RETENTION_MS})
+    on conflict (id) do update set v = excluded.v, state = excluded.state, reply = excluded.reply, code = excluded.code,
+      body = excluded.body, written_ms = excluded.written_ms, expires_ms = excluded.expires_ms`;
+  const valuesOf = ({ ref, state, reply, code, body }: StepRecord): readonly unknown[] => [
+    stepRecordId(ref),
+    ref.consumer,
+    ref.saga,
+    ref.id,
+    ref.step,
+    state,
+    reply,
+    code ?? null,
+    body ?? null,
+  ];
+  const what = 'a step record';
+  const read = async (tx: PostgresTransaction, id: string): Promise<StepRecord | undefined> => {
+    const found = await lockedIn<StoredStep>(tx, { what, text: look, id, scope: schema });
+    return found && recordOf(found);
+  };
+
+  return {
+    ...(projectId !== undefined && { project: () => projectId }),
+    readIn: (tx, ref) => read(tx, stepRecordId(ref)),
+    writeIn(tx, record) {
+      sendIn(tx, write, valuesOf(record));
+      cleanup.wrote();
+    },
+    async buffered(tx, work) {
+      await statementIn(tx, 'a savepoint', 'savepoint saga_step', []);
+      try {
+        const { result, isKept } = await work(tx);
+        const end = isKept ? 'release savepoint saga_step' : 'rollback to savepoint saga_step';
+        await statementIn(tx, 'a savepoint', end, []);
+        return result;
+      } catch (error) {
+        sendIn(tx, 'rollback to savepoint saga_step', []);
+        throw error;
+      }
+    },
+    async change(ref, rule) {
+      cleanup.wrote();
+      for (let number = 1; ; number += 1) {
+        try {
+          return await commitAfter(await begin(), async ({ query }) => {
+            const tx = asQueries(query, what);
+            const { answer, record } = rule(await read(tx, stepRecordId(ref)));
+            if (record !== undefined) await statementIn(tx, what, write, valuesOf(record));
+            return answer;
+          });
+        } catch (error) {
+          if (!mayTryAgain(error)) throw error;
+          if (number >= TRIES)
+            throw storeUnavailable(`a step record met others ${TRIES} times in a row`, error);
+        }
+        await sleep(clock, pauseAfter(number, PAUSES) * (0.5 + Math.random() / 2));
+      }
+    },
+  };
+}
+
+const mayTryAgain = (error: unknown): boolean =>
+  error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';

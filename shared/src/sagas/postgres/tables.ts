@@ -1,0 +1,94 @@
+/**
+ * The tables of sagas, step records and traces in Postgres. Version 1. Times are milliseconds since the epoch, by the
+ * server's clock: each statement asks `saga_now_ms()`.
+ *
+ * An instance is a JSON text, because no query looks into it: what is due and what is listed stands in columns of its own
+ * (sort-keys.ts). A step whose `sentAtMs` is `commit` was sent at `written_ms`.
+ */
+import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
+import { quote } from '../../postgres/names.ts';
+
+export const SAGAS_VERSION = 1;
+
+const STORAGE = `with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
+  autovacuum_vacuum_cost_delay = 0)`;
+
+function sagaTables(name: string): readonly string[] {
+  const s = quote(name);
+  return [
+    `create function ${s}.saga_now_ms() returns bigint language sql volatile as $$
+      select floor(extract(epoch from clock_timestamp()) * 1000)::bigint
+    $$`,
+    `create table ${s}.saga (
+      id text collate "C" primary key,
+      v smallint not null default 1,
+      consumer text not null,
+      saga text not null,
+      saga_id text not null,
+      state text not null,
+      version integer not null,
+      started_ms bigint not null,
+      instance json not null,
+      written_ms bigint not null,
+      wake text collate "C",
+      by_state text collate "C" not null,
+      expires_ms bigint
+    ) ${STORAGE}`,
+    `create index saga_wake on ${s}.saga (wake) where wake is not null`,
+    `create index saga_by_state on ${s}.saga (by_state)`,
+    `create index saga_expiry on ${s}.saga (expires_ms) where expires_ms is not null`,
+    `create table ${s}.saga_step (
+      id text collate "C" primary key,
+      v smallint not null default 1,
+      consumer text not null,
+      saga text not null,
+      saga_id text not null,
+      step text not null,
+      state text not null,
+      reply text not null,
+      code text,
+      body text,
+      written_ms bigint not null,
+      expires_ms bigint not null
+    ) ${STORAGE}`,
+    `create index saga_step_expiry on ${s}.saga_step (expires_ms)`,
+    `create table ${s}.saga_trace (
+      id text collate "C" primary key,
+      v smallint not null default 1,
+      correlation_id text not null,
+      began_ms bigint,
+      ended_ms bigint,
+      ending text check (ending in ('completed', 'compensated')),
+      expires_ms bigint not null
+    ) ${STORAGE}`,
+    `create index saga_trace_open on ${s}.saga_trace (began_ms, id) where ending is null and began_ms is not null`,
+    `create index saga_trace_expiry on ${s}.saga_trace (expires_ms)`,
+    `create table ${s}.saga_trace_row (
+      id text collate "C" primary key,
+      v smallint not null default 1,
+      trace text collate "C" not null,
+      consumer text not null,
+      dedup_id text not null,
+      causation_id text,
+      outcome text not null,
+      sent json not null,
+      at_ms bigint not null,
+      expires_ms bigint not null
+    )`,
+    `create index saga_trace_row_trace on ${s}.saga_trace_row (trace)`,
+    `create index saga_trace_row_expiry on ${s}.saga_trace_row (expires_ms)`,
+  ];
+}
+
+/** Those whose rows expire. */
+export const EXPIRING = ['saga', 'saga_step', 'saga_trace', 'saga_trace_row'] as const;
+
+export const SAGA_TABLES: StoreTables = {
+  defaultSchema: 'sagas',
+  table: 'saga_version',
+  migrations: (schema) => [{ version: SAGAS_VERSION, statements: sagaTables(schema) }],
+  privileges: {
+    tables: Object.fromEntries(EXPIRING.map((table) => [table, READ_WRITE])),
+    functions: ['saga_now_ms'],
+  },
+};
