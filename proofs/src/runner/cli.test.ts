@@ -18,8 +18,11 @@ type Ended = Readonly<{ status: number | null; lines: readonly string[]; out: st
 function suite(t: TestContext, files: Readonly<Record<string, string>>, ...args: readonly string[]): Ended {
   const root = mkdtempSync(join(tmpdir(), 'suite-test-'));
   t.after(() => rmSync(root, { recursive: true }));
-  mkdirSync(join(root, 'one/src'), { recursive: true });
-  writeFileSync(join(root, 'package.json'), JSON.stringify({ type: 'module', workspaces: ['one'] }));
+  for (const folder of ['one/src', 'packaging/src']) mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(
+    join(root, 'package.json'),
+    JSON.stringify({ type: 'module', workspaces: ['one', 'packaging'] }),
+  );
   for (const [name, text] of Object.entries(files)) writeFileSync(join(root, 'one/src', name), text);
   // A process that node:test started would not start others.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
@@ -65,11 +68,11 @@ const planted: readonly (readonly [what: string, text: string, said: RegExp])[] 
 ];
 
 for (const [what, text, said] of planted) {
-  for (const [lane, imports] of [
+  for (const [kind, imports] of [
     ['in a shared process', ''],
     ['in its own process', ALONE],
   ] as const) {
-    test(`${what} makes the exit code 1, ${lane}`, (t) => {
+    test(`${what} makes the exit code 1, ${kind}`, (t) => {
       const { status, lines, out } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': imports + text });
       assert.equal(status, 1, out);
       assert.match(lines.at(-1) ?? '', /^[12] passed, 1 failed, 0 skipped$/, out);
@@ -170,6 +173,17 @@ test('mutants and kill runs are left to the searches, unless they are named', (t
   assert.equal(passed(), '1 passed, 0 failed, 0 skipped');
   assert.equal(passed('--searches'), '2 passed, 0 failed, 0 skipped');
   assert.equal(passed('one/src/kills.test.ts'), '1 passed, 0 failed, 0 skipped');
+});
+
+test('a file in a lane runs only with its lane, and an unknown lane is an error', (t) => {
+  const files = { 'a.test.ts': PASSES, 'b.test.ts': PASSES, '../../packaging/src/c.test.ts': PASSES };
+  const passed = (...args: string[]) => suite(t, files, ...args).lines.at(-1);
+  assert.equal(passed(), '2 passed, 0 failed, 0 skipped');
+  assert.equal(passed('--lane', 'packages'), '1 passed, 0 failed, 0 skipped');
+  assert.equal(passed('--lane', 'all'), '1 passed, 0 failed, 0 skipped');
+  const unknown = suite(t, files, '--lane', 'pakages');
+  assert.equal(unknown.status, 2);
+  assert.match(unknown.out, /unknown lane "pakages"/);
 });
 
 test('a suite that is skipped counts as skipped, and not as a file without a test', (t) => {

@@ -1,9 +1,12 @@
 /**
- * `npm test`: the test files, in lanes by what they import (`lanes.ts`). `npm test -- FILE…` runs these alone, and
- * `--slowest` prints where the time went, as the whole suite does when it passes. `--searches` (`npm run test:deep`, with a
- * larger TEST_SCHEDULES) runs the files that search random schedules, and those that `npm test` leaves to it: mutants and
- * kill runs. `--full` then runs 10,000 random programs against the local servers and Google's emulators.
- * The last line is `N passed, N failed, N skipped`.
+ * The test runner behind `npm test`. The last line of its output is `N passed, N failed, N skipped`.
+ *
+ * - No arguments: all test files, except those in a lane (`lanes.ts`), mutants and kill runs.
+ * - `FILE…`: only these files.
+ * - `--lane NAME`: one lane, or `all`. You can repeat the flag.
+ * - `--searches` (`npm run test:deep`): mutants, kill runs and the files that search random schedules.
+ * - `--full`: afterwards, 10,000 random programs against the local servers and Google's emulators.
+ * - `--slowest`: print the slowest files, even after a failure.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -12,7 +15,8 @@ import { join } from 'node:path';
 import { spec } from 'node:test/reporters';
 import { parseArgs } from 'node:util';
 import { fileURLToPath } from 'node:url';
-import { apart, units } from './lanes.ts';
+import { laneOf, LANES } from './lanes.ts';
+import { apart, units } from './units.ts';
 import { leaked } from './leaks.ts';
 import { type Ran, runUnits } from './run.ts';
 import { countsOf, type FileRow, rowsOf } from './tally.ts';
@@ -26,6 +30,7 @@ const ROWS = 25;
 const { values, positionals } = parseArgs({
   options: {
     slowest: { type: 'boolean' },
+    lane: { type: 'string', multiple: true, default: [] },
     full: { type: 'boolean' },
     searches: { type: 'boolean' },
     root: { type: 'string', default: fileURLToPath(new URL('../../../', import.meta.url)) },
@@ -41,11 +46,22 @@ if (unknown.length > 0) {
   console.error(`error: ${unknown.join(', ')} is no test file; accepted: paths such as ${known[0] ?? ''}`);
   process.exit(2);
 }
+const laneNames = [...Object.keys(LANES), 'all'];
+const unknownLane = values.lane.find((lane) => !laneNames.includes(lane));
+if (unknownLane !== undefined) {
+  console.error(`error: unknown lane "${unknownLane}". The lanes are: ${laneNames.join(', ')}.`);
+  process.exit(2);
+}
+const isInChosenLane = (file: string): boolean => {
+  const lane = laneOf(file);
+  if (lane === undefined) return values.lane.length === 0;
+  return values.lane.includes(lane) || values.lane.includes('all');
+};
 const isSearch = (file: string): boolean =>
   readFileSync(join(root, file), 'utf8').includes("env['TEST_SCHEDULES']");
 const isLong = (file: string): boolean => /(?:mutants|kills|killer)\.test\.ts$/.test(file);
 const isChosen = (file: string): boolean =>
-  values.searches ? isLong(file) || isSearch(file) : !isLong(file);
+  values.searches ? isLong(file) || isSearch(file) : !isLong(file) && isInChosenLane(file);
 const chosen = positionals.length > 0 ? positionals : known.filter(isChosen);
 
 const reporter = new spec();

@@ -42,8 +42,8 @@ test('imports of types alone reach nothing', (t) => {
 
 test('a package of the repository is followed into its sources', () => {
   const file = new URL('../../../emulator/src/stack/stack.test.ts', import.meta.url).pathname;
-  const lanes = new URL('../../../bench/src/order-cost/order-cost.test.ts', import.meta.url).pathname;
+  const benchmark = new URL('../../../bench/src/order-cost/order-cost.test.ts', import.meta.url).pathname;
   const read = importReader();
   assert.ok(read(file).sources.some((source) => source.endsWith('/emulator/src/stack/stack.ts')));
-  assert.ok(read(lanes).sources.some((source) => source.includes('/emulator/src/')));
+  assert.ok(read(benchmark).sources.some((source) => source.includes('/emulator/src/')));
 });

@@ -1,63 +1,22 @@
 import assert from 'node:assert/strict';
-import { globSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
+import { join, matchesGlob } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { canShare, laneOf, type Lane, units } from './lanes.ts';
+import { LANES } from './lanes.ts';
 import { testFiles } from './test-files.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const UNITS = units(ROOT, testFiles(ROOT));
 
-test('the lanes cover every test file of the repository, each once', () => {
-  const everywhere = globSync('**/*.test.ts', {
-    cwd: ROOT,
-    exclude: (name) => /node_modules|dist|releases/.test(name),
-  });
-  const planned = UNITS.flatMap(({ files }) => files);
-  assert.ok(planned.length > 200);
-  assert.deepEqual(planned.toSorted(), everywhere.toSorted());
+test('every pattern of a lane matches a test file', () => {
+  const files = testFiles(ROOT);
+  const patterns = Object.values(LANES).flat();
+  assert.deepEqual(
+    patterns.filter((pattern) => !files.some((file) => matchesGlob(file, pattern))),
+    [],
+  );
 });
 
-test('a process is shared by few enough files', () => {
-  for (const { isShared, files } of UNITS) {
-    assert.ok(files.length > 0 && files.length <= (isShared ? 20 : 1), files.join(' '));
-  }
-});
-
-const lanes: readonly (readonly [what: string, modules: readonly string[], lane: Lane])[] = [
-  ['starts processes', ['node:assert/strict', 'node:child_process'], 'children'],
-  ['starts processes and opens sockets', ['node:net', 'node:child_process'], 'children'],
-  ['opens sockets', ['node:http'], 'sockets'],
-  ['calls Google', ['@google-cloud/pubsub'], 'sockets'],
-  ['calls Redis', ['ioredis'], 'sockets'],
-  ['reads a file', ['node:fs', 'node:path'], 'memory'],
-];
-
-for (const [what, modules, lane] of lanes) {
-  test(`a file that ${what} is in the lane ${lane}`, () => {
-    assert.equal(laneOf({ sources: ['/a.test.ts'], modules: new Set(modules) }), lane);
-  });
-}
-
-const sharing: readonly (readonly [what: string, text: string, shares: boolean])[] = [
-  ['changes the environment when it is loaded', "process.env['X'] ??= 'none';\n", false],
-  ['cuts stack traces when it is loaded', 'const a = 1;\nError.stackTraceLimit = 0;\n', false],
-  ['searches before its first test', 'const [found] = await Promise.allSettled([search()]);\n', false],
-  ['only switches the metadata server off', "process.env['METADATA_SERVER_DETECTION'] = 'none';\n", true],
-  ['has a hook', 'before(() => {});\n', true],
-  ['awaits inside a test', "test('x', async () => {\n  await read();\n});\n", true],
-];
-
-for (const [what, text, shares] of sharing) {
-  test(`a file that ${what} ${shares ? 'shares a process' : 'has a process of its own'}`, () => {
-    assert.equal(
-      canShare({ sources: ['/a.test.ts'], modules: new Set() }, () => text),
-      shares,
-    );
-  });
-}
-
-test('a hook in a file that several may load belongs to one process', () => {
-  const reached = { sources: ['/a.test.ts', '/testing/fixture.ts'], modules: new Set<string>() };
-  assert.ok(!canShare(reached, (file) => (file === '/a.test.ts' ? '' : 'after(() => {});\n')));
+test('CI runs all lanes', () => {
+  assert.match(readFileSync(join(ROOT, '.ci/run'), 'utf8'), /^npm test -- --lane all$/m);
 });

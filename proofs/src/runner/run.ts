@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { run } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { Unit } from './lanes.ts';
+import type { Unit } from './units.ts';
 import { MARK } from './leaks.ts';
 import { USAGE } from './usage.ts';
 
@@ -49,8 +49,8 @@ const UNIT_TIMEOUTS = 6;
 
 export async function runUnits(all: readonly Unit[], running: Running): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'suite-'));
-  const waiting = all.filter(({ lane }) => lane === 'children').values();
-  const working = all.filter(({ lane }) => lane !== 'children').values();
+  const waiting = all.filter(({ kind }) => kind === 'children').values();
+  const working = all.filter(({ kind }) => kind !== 'children').values();
   const work = async (...queues: readonly Iterable<Unit>[]): Promise<void> => {
     for (const queue of queues) for (const unit of queue) running.ended(await runUnit(unit, running, folder));
   };
@@ -73,7 +73,7 @@ async function runUnit(unit: Unit, running: Running, folder: string): Promise<Ra
   const stream = run({
     cwd: running.root,
     files: unit.isShared ? [TOGETHER] : files,
-    argv: unit.isShared ? [unit.lane, ...files] : [],
+    argv: unit.isShared ? [unit.kind, ...files] : [],
     execArgv: [`--test-timeout=${running.testTimeoutMs}`, '--import', USAGE_FILE],
     env: { ...process.env, [USAGE]: usage, [MARK]: `${running.mark}${unit.files.join(' ')}` },
     timeout: UNIT_TIMEOUTS * running.testTimeoutMs,

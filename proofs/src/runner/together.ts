@@ -1,5 +1,5 @@
 /**
- * One process for several test files, named after their lane in its arguments: each file is a suite, so that its hooks are its own, and
+ * One process for several test files, named after their kind in its arguments: each file is a suite, so that its hooks are its own, and
  * the file must leave the process as it found it, or its suite fails. Only variables of the environment, which lead
  * Google's clients to a server, are put back for it. Started by the runner; `run.ts` has the rest.
  */
@@ -14,14 +14,14 @@ const TURNS = 100;
 /** The environment in which each file begins. */
 const VARIABLES = { ...process.env, METADATA_SERVER_DETECTION: 'none' };
 
-const [lane, ...files] = process.argv.slice(2);
+const [kind, ...files] = process.argv.slice(2);
 
 /** What a file could leave behind for the next one, a line each. */
 function traces(): readonly string[] {
   const settings = [`${Error.stackTraceLimit} lines of a stack trace`, `folder ${process.cwd()}`];
   // Clients and parsers add globals and listeners when they are first used, and keep connections for a while after
   // they are closed. With them the process only has to come to its end.
-  if (lane !== 'memory') return settings;
+  if (kind !== 'memory') return settings;
   return [
     ...settings,
     ...Object.getOwnPropertyNames(globalThis).map((name) => `global ${name}`),
