@@ -189,7 +189,7 @@ accepts() { # variable, the kind of its function: its kinds of function, and its
     DELAY_SPREAD | REPUBLISHER_OUTAGE) printf 'pipeline|saga ^[0-9]+(s|m|h|d)$' ;;
     STRICT_ATTRIBUTES) printf '. ^(on|off)$' ;;
     LOG_LEVEL) printf '. ^(info|debug)$' ;;
-    COLD_START) printf '. ^plain$' ;;
+    COLD_START) printf '. ^plain$' ;; # Deprecated, and has no effect.
     COUNTER_SCOPE | NODE_OPTIONS | OTEL_*) printf '. .' ;;
     DEDUP_ON_CONFLICT) if [ "$2" = saga ]; then printf 'saga ^(deadLetter|ack)$'; else printf 'dedup|pipeline ^(deadLetter|ack|process)$'; fi ;;
     DEDUP_ON_STORE_UNAVAILABLE) printf 'dedup|pipeline ^(retry|process)$' ;;

@@ -36,6 +36,7 @@ export async function serve(
     debug: config.debug,
   });
   for (const warning of deprecationWarnings(environment)) log.warn(warning);
+  if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect; remove it');
   const { stop, counted, hasBegun, whenStopped } = instance.stopping(log);
   const connected = await connect(config, clock, log);
   const room = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'delivery' });

@@ -44,7 +44,6 @@ export async function bundle(
     legalComments: 'none',
     charset: 'utf8',
     logLevel: 'silent',
-    inject: ['packaging/src/prelude/prelude.ts'],
     plugins: [workspaceSources(root, workspaces), leavingOut(root, without)],
   });
   const packages = new Set<string>();

@@ -1,4 +1,4 @@
-/** What comes with a package: what it is made of, a first file that refuses an old Node, and a way without the prelude. */
+/** What comes with a package: its bill of materials, a Node version check, and support for `COLD_START`. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -81,10 +81,11 @@ for (const { name } of DEPLOYABLES) {
   });
 }
 
-test('without the prelude a function works as well', async (t) => {
+test('a function accepts the deprecated COLD_START, and logs a warning', async (t) => {
   const { folder } = packed.get('functions')!;
   const running = await started({ folder, target: 'fifo', env: { ...servers.env, COLD_START: 'plain' } });
   t.after(running.close);
   const { status } = await running.post('/', push('plain', { sequence: '1', sequenceKey: 'plain' }));
   assert.equal(status, 204);
+  assert.match((await running.signal('SIGTERM')).written, /"WARNING".*COLD_START is deprecated/);
 });

@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url';
 import { CALL_CODES, MESSAGE_CODES } from './core/codes.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-/** What users deploy or import. `packaging` has the code that runs before everything else in a packed process. */
-const FOLDERS = ['shared/src', 'functions/src', 'appengine/src', 'packaging/src/prelude'];
+/** What users deploy or import. */
+const FOLDERS = ['shared/src', 'functions/src', 'appengine/src'];
 const NOT_SHIPPED = /(?:^|\/)(?:testing|contracts|fixtures)\/|\.test\.ts$|(?:^|\/)host\.ts$/;
 
 /** An example makes errors of its reader's own. */
@@ -57,12 +57,22 @@ const found = (pattern: RegExp, files: (file: string) => boolean = () => true): 
 const missing = (from: ReadonlySet<string>, wanted: Iterable<string>): readonly string[] =>
   [...wanted].filter((name) => !from.has(name)).toSorted();
 
+/** They are still accepted, and the reference must not advertise them. */
+const DEPRECATED = [
+  'COLD_START',
+  'ORDER_GAP',
+  'ORDER_POISON',
+  'dedup_foreign',
+  'order_halted',
+  'outbox_halted',
+];
+
 /** The platform sets these, and nothing asks a deployer for them. */
 const OF_THE_PLATFORM = ['K_SERVICE', 'GAE_ENV', 'GAE_SERVICE', 'GAE_MEMORY_MB'];
 
 test('every variable that a deployable reads is described, and every one that is described is read', () => {
   const readers = (file: string): boolean =>
-    /^(?:functions|appengine|packaging)\/|^shared\/src\/environment\.ts$/.test(file);
+    /^(?:functions|appengine)\/|^shared\/src\/environment\/index\.ts$/.test(file);
   const read = found(
     /(?:environment,\s*(?:project,\s*)?|environment\[|process\.env\[|variable = )'([A-Z][A-Z0-9_]+)'/g,
     readers,
@@ -75,15 +85,12 @@ test('every variable that a deployable reads is described, and every one that is
   assert.deepEqual(
     missing(
       described,
-      [...read].filter((name) => !OF_THE_PLATFORM.includes(name)),
+      [...read].filter((name) => !OF_THE_PLATFORM.includes(name) && !DEPRECATED.includes(name)),
     ),
     [],
   );
   assert.deepEqual(missing(found(/'([A-Z][A-Z0-9_]+)'/g, readers), described), []);
 });
-
-/** They still work, and the reference must not advertise them. */
-const DEPRECATED = ['ORDER_GAP', 'ORDER_POISON', 'dedup_foreign', 'order_halted', 'outbox_halted'];
 
 test('deprecated variables and events are not described', () => {
   assert.deepEqual(

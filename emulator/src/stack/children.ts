@@ -3,7 +3,6 @@
  */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { type Child, child } from './child.ts';
 import {
   DEAD_LETTERS,
@@ -41,9 +40,6 @@ export type ChildSettings = Readonly<{
   outcomes: boolean;
 }>;
 
-/** What a packaged process runs first: with it Google's clients load only what is called. */
-const PRELUDE = `--import=${pathToFileURL(join(PACKAGES.packaging, 'src/prelude/prelude.ts')).href}`;
-
 /** One function on functions-framework, as a deployed instance runs it. */
 export function functionChild(name: FunctionName, settings: ChildSettings): Child {
   const { ports, addresses, log } = settings;
@@ -55,7 +51,6 @@ export function functionChild(name: FunctionName, settings: ChildSettings): Chil
     port: ports[name],
     log,
     args: [
-      PRELUDE,
       join(dirname(framework), 'main.js'),
       `--target=${name}`,
       `--source=${PACKAGES.functions}`,
@@ -76,7 +71,6 @@ export function hostChild(settings: ChildSettings): Child {
     // A function's line has that function's name already.
     log: (line) => log(line.replace(/^\[functions\] (?=\[[a-z-]+\] )/, '')),
     args: [
-      PRELUDE,
       join(PACKAGES.functions, 'src/host.ts'),
       ...FUNCTIONS.flatMap((name) => [`--target=${name}`, `--port=${ports[name]}`]),
     ],
@@ -125,7 +119,7 @@ export function republisherChild(settings: ChildSettings): Child {
     name: 'republisher',
     port: ports.republisher,
     log,
-    args: [PRELUDE, join(PACKAGES.appengine, 'src/main.ts')],
+    args: [join(PACKAGES.appengine, 'src/main.ts')],
     env: variablesOf('republisher', settings),
   });
 }

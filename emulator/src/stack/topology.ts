@@ -45,7 +45,6 @@ export const SUBSCRIPTIONS: ReadonlySet<string> = new Set(TOPICS.map((id) => sub
 export const PACKAGES = {
   functions: fileURLToPath(new URL('../../../functions/', import.meta.url)),
   appengine: fileURLToPath(new URL('../../../appengine/', import.meta.url)),
-  packaging: fileURLToPath(new URL('../../../packaging/', import.meta.url)),
   desk: fileURLToPath(new URL('../../../desk/', import.meta.url)),
 } as const;
 
