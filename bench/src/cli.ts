@@ -41,6 +41,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'cold-start': {
     what: 'process start to first answered push of each packaged function, against a hello-world and its clients alone',
     run: coldStart,
+    hasSizes: true,
   },
   'desk-flood': {
     what: '4,000 dead letters until they are grouped, and a relaunch whose process is killed at 30 %',
@@ -63,7 +64,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     hasSizes: true,
   },
   'hot-stream': {
-    what: 'one stream spread over many instances, against bare transactions on one document and the earlier design',
+    what: 'one stream spread over many instances, against bare transactions on one document',
     run: hotStream,
   },
   explore: { what: 'the test kit: 1,000 runs in memory, and 100 on the local stack', run: exploreBench },

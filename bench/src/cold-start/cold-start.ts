@@ -30,7 +30,8 @@ const FRAMEWORK = join(
 type Environment = Readonly<Record<string, string>>;
 type Sides = Readonly<{ ours: Start[]; hello: Start[]; clients: Start[] }>;
 
-export async function coldStart(print: (line: string) => void): Promise<object> {
+export async function coldStart(print: (line: string) => void, size: number): Promise<object> {
+  const rounds = Math.ceil(ROUNDS * size);
   // Google's clients would look for credentials that the local servers do not ask for.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   await promisify(execFile)(process.execPath, ['--conditions=source', join(ROOT, 'packaging/src/cli.ts')]);
@@ -52,8 +53,9 @@ export async function coldStart(print: (line: string) => void): Promise<object> 
       CLOUD_TASKS_EMULATOR_HOST: tasks.address,
     };
     const figures: Record<string, object> = {};
-    for (const each of cases(redis?.port)) figures[each.name] = await compared(each, env, bare, print);
-    return { rounds: ROUNDS, ...figures };
+    for (const each of cases(redis?.port))
+      figures[each.name] = await compared(each, env, bare, rounds, print);
+    return { rounds, ...figures };
   } finally {
     await rm(bare, { recursive: true, force: true });
     await redis?.close();
@@ -75,6 +77,7 @@ async function compared(
   each: Case,
   env: Environment,
   bare: string,
+  rounds: number,
   print: (line: string) => void,
 ): Promise<object> {
   const hello = await bareProgram(join(bare, 'hello'), each, []);
@@ -82,7 +85,7 @@ async function compared(
   const ours = join(DIST, each.target === undefined ? 'republisher' : 'functions');
   const sides: Sides = { ours: [], hello: [], clients: [] };
   // The first round is not counted: files get into the page cache.
-  for (let round = 0; round <= ROUNDS; round += 1) {
+  for (let round = 0; round <= rounds; round += 1) {
     const unique = `${each.name.replaceAll(' ', '-')}-${round}`;
     for (const [side, folder] of Object.entries({ ours, clients, hello }) as [keyof Sides, string][]) {
       const start = await firstAnswer(await server(each, folder, env, unique));

@@ -1,15 +1,10 @@
 /**
  * One hot stream on many instances, with 15 ms a call of the store. Every hold writes the stream's document, so the
- * yardstick is what one document takes: as many instances that do nothing but count it up in transactions. Where
- * the clone has its history, the library from before streams had workers runs each row too.
+ * yardstick is what one document takes: as many instances that do nothing but count it up in transactions.
  */
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { Firestore } from '@google-cloud/firestore';
-import { type Middleware, systemClock } from 'pubsub-guarantees';
 import { orderedDelivery } from 'pubsub-guarantees/order';
 import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
-import { BEFORE_WORKERS, libraryAt } from '../earlier.ts';
 import { total } from '../order-cost/billed.ts';
 import { type Counted, counted } from '../order-cost/counted.ts';
 import { all } from '../order-cost/streams.ts';
@@ -28,59 +23,38 @@ const SPREADS: Readonly<Record<string, Spread>> = {
 };
 const TRANSACTIONS = 200;
 
-type NewStage = (firestore: Firestore) => Middleware;
-
 export async function hotStream(print: (line: string) => void): Promise<object> {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
-  await using earlier = await libraryAt(BEFORE_WORKERS);
-  if (earlier === undefined) print(`skipped the rows "before": git does not find ${BEFORE_WORKERS}`);
-  const stages: Readonly<Record<string, NewStage>> = {
-    ...(earlier !== undefined && { before: await stageBefore(earlier.root) }),
-    now: (firestore) => orderedDelivery(firestoreStreams(firestore)).middleware,
-  };
   const servers = await startEmbedded({ storeDelayMs: 15 });
   try {
-    return await counted(servers.firestorePort, (server) => measure(server, stages, print));
+    return await counted(servers.firestorePort, (server) => measure(server, print));
   } finally {
     await servers.close();
   }
 }
 
-async function stageBefore(root: string): Promise<NewStage> {
-  const source = (file: string) => import(pathToFileURL(join(root, 'shared/src/order', file)).href);
-  const [{ inOrder }, { firestoreOrder }] = await Promise.all([
-    source('in-order.ts'),
-    source('firestore.ts'),
-  ]);
-  return (firestore) => inOrder(firestoreOrder(firestore), { clock: systemClock() });
-}
-
-async function measure(
-  { firestore, take }: Counted,
-  stages: Readonly<Record<string, NewStage>>,
-  print: (line: string) => void,
-): Promise<object> {
+async function measure({ firestore, take }: Counted, print: (line: string) => void): Promise<object> {
   const row = (name: string, cells: readonly string[]): void =>
     print(name.padEnd(34) + cells.map((cell) => cell.padStart(15)).join(''));
   row('instances × outstanding', ['messages/s', 'p99 ms', 'operations', 'transactions/s', 'ratio']);
   const figures: Record<string, object> = {};
-  for (const [load, spread] of Object.entries(SPREADS)) {
+  for (const [name, spread] of Object.entries(SPREADS)) {
     const bare = await transactionsPerSecond(firestore, spread.instances);
-    for (const [when, newStage] of Object.entries(stages)) {
-      await take();
-      const { perSecond, p99Ms } = await spreadOver(() => newStage(firestore), spread);
-      const operations = total((await take()).operations) / spread.messages;
-      const ratio = perSecond / bare;
-      const name = `${load}: ${when}`;
-      row(name, [
-        perSecond.toFixed(0),
-        p99Ms.toFixed(0),
-        operations.toFixed(2),
-        bare.toFixed(0),
-        ratio.toFixed(2),
-      ]);
-      figures[name] = { perSecond, p99Ms, operations, transactionsPerSecond: bare, ratio };
-    }
+    await take();
+    const { perSecond, p99Ms } = await spreadOver(
+      () => orderedDelivery(firestoreStreams(firestore)).middleware,
+      spread,
+    );
+    const operations = total((await take()).operations) / spread.messages;
+    const ratio = perSecond / bare;
+    row(name, [
+      perSecond.toFixed(0),
+      p99Ms.toFixed(0),
+      operations.toFixed(2),
+      bare.toFixed(0),
+      ratio.toFixed(2),
+    ]);
+    figures[name] = { perSecond, p99Ms, operations, transactionsPerSecond: bare, ratio };
   }
   return figures;
 }
