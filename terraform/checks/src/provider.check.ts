@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
 import { CASES, outputOf, runPlan } from './plans.ts';
 import { terraform } from './terraform.ts';
@@ -47,6 +47,22 @@ const skip =
 after(async () => {
   apis.close();
   await there?.close();
+});
+
+// Validating an example also validates every module that it calls, even with `count = 0`.
+test('every example and every module passes terraform validate', { skip }, async () => {
+  assert.ok(there);
+  const validated = new Set<string>();
+  for (const name of await readdir(join(there.folder, 'examples'))) {
+    const example = `examples/${name}`;
+    outputOf(await there.run(example, 'init', '-backend=false', '-no-color'));
+    outputOf(await there.run(example, 'validate', '-no-color'));
+    const manifest = await readFile(join(there.folder, example, '.terraform/modules/modules.json'), 'utf8');
+    const { Modules: called } = JSON.parse(manifest) as { Modules: readonly { Dir: string }[] };
+    for (const { Dir } of called) validated.add(basename(Dir));
+  }
+  const uncalled = (await readdir(join(there.folder, 'modules'))).filter((name) => !validated.has(name));
+  assert.deepEqual(uncalled, [], 'No example calls these modules, so they were not validated.');
 });
 
 // Between them these have every resource of every module.

@@ -1,6 +1,6 @@
 /**
  * The schema of the google provider for the types that the modules use, as the provider itself prints it
- * (schema-of.ts). It is committed, so that the checks run where the provider is not installed.
+ * (schema-of.ts). It is committed, so that the stand-in provider can serve it without Google's provider.
  *
  * Names, nesting and what is required are in it; what values an argument accepts is not.
  */

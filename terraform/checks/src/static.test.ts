@@ -10,22 +10,23 @@ import { after, before, describe, test } from 'node:test';
 import { checkLimits } from './limits-check.ts';
 import { type Module, readModule, readModules } from './module.ts';
 import { checkPolicy } from './policy-check.ts';
-import { checkReferences } from './reference-check.ts';
-import { loadSchema } from './schema.ts';
-import { checkSchema } from './schema-check.ts';
 import { withTables } from './tables.ts';
 import { TERRAFORM_FOLDER } from './terraform.ts';
 
-const schema = loadSchema();
 const committed = await readModules(TERRAFORM_FOLDER);
+
+/** `terraform validate` does not report unused variables or locals. */
+function findUnused({ name, resources, variables, outputs, locals, calls }: Module): readonly string[] {
+  const text = JSON.stringify([resources, [...variables], [...outputs], [...locals], [...calls]]);
+  const used = new Set(text.match(/(?:var|local)\.\w+/g));
+  return [...variables.keys().map((key) => `var.${key}`), ...locals.keys().map((key) => `local.${key}`)]
+    .filter((reference) => !used.has(reference))
+    .map((reference) => `${name}: ${reference} is unused`);
+}
 
 function allChecks(modules: ReadonlyMap<string, Module>): readonly string[] {
   return [
-    ...[...modules.values()].flatMap((module) => [
-      ...checkSchema(module, schema),
-      ...checkReferences(module, modules, schema),
-      ...checkPolicy(module),
-    ]),
+    ...[...modules.values()].flatMap((module) => [...checkPolicy(module), ...findUnused(module)]),
     ...checkLimits(modules.get('modules/guarantee')!, modules.get('modules/policy')!),
   ];
 }
@@ -57,85 +58,11 @@ type Planted = Readonly<{ file: string; from: string; to: string; finds: RegExp 
 
 const GUARANTEE = 'modules/guarantee/main.tf';
 const PLANTED: Readonly<Record<string, Planted>> = {
-  'a misspelt argument': {
-    file: GUARANTEE,
-    from: 'max_delivery_attempts = local',
-    to: 'max_delivery_attemps = local',
-    finds:
-      /dead_letter_policy: there is no argument or block "max_delivery_attemps"; did you mean max_delivery_attempts/,
-  },
-  'a misspelt argument in a dynamic block': {
-    file: GUARANTEE,
-    from: 'subnetwork = direct_vpc',
-    to: 'subnet = direct_vpc',
-    finds: /service_config\.direct_vpc_network_interface: there is no argument or block "subnet"/,
-  },
-  'a missing required argument': {
-    file: 'modules/delay-queues/main.tf',
-    from: '  location = var.location\n',
-    to: '',
-    finds: /google_cloud_tasks_queue\.queues: the argument "location" is required/,
-  },
-  'a wrong block': {
-    file: 'modules/delay-queues/main.tf',
-    from: 'rate_limits {',
-    to: 'rate_limit {',
-    finds: /there is no argument or block "rate_limit"; did you mean rate_limits/,
-  },
-  'an argument where a block belongs': {
-    file: 'modules/sweep/main.tf',
-    from: '  retry_config {\n    retry_count = 0\n  }',
-    to: '  retry_config = 0',
-    finds: /"retry_config" is a block, not an argument/,
-  },
-  'an output that is set': {
-    file: 'modules/store-redis/main.tf',
-    from: '  deletion_protection     = var.deletion_protection',
-    to: '  deletion_protection = var.deletion_protection\n  host = "10.0.0.1"',
-    finds: /"host" is an output and cannot be set/,
-  },
-  'an unknown type': {
+  'an unused variable and an unused local': {
     file: 'modules/sweep/main.tf',
     from: 'resource "google_cloud_scheduler_job"',
-    to: 'resource "google_cloud_schedule_job"',
-    finds: /there is no such type; did you mean google_cloud_scheduler_job/,
-  },
-  'a block given twice': {
-    file: 'modules/sweep/main.tf',
-    from: '  retry_config {\n    retry_count = 0\n  }',
-    to: '  retry_config {\n    retry_count = 0\n  }\n\n  retry_config {\n    retry_count = 1\n  }',
-    finds: /one block "retry_config" at most, 2 given/,
-  },
-  'an undeclared variable': {
-    file: GUARANTEE,
-    from: 'runtime         = var.runtime',
-    to: 'runtime         = var.run_time',
-    finds: /var\.run_time is not declared/,
-  },
-  'an attribute that is not there': {
-    file: GUARANTEE,
-    from: 'topic   = google_pubsub_topic.dead_letters.name\n  role    = "roles/pubsub.publisher"\n  member  = local',
-    to: 'topic   = google_pubsub_topic.dead_letters.title\n  role    = "roles/pubsub.publisher"\n  member  = local',
-    finds: /google_pubsub_topic\.dead_letters has no attribute title/,
-  },
-  'a resource that is not there': {
-    file: 'modules/sweep/main.tf',
-    from: 'depends_on = [google_cloud_run_service_iam_member.sweep]',
-    to: 'depends_on = [google_cloud_run_service_iam_member.sweeps]',
-    finds: /google_cloud_run_service_iam_member\.sweeps is not there/,
-  },
-  'an argument that the called module does not have': {
-    file: 'examples/minimal/main.tf',
-    from: 'source_topic          = google',
-    to: 'origin_topic          = google',
-    finds:
-      /module\.orders_once: modules\/guarantee has no variable origin_topic[\s\S]*source_topic is required/,
-  },
-  'an output that the called module does not have': {
-    file: 'examples/minimal/main.tf',
-    from: 'module.store.firestore',
-    to: 'module.store.database_id',
-    finds: /module\.store has no output database_id/,
+    to: 'variable "spare" {}\n\nlocals {\n  spare = 1\n}\n\nresource "google_cloud_scheduler_job"',
+    finds: /var\.spare is unused\n.*local\.spare is unused/,
   },
   'a dropped grant': {
     file: GUARANTEE,
@@ -283,7 +210,7 @@ describe('a planted defect is found:', () => {
         join(copy, basename(file)),
         text.replace(from, () => to),
       );
-      const changed = { ...(await readModule(copy, name)), folder: join(TERRAFORM_FOLDER, name) };
+      const changed = await readModule(copy, name);
       assert.match(allChecks(new Map([...committed, [name, changed]])).join('\n'), finds);
     });
   }
