@@ -18,7 +18,8 @@ import { onOrphaned } from './stack/orphan.ts';
 import { planned } from './stack/planned.ts';
 import { StateError } from './stack/saved-stack.ts';
 import { UnsupportedError } from './stack/services.ts';
-import { type Stack, startStack } from './stack/stack.ts';
+import { startStack } from './stack/stack.ts';
+import type { Stack } from './stack/stack-types.ts';
 import { startToolkit } from './stack/toolkit.ts';
 
 type Running = Pick<Stack, 'addresses' | 'clock' | 'saveAsText' | 'close'>;

@@ -26,7 +26,8 @@ export {
   startPostgres,
   unprivileged,
 } from './postgres/postgres-server.ts';
-export type { PubsubLook, SubscriptionLook, TopicLook, Waiting } from './pubsub/look.ts';
+export type { PubsubLook, SubscriptionLook, TopicLook } from './pubsub/look.ts';
+export type { Waiting } from './pubsub/waiting.ts';
 export type { Ended } from './pubsub/recent.ts';
 export { type PubsubOptions, type RunningPubsub, startPubsub } from './pubsub/index.ts';
 export { SeedError } from './seed/named.ts';
@@ -34,13 +35,15 @@ export { type Seed, type SeedDescription, seedFrom } from './seed/seed.ts';
 export { parseSeed } from './seed/seed-file.ts';
 export { childrensCpuMillisecondsDuring, turnsDuring } from './spent.ts';
 export { PROGRAM_PRELOAD } from './stack/child.ts';
-export type { Desk, DeskPorts, Looks, OpenDesk } from './stack/desk.ts';
+export type { Desk, DeskPorts, OpenDesk } from './stack/desk.ts';
+export type { Looks } from './stack/looks.ts';
 export { environmentOf } from './stack/environment.ts';
 export type { LoggedLine } from './stack/log-book.ts';
 export { onOrphaned } from './stack/orphan.ts';
 export type { SavedStack } from './stack/saved-stack.ts';
 export { type Service, UnsupportedError } from './stack/services.ts';
-export { type Stack, type StackAddresses, type StackState, startStack } from './stack/stack.ts';
+export { startStack } from './stack/stack.ts';
+export type { Stack, StackAddresses, StackState } from './stack/stack-types.ts';
 export type { StackClock } from './stack/stack-clock.ts';
 export type { StackFaults } from './stack/stack-faults.ts';
 export type { StackOptions } from './stack/stack-options.ts';

@@ -6,7 +6,7 @@
  */
 import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees/internal';
 import { bad } from 'pubsub-guarantees/internal/environment';
-import type { Config } from './config.ts';
+import type { OrderConfig } from './order-config.ts';
 
 /** What `dedup` keeps of a delivery for the handler: it begins nothing with less left (`minimumHandlerTime`). */
 const ONCE_LEAST = '5s';
@@ -118,6 +118,15 @@ export const orderTransaction = (lease: Duration): Duration =>
 
 const atMost = (longest: Duration, milliseconds: number): Duration =>
   toMilliseconds(longest) <= milliseconds ? longest : `${Math.floor(milliseconds)}ms`;
+
+/** The part of a function's configuration that sets limits. */
+type Config = Readonly<{
+  name: string;
+  timeout: Duration;
+  functionTimeout?: Duration;
+  dedup: Readonly<{ lease: Duration; retention: Duration }> | undefined;
+  order: OrderConfig;
+}>;
 
 type Limits = Readonly<Partial<Record<LimitName, Duration>>>;
 

@@ -4,7 +4,8 @@ import { connect } from 'node:net';
 import { after, before, test } from 'node:test';
 import { startPubsub } from '../pubsub/index.ts';
 import { SERVICES } from '../stack/services.ts';
-import { type Stack, startStack } from '../stack/stack.ts';
+import { startStack } from '../stack/stack.ts';
+import type { Stack } from '../stack/stack-types.ts';
 import { definitionOf } from './protos.ts';
 import { routesOf } from './rest-routes.ts';
 

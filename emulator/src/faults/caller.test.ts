@@ -3,7 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, before, type TestContext, test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
-import { type Stack, startStack } from '../stack/stack.ts';
+import { startStack } from '../stack/stack.ts';
+import type { Stack } from '../stack/stack-types.ts';
 
 let stack: Stack<'pubsub' | 'firestore'>;
 before(async () => {

@@ -14,7 +14,7 @@ import type { Backlog, Entry, Unacked, Until } from './backlog.ts';
 import { alarm, createDeadlines, type Deadlines } from './deadlines.ts';
 import type { NewBacklog } from './disturbed-backlog.ts';
 import type { Consumer, Lease, LeaseEnd } from './lease.ts';
-import type { Waiting } from './look.ts';
+import type { Waiting } from './waiting.ts';
 import type { Ended } from './recent.ts';
 import { createPatience } from './patience.ts';
 import { retained, type Stored } from './stored.ts';

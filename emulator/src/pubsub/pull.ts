@@ -3,12 +3,11 @@
  * A call that is cancelled takes nothing with it: while it waits it leaves the queue, and what is handed to it
  * after it was cancelled goes back as if it had never been delivered.
  */
-import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
-import { invalidArgument, StatusError } from '../edge/status.ts';
+import { invalidArgument } from '../edge/status.ts';
 import { received, type Consumer } from './lease.ts';
 import type { Registry } from './registry.ts';
-import { leaveCall } from './subscription-state.ts';
+import { isDetached, leaveCall, notPullable } from './subscription-state.ts';
 import type { ReceivedMessage, Subscription } from './wire.ts';
 
 export type PullRequest = Readonly<{ subscription: string; returnImmediately: boolean; maxMessages: number }>;
@@ -92,9 +91,3 @@ export function assertPullable(config: Subscription): void {
 export function assertAttached({ detached }: Subscription): void {
   if (detached) throw isDetached();
 }
-
-export const isDetached = (): StatusError =>
-  new StatusError(status.FAILED_PRECONDITION, 'The subscription is detached from its topic.');
-
-export const notPullable = (): StatusError =>
-  new StatusError(status.FAILED_PRECONDITION, 'This method is not supported for this subscription type.');

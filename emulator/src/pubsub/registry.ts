@@ -12,13 +12,12 @@ import type { Unacked } from './backlog.ts';
 import { dropHeld, holdSubscription, setPush, type Held, type HeldPorts } from './held-subscription.ts';
 import { messageIds, type MessageIds } from './message-ids.ts';
 import { alreadyExists, DELETED_TOPIC, refuseMissing, resourceNotFound } from './names.ts';
-import { isDetached, notPullable } from './pull.ts';
 import { recent as recentDeliveries, type Recent } from './recent.ts';
 import { createSchemas, type Schema, type Schemas } from './schemas/schemas.ts';
 import { DELETED_REVISION, DELETED_SCHEMA } from './schemas/topic-schema.ts';
 import { createSnapshots, type Snapshots } from './snapshots.ts';
 import { retained, store, type Retained, type Stored } from './stored.ts';
-import { endCalls, type SubscriptionState } from './subscription-state.ts';
+import { endCalls, isDetached, notPullable, type SubscriptionState } from './subscription-state.ts';
 import {
   durationMs,
   type Duration,

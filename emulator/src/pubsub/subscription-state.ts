@@ -1,4 +1,6 @@
 /** What the server holds of one subscription. */
+import { status } from '@grpc/grpc-js';
+import { StatusError } from '../edge/status.ts';
 import type { Delivery } from './delivery.ts';
 import type { Expiration } from './expiration.ts';
 import type { Filter } from './filter.ts';
@@ -31,3 +33,9 @@ export function endCalls(state: SubscriptionState, error: Error): void {
     abort(error);
   }
 }
+
+export const isDetached = (): StatusError =>
+  new StatusError(status.FAILED_PRECONDITION, 'The subscription is detached from its topic.');
+
+export const notPullable = (): StatusError =>
+  new StatusError(status.FAILED_PRECONDITION, 'This method is not supported for this subscription type.');

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { until } from '../until.ts';
 import { listens } from './child.ts';
 import { allFree, folder, freeBase, portsIn, ready, run } from './cli-fixture.ts';
-import type { StackAddresses } from './stack.ts';
+import type { StackAddresses } from './stack-types.ts';
 
 const BIN = fileURLToPath(new URL('../../bin/pubsub-guarantees-emulator.js', import.meta.url));
 

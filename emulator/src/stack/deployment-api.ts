@@ -9,7 +9,7 @@ import type { Duration, Subscription } from '../pubsub/wire.ts';
 import { type Child, listens } from './child.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import type { describeToolkit } from './description.ts';
-import type { Looks } from './desk.ts';
+import type { Looks } from './looks.ts';
 import type { Sweeping } from './sweeping.ts';
 import type { Samples } from './traffic-samples.ts';
 

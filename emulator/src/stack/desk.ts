@@ -5,15 +5,10 @@
  * What the page shows comes from looks, which change nothing; what it does goes through the same calls as the control API.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { TasksLook } from '../cloud-tasks/look.ts';
-import type { FirestoreLook } from '../firestore/look.ts';
-import type { PubsubLook } from '../pubsub/look.ts';
 import type { RestAnswer } from '../edge/rest-error.ts';
 import type { LoggedLine } from './log-book.ts';
-import type { Stack } from './stack.ts';
-
-/** Absent: a service that does not run, or that is not this package's. */
-export type Looks = Readonly<{ pubsub?: PubsubLook; tasks?: TasksLook; firestore?: FirestoreLook }>;
+import type { Looks } from './looks.ts';
+import type { Stack } from './stack-types.ts';
 
 export type DeskPorts = Pick<Stack, 'state' | 'clock' | 'faults' | 'reset'> &
   Readonly<{

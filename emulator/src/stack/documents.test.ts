@@ -6,7 +6,8 @@ import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { parseSeed } from '../seed/seed-file.ts';
 import { folder } from './cli-fixture.ts';
-import { type Stack, startStack } from './stack.ts';
+import { startStack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 
 const README = new URL('../../README.md', import.meta.url);
 const LOCAL = new URL('../../../docs/local.md', import.meta.url);

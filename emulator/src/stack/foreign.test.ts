@@ -4,7 +4,8 @@ import { Firestore } from '@google-cloud/firestore';
 import { findOfficial, startOfficialPubsub } from '../official/index.ts';
 import { seedFrom } from '../seed/seed.ts';
 import { allFree, portsIn, ready, run } from './cli-fixture.ts';
-import { type Stack, startStack } from './stack.ts';
+import { startStack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 
 // Otherwise Google's clients first look for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';

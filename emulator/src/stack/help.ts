@@ -1,7 +1,7 @@
 /** The command's own description, and what it prints when everything is ready. */
 import { environmentOf, exportLines } from './environment.ts';
 import { DEFAULT_PORT_BASE } from './services.ts';
-import type { StackAddresses } from './stack.ts';
+import type { StackAddresses } from './stack-types.ts';
 import type { ToolkitAddresses } from './toolkit.ts';
 import { DEAD_LETTERS, FORWARDING } from './topology.ts';
 

@@ -6,11 +6,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Faults } from '../faults/index.ts';
 import { jsonPieces, toPlain } from '../large-json.ts';
 import type { MovableClock } from '../movable-clock.ts';
-import type { Extension } from './open.ts';
+import type { Extension } from './extension.ts';
 import { captureAll, type Holders, parseSaved, prepareAll, type SavedStack } from './saved-stack.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES, TITLE, UnsupportedError } from './services.ts';
-import type { Stack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 
 export type Holding = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &
   Readonly<{
@@ -24,7 +24,7 @@ export type HoldingPorts = Readonly<{
   servers: Servers;
   movable: MovableClock;
   faults: Pick<Faults, 'clear' | 'up'>;
-  /** See open.ts. */
+  /** See extension.ts. */
   extension: Pick<Extension, 'saved' | 'adopt' | 'unsavable'> | undefined;
   /** Requests that the stack has sent and that are not answered. */
   inFlight: () => number;

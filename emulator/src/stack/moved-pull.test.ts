@@ -10,7 +10,8 @@ import { type Message, PubSub } from '@google-cloud/pubsub';
 import { seedFrom } from '../seed/seed.ts';
 import { turnsDuring } from '../spent.ts';
 import { until } from '../until.ts';
-import { type Stack, startStack } from './stack.ts';
+import { startStack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 
 const [SECOND_MS, MINUTE_MS, DAY_MS] = [1_000, 60_000, 86_400_000];
 const QUEUE = 'projects/demo-project/locations/us-central1/queues/later';

@@ -9,62 +9,25 @@ import { movableClock } from '../movable-clock.ts';
 import { quiet } from '../quiet.ts';
 import type { RestAnswer } from '../edge/rest-error.ts';
 import { applySeed } from '../seed/apply.ts';
-import { type Closers, closers as closersOf } from './closers.ts';
+import { closers as closersOf } from './closers.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import { startControl } from './control.ts';
 import { controlHandles } from './control-handles.ts';
-import { deskPages, type Looks, type OpenDesk } from './desk.ts';
+import { deskPages } from './desk.ts';
+import type { Looks } from './looks.ts';
 import { environmentOf } from './environment.ts';
+import type { Extended, Extension } from './extension.ts';
 import { holding } from './holding.ts';
 import { logBook } from './log-book.ts';
 import { notServed } from './not-served.ts';
 import { startServers } from './servers.ts';
 import { DEFAULT_PROJECT, portsOf } from './services.ts';
-import { type SavedStack, StateError } from './saved-stack.ts';
-import type { Stack } from './stack.ts';
+import { StateError } from './saved-stack.ts';
+import type { Stack } from './stack-types.ts';
 import { realTimeOnly, stackClock } from './stack-clock.ts';
 import { stackFaults } from './stack-faults.ts';
 import { chosenServices, type StackOptions } from './stack-options.ts';
 import { stateOf } from './state.ts';
-
-/** What lives beside the servers and on their clock. */
-export type Extension = Readonly<{
-  /** Shown beside the stack's own. */
-  addresses: object;
-  /** Added to what is saved. */
-  saved: object;
-  /** Makes what is to be loaded fit. */
-  adopt(saved: SavedStack): SavedStack;
-  /** Why nothing can be saved, loaded or reset, if so. */
-  unsavable?: string;
-  /** Variables that the desk needs and that no description may hold. */
-  secrets?: Readonly<Record<string, string>>;
-  /** Loads the pages of the control address. */
-  desk?: () => Promise<OpenDesk>;
-  /** Called when the servers and the control API listen; what it starts it adds to `closers` at once. */
-  start(
-    addresses: Stack['addresses'],
-    closers: Closers,
-    log: (line: string) => void,
-    sight: Sight,
-  ): Promise<Extended>;
-}>;
-
-/** What the servers hold, and the time of the stack. */
-export type Sight = Readonly<{ looks: Looks; now(): number }>;
-
-export type Extended = Readonly<{
-  /** Its own paths of the control API. */
-  handle: RestHandler;
-  /** Requests that it has sent and that are not answered. */
-  inFlight(): number;
-  /** Awaited at the end of each move of the clock. */
-  afterMove(): Promise<void>;
-  /** Awaited when a state has been loaded at the start. */
-  afterLoad(): Promise<void>;
-  /** Whether none of its programs still works on a request, be its sender there or not. */
-  isIdle(): Promise<boolean>;
-}>;
 
 const ALONE: Extended = {
   handle: async () => undefined,

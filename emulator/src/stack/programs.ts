@@ -8,9 +8,9 @@ import { type ChildSettings, functionChild, hostChild, republisherChild } from '
 import type { Closers } from './closers.ts';
 import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
-import type { Extended, Sight } from './open.ts';
+import type { Extended, Sight } from './extension.ts';
 import { provision, type ProvisionPorts } from './provision.ts';
-import type { Stack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 import { startSweeping, type Swept } from './sweeping.ts';
 import { type FunctionName, FUNCTIONS, inputOf, subscriptionName } from './topology.ts';
 import { startSampling } from './traffic-samples.ts';

@@ -11,7 +11,8 @@ import { after, before, type TestContext, test } from 'node:test';
 import { v1 } from '@google-cloud/pubsub';
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { credentials } from '@grpc/grpc-js';
-import { type Stack, startStack } from './stack.ts';
+import { startStack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 import { startToolkit, type Toolkit } from './toolkit.ts';
 
 const IS_MEASURED = process.env['TEST_REAL_TIME'] === '1';

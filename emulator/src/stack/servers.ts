@@ -10,7 +10,7 @@ import type { CallerNow } from '../iam/methods.ts';
 import type { Identity } from '../identity.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { startPubsub } from '../pubsub/index.ts';
-import type { Looks } from './desk.ts';
+import type { Looks } from './looks.ts';
 import { listens } from './child.ts';
 import type { Closers } from './closers.ts';
 import type { Holder } from './saved-stack.ts';

@@ -5,7 +5,8 @@ import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { seedFrom } from '../seed/seed.ts';
 import { allFree, portsIn } from './cli-fixture.ts';
-import { type Stack, startStack } from './stack.ts';
+import { startStack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 
 // Otherwise Google's clients first look for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';

@@ -14,7 +14,7 @@ import { toUtf8 } from '../input/index.js';
 import { parseLargeJson } from '../large-json.ts';
 import { runInTurns } from '../steps.ts';
 import { UnsupportedError } from './services.ts';
-import type { Stack } from './stack.ts';
+import type { Stack } from './stack-types.ts';
 
 export type StatePorts = Pick<Stack, 'state' | 'saveAsText' | 'load' | 'reset'>;
 

@@ -4,7 +4,7 @@ import type { MovableClock } from '../movable-clock.ts';
 import type { NotServed } from './not-served.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES } from './services.ts';
-import type { StackState } from './stack.ts';
+import type { StackState } from './stack-types.ts';
 
 export type StatePorts = Readonly<{
   addresses: () => object;

@@ -21,7 +21,7 @@ import { deskEndpoint, NEVER_EXPIRES, pushEndpoint } from './provision.ts';
 import { assertRedis } from './redis-check.ts';
 import type { SavedStack } from './saved-stack.ts';
 import { LISTENERS } from './services.ts';
-import type { Stack, StackAddresses } from './stack.ts';
+import type { Stack, StackAddresses } from './stack-types.ts';
 import type { StackOptions } from './stack-options.ts';
 import type { Swept } from './sweeping.ts';
 import {

@@ -2,7 +2,7 @@
  * Reading single variables of an environment, for the deployables. Pure: the caller passes the environment. Every
  * refusal is a ConfigError that names the variable, its value and what is accepted.
  */
-import { bytesFor } from '../receive/bytes-in-flight.ts';
+import { bytesFor } from '../core/memory-limit.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { type ConfigError, refusedAs } from '../core/errors.ts';
 import { anyText, hostAndPort, isObject, listOf, text } from '../core/options.ts';

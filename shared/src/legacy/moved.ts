@@ -60,9 +60,11 @@ export {
 export type {
   /** @deprecated Use `ConfigurationProblem` from `pubsub-guarantees/dedup`. */
   ConfigurationProblem as Misfit,
+} from '../dedup/windows.ts';
+export type {
   /** @deprecated Import it from `pubsub-guarantees/dedup`. */
   SubscriptionWindows,
-} from '../dedup/windows.ts';
+} from '../core/subscription-windows.ts';
 export {
   /** @deprecated Import it from `pubsub-guarantees/delay`. */
   type DelayOptions,

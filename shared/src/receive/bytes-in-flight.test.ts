@@ -7,7 +7,8 @@ import { ack } from '../core/outcome.ts';
 import { memoryPayloads } from '../payload/memory.ts';
 import { aContext, aMessage } from '../fixtures/deliveries.ts';
 import { virtualClock } from '../testing/index.ts';
-import { bytesFor, bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
+import { bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
+import { bytesFor } from '../core/memory-limit.ts';
 
 const room = (limit: number, lines?: string[]) =>
   bytesInFlight({

@@ -10,27 +10,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { consoleLog, type Log } from '../core/log.ts';
-import {
-  checkOptions,
-  clock as aClock,
-  log as aLog,
-  number,
-  required,
-  text,
-  whole,
-} from '../core/options.ts';
+import { checkOptions, clock as aClock, log as aLog, required, text, whole } from '../core/options.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { ATTR, type Capability, count } from '../telemetry/instruments.ts';
-
-const MIB = 1_048_576;
-/**
- * What a process has without any message, and what a byte of a body takes at most while it is in flight: as it came, as
- * text, decoded, and in the requests to Firestore and Pub/Sub. `npm run bench -- memory` measures both together.
- */
-const BASE_BYTES = 160 * MIB;
-const FACTOR = 5;
-/** A message of 10 MB in base64, with its attributes. */
-const LARGEST_BYTES = 14 * MIB;
 
 /** Limits the bytes that the requests of one process hold at once. */
 export type BytesInFlight = Readonly<{
@@ -52,18 +34,6 @@ export type BytesInFlightOptions = Readonly<{
   /** What is measured, as an attribute of the metric of refusals. */
   capability: Capability;
 }>;
-
-/**
- * The limit that fits a process with so much memory, in bytes: (memory - 160 MiB) / 5, and never less than one message
- * of 10 MB. 512 MiB give 70 MiB.
- *
- * @example
- * const limit = bytesFor(512 * 1_048_576); // 70 MiB
- */
-export function bytesFor(memoryBytes: number): number {
-  number('memoryBytes', memoryBytes);
-  return Math.max(LARGEST_BYTES, Math.floor((memoryBytes - BASE_BYTES) / FACTOR));
-}
 
 /** What a request, or a part of it, has taken. `request.own` is the sum over the request and its parts. */
 type Share = { readonly request: { own: number }; bytes: number; isOver: boolean };

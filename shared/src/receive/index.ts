@@ -1,5 +1,6 @@
 /** `pubsub-guarantees/receive`: from a request to an outcome, and what is in flight. Pull subscribers are under `/receive/pubsub`. */
-export { type BytesInFlight, bytesFor, bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
+export { type BytesInFlight, bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
+export { bytesFor } from '../core/memory-limit.ts';
 export { type DeliverOptions, deliver } from './deliver.ts';
 export {
   type HttpEndpointOptions,

@@ -8,7 +8,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { type Stack, startStack } from '../../../../emulator/src/stack/stack.ts';
+import { startStack } from '../../../../emulator/src/stack/stack.ts';
+import type { Stack } from '../../../../emulator/src/stack/stack-types.ts';
 
 const PROGRAMS = fileURLToPath(new URL('../../../../emulator/polyglot', import.meta.url));
 const CACHE = fileURLToPath(new URL('../../../../node_modules/.cache/pubsub-guarantees', import.meta.url));

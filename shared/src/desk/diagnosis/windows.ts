@@ -3,13 +3,8 @@
  * alone it needs no credentials and gates a deployment; `live` judges what the services are set to, and what was measured.
  */
 import { SUBSCRIPTION_RETENTION_MS } from '../../dedup/settings.ts';
-import {
-  type Comparison,
-  compareLengths,
-  compareWindows,
-  type Quantity,
-  type SubscriptionWindows,
-} from '../../dedup/windows.ts';
+import { type Comparison, compareLengths, compareWindows, type Quantity } from '../../dedup/windows.ts';
+import type { SubscriptionWindows } from '../../core/subscription-windows.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { declaredWindows, duration, optional } from '../../environment/index.ts';
 import { textOf } from '../../core/errors.ts';
