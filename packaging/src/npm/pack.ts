@@ -5,9 +5,9 @@
  * Writing replaces what was there before. A crash in between leaves a folder that is not whole; the next run replaces it.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync } from 'node:fs';
+import { cpSync, existsSync, statSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { readJson } from '../workspaces.ts';
 import { type Manifest, publishedManifest } from './published.ts';
@@ -33,12 +33,22 @@ async function packed(root: string, workspace: string, out: string): Promise<Tar
   await rm(staged, { recursive: true, force: true });
   // npm applies the exclusions when it packs. The asynchronous `cp` takes several times the CPU time.
   const included = (manifest['files'] as readonly string[]).filter((path) => !path.startsWith('!'));
+  const filter = (path: string): boolean => statSync(path).isDirectory() || !isStale(root, workspace, path);
   for (const path of [...included, 'README.md'])
-    cpSync(join(from, path), join(staged, path), { recursive: true });
+    cpSync(join(from, path), join(staged, path), { recursive: true, filter });
   cpSync(join(root, 'LICENSE'), join(staged, 'LICENSE'));
   await writeFile(join(staged, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
   const { filename, size, files } = await npmPack(staged, out);
   return { manifest, path: join(out, filename), bytes: size, files: files.length };
+}
+
+/** Whether `path` is a file in `dist` that has no source. The compiler never deletes the output of a removed file. */
+function isStale(root: string, workspace: string, path: string): boolean {
+  const output = relative(join(root, workspace, 'dist'), path);
+  if (output.startsWith('..')) return false;
+  // Both packages compile dist/input from the library's sources. See emulator/tsconfig.input.json.
+  const owner = output.startsWith('input/') ? 'shared' : workspace;
+  return !existsSync(join(root, owner, 'src', output.replace(/\.(?:js|js\.map|d\.ts)$/, '.ts')));
 }
 
 type Listed = Readonly<{ filename: string; size: number; files: readonly Readonly<{ path: string }>[] }>;

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, lstat, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, copyFile, lstat, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -16,12 +16,18 @@ import { freePort, until } from 'pubsub-guarantees-emulator';
 import { type Lock, lockedVersion, prunedLock } from '../pruned-lock.ts';
 import { packTarballs, type Tarball } from './pack.ts';
 import { noRegistry } from './published.ts';
+import { checkReachability } from './reachability.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '');
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 /** Beside the tarballs: what the README says, the clients of Redis and MongoDB, and what a compiler needs. */
 const BESIDE = ['@google-cloud/firestore', '@google-cloud/pubsub', 'ioredis', 'mongodb', '@types/node'];
 const SEED = { topics: { 'dedup-out': { subscriptions: ['dedup-out-sub'] }, 'dead-letters': {} } };
+/** Files that the packages start by path, so that no import leads to them. */
+const STARTED_BY_PATH: Readonly<Record<string, readonly string[]>> = {
+  'pubsub-guarantees': ['dist/cli.js', 'dist/testing/stack/service-main.js'],
+  'pubsub-guarantees-emulator': ['dist/cli.js', 'dist/postgres/guard.js', 'dist/stack/child-preload.js'],
+};
 
 const run = promisify(execFile);
 let scratch: string;
@@ -123,6 +129,22 @@ test('a tarball has its licence, its README and its build, and no test, secret o
       (file) => !/^(?:LICENSE|README\.md|package\.json|(?:bin|dist|src)\/.*)$/.test(file),
     );
     assert.deepEqual([extra, files.filter((file) => /\.test\.|tsbuildinfo|\.env/.test(file))], [[], []]);
+  }
+});
+
+test('every file in a tarball is reachable from an entry point, and every imported file is there', async () => {
+  for (const { manifest, path } of tarballs) {
+    const folder = await mkdtemp(join(scratch, 'unpacked-'));
+    await run('tar', ['-xzf', path, '-C', folder, '--strip-components=1']);
+    const entries = STARTED_BY_PATH[manifest.name]!;
+    assert.deepEqual(checkReachability(folder, entries), { unreachable: [], missing: [] });
+
+    await writeFile(join(folder, 'dist/stray.js'), '');
+    await appendFile(join(folder, 'dist/index.js'), "\nimport './absent.js';\n");
+    assert.deepEqual(checkReachability(folder, entries), {
+      unreachable: ['dist/stray.js'],
+      missing: ['dist/absent.js'],
+    });
   }
 });
 
