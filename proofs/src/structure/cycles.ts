@@ -1,6 +1,4 @@
-/**
- * The cycles of a graph: its strongly connected parts of more than one node, and nodes that name themselves (Tarjan).
- */
+/** Returns the cycles of a graph: its strongly connected components of two or more nodes, and self-loops (Tarjan). */
 export function cyclesOf(graph: ReadonlyMap<string, readonly string[]>): readonly (readonly string[])[] {
   const order = new Map<string, number>();
   const lowest = new Map<string, number>();

@@ -1,0 +1,96 @@
+/** Checks the import graph of the source files. Type imports and dynamic imports count. Test files do not. */
+import assert from 'node:assert/strict';
+import { globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { cyclesOf } from './cycles.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+
+/** The entries of shared/src, lowest layer first. A file may import from its own layer and from lower layers. */
+const LAYERS: Readonly<Record<string, readonly string[]>> = {
+  basics: ['core', 'async', 'input', 'environment', 'telemetry', 'google', 'firestore', 'postgres'],
+  mechanisms: ['attributes', 'body-schema.ts', 'dead-letter', 'payload', 'publish', 'receive', 'tasks'],
+  capabilities: ['dedup', 'delay', 'jobs', 'order', 'outbox', 'sagas', 'schedules', 'sequence'],
+  composition: ['guarded.ts', 'index.ts', 'desk', 'upgrade', 'cli', 'cli.ts', 'testing'],
+  compatibility: ['legacy', 'public'],
+  'test support': ['contracts', 'fixtures'],
+};
+
+type Graph = ReadonlyMap<string, readonly string[]>;
+
+/** Maps each source file to the files that it imports. Paths are relative to `folder`. */
+function readGraph(folder: string): Graph {
+  const cwd = join(ROOT, folder);
+  const files = globSync('**/*.ts', { cwd }).filter((file) => !file.endsWith('.test.ts'));
+  const graph = new Map(
+    files.map((file) => {
+      const imports = readFileSync(join(cwd, file), 'utf8').matchAll(/(?:from|import\(?)\s*'(\.[^']+)'/g);
+      return [file, [...imports].map(([, path = '']) => join(dirname(file), path))];
+    }),
+  );
+  assert.ok([...graph.values()].flat().length > files.length, `found too few imports in ${folder}`);
+  return graph;
+}
+
+const edgesOf = (graph: Graph): readonly (readonly [from: string, to: string])[] =>
+  [...graph].flatMap(([from, imports]) => imports.map((to) => [from, to] as const));
+
+function layerOf(file: string): number {
+  const [entry = ''] = file.split('/');
+  const layer = Object.values(LAYERS).findIndex((entries) => entries.includes(entry));
+  assert.notEqual(layer, -1, `shared/src/${entry} is in no layer. Add it to LAYERS.`);
+  return layer;
+}
+
+/** A file at the root counts as its own folder. The test kit is one folder, and so is all test support. */
+function folderOf(file: string): string {
+  if (file.startsWith('testing/')) return 'testing';
+  if (/^(?:contracts|fixtures)\//.test(file)) return 'test support';
+  return dirname(file) === '.' ? file : dirname(file);
+}
+
+const findUpwardImports = (graph: Graph): readonly string[] =>
+  edgesOf(graph)
+    .filter(([from, to]) => layerOf(from) < layerOf(to))
+    .map((edge) => edge.join(' → '));
+
+test('cyclesOf reports each cycle once and ignores chains', () => {
+  const graph = { a: ['b'], b: ['c', 'd'], c: ['a'], d: ['e'], e: ['d', 'unknown'], f: ['a'], g: ['g'] };
+  assert.deepEqual(cyclesOf(new Map(Object.entries(graph))), [['d', 'e'], ['a', 'b', 'c'], ['g']]);
+});
+
+for (const folder of ['shared/src', 'emulator/src', 'functions/src']) {
+  test(`no files of ${folder} import each other in a cycle`, () => {
+    assert.deepEqual(cyclesOf(readGraph(folder)), []);
+  });
+}
+
+test('no folders of shared/src import each other in a cycle', () => {
+  const folders = new Map<string, readonly string[]>();
+  for (const [importer, imported] of edgesOf(readGraph('shared/src'))) {
+    const [from, to] = [folderOf(importer), folderOf(imported)];
+    // An entry point may re-export its own subfolders.
+    if (from === to || (importer === `${from}/index.ts` && to.startsWith(`${from}/`))) continue;
+    folders.set(from, [...(folders.get(from) ?? []), to]);
+  }
+  assert.deepEqual(cyclesOf(folders), []);
+});
+
+test('no import in shared/src points up a layer', () => {
+  assert.deepEqual(findUpwardImports(readGraph('shared/src')), []);
+});
+
+test('the layer check reports an upward import and a folder without a layer', () => {
+  const graph = new Map([['receive/a.ts', ['core/b.ts', 'publish/c.ts', 'dedup/d.ts', 'fixtures/e.ts']]]);
+  assert.deepEqual(findUpwardImports(graph), ['receive/a.ts → dedup/d.ts', 'receive/a.ts → fixtures/e.ts']);
+  assert.throws(() => findUpwardImports(new Map([['new/a.ts', ['core/b.ts']]])), /new is in no layer/);
+});
+
+test('the root of the library exports at most 40 names', () => {
+  const lists = readFileSync(join(ROOT, 'shared/src/index.ts'), 'utf8').matchAll(
+    /export (?:type )?\{([^}]*)\}/g,
+  );
+  const names = [...lists].flatMap(([, list = '']) => list.split(',')).filter((name) => name.trim() !== '');
+  assert.ok(names.length > 20 && names.length <= 40, `${names.length} names`);
+});
