@@ -56,7 +56,10 @@ export const withoutEntities = (markup: string): string =>
 
 /** The fields that an output has with every payload, however it has escaped them. */
 export function fieldsIn(output: string): readonly string[] {
+  const fromOctal = (escapes: string): string =>
+    Buffer.from(escapes.match(/\d+/g)?.map((digits) => Number.parseInt(digits, 8)) ?? []).toString();
   const plain = withoutEntities(output)
+    .replaceAll(/(?:\\[0-7]{3})+/g, fromOctal)
     .replaceAll(/\\+(u[0-9a-f]{4}|[rn"])/g, (_, escape: string) => JSON.parse(`"\\${escape}"`) as string)
     .replaceAll('\n  | ', '\n')
     .replaceAll(`'\\''`, `'`);
