@@ -9,7 +9,8 @@ import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { startStack } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../shared/src/core/clock.ts';
-import { readCommandLine } from '../../shared/src/cli/command-line.ts';
+import type { StreamsLine } from '../../shared/src/cli/firestore-streams.ts';
+import { readCommandLine } from '../../shared/src/fixtures/command-line.ts';
 import { runStreams } from '../../shared/src/cli/run-streams.ts';
 import { CommandLineError } from '../../shared/src/cli/usage.ts';
 import { PermanentError } from '../../shared/src/core/errors.ts';
@@ -144,15 +145,15 @@ test('an unreachable Firestore is one line as well, without what its client prin
 test('a command line is refused by the name of what is wrong', () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', CONSUMER: 'c' };
   const refused: [readonly string[], RegExp][] = [
-    [[], /the command is ""/],
-    [['streams'], /accepted: list, inspect, resume, skip/],
+    [[], /^Missing command/],
+    [['streams'], /Commands: list, inspect, resume, skip/],
     [['streams', 'list', '--state', 'sad'], /--state is "sad"/],
-    [['streams', 'list', 'k'], /accepted: streams list/],
-    [['streams', 'inspect', 'k'], /--source is not given; accepted: .* or --scope consumer/],
-    [['streams', 'inspect', 'k', '--scope', 'topic'], /--scope is "topic"; accepted: source, consumer/],
-    [['order', 'list'], /the command is "order"; accepted: streams, sagas, jobs, claims, outbox/],
-    [['streams', 'inspect'], /accepted: streams inspect KEY/],
-    [['streams', 'inspect', ''], /accepted: streams inspect KEY/],
+    [['streams', 'list', 'k'], /Expected: streams list/],
+    [['streams', 'inspect', 'k'], /Missing --source.* or --scope consumer/],
+    [['streams', 'inspect', 'k', '--scope', 'topic'], /--scope is "topic"\. Expected: source, consumer/],
+    [['order', 'list'], /^Unknown command "order".* Commands: desk, streams, outbox, sagas/],
+    [['streams', 'inspect'], /^Missing KEY/],
+    [['streams', 'inspect', ''], /Expected: streams inspect KEY/],
     [['streams', 'skip', 'k', '0'], /NUMBER is "0"/],
     [['streams', 'list', '--page-size', '501'], /--page-size is "501"/],
     [['streams', 'list', '--colour'], /--colour/],
@@ -179,8 +180,7 @@ test('the environment names the streams, and options come before it', () => {
     DEAD_LETTER_TOPIC: 'dead',
     SOURCE_SUBSCRIPTION: 'sub',
   };
-  const line = readCommandLine(['streams', 'resume', '--json', '--', '-42'], environment);
-  assert.ok(line !== 'help' && line.area === 'streams');
+  const line = readCommandLine<StreamsLine>(['streams', 'resume', '--json', '--', '-42'], environment);
   assert.deepEqual(
     [line.collection, line.payloadCollection, line.deadLetterTopic, line.consumer, line.source],
     ['x-order', 'x-payload', 'projects/p/topics/dead', 'c', 'projects/p/subscriptions/sub'],
@@ -189,15 +189,13 @@ test('the environment names the streams, and options come before it', () => {
     [['--source', 'as it is'], 'as it is'],
     [['--scope', 'consumer'], ''],
   ] as const) {
-    const given = readCommandLine(['streams', 'inspect', 'k', ...args], environment);
-    assert.ok(given !== 'help' && given.area === 'streams');
+    const given = readCommandLine<StreamsLine>(['streams', 'inspect', 'k', ...args], environment);
     assert.equal(given.source, source);
   }
-  const other = readCommandLine(
+  const other = readCommandLine<StreamsLine>(
     ['streams', 'list', '--consumer', 'd', '--collection', 'y', '--database', 'db'],
     environment,
   );
-  assert.ok(other !== 'help' && other.area === 'streams');
   assert.deepEqual([other.collection, other.consumer, other.database], ['y', 'd', 'db']);
 });
 

@@ -11,7 +11,8 @@ import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
 import { compose, type Context } from '../../../shared/src/core/handler.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
-import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
+import type { EraseLine } from '../../../shared/src/cli/firestore-erase.ts';
+import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
 import { CommandLineError } from '../../../shared/src/cli/usage.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
@@ -87,11 +88,10 @@ suite('erase', () => {
 
   test('a record that a handler may be working on is left alone', async () => {
     const claims = firestoreClaims(firestore);
-    const line = readCommandLine(
+    const line = readCommandLine<EraseLine>(
       ['erase', '--dedup-id', 'busy', '--consumer', 'orders-once', '--subscription', SOURCE],
       { GOOGLE_CLOUD_PROJECT: PROJECT },
     );
-    assert.ok(line !== 'help' && line.area === 'erase');
     await claims.claim({
       key: line.command.key,
       owner: 'o',
@@ -110,12 +110,12 @@ suite('erase', () => {
     const read = (...args: string[]) => readCommandLine(['erase', ...args], { GOOGLE_CLOUD_PROJECT: 'p' });
     const whose = ['--consumer', 'c', '--subscription', 'some-sub'];
     for (const [args, says] of [
-      [whose, /accepted: --dedup-id TEXT, or --message-id ID/],
-      [[...whose, '--dedup-id', 'a', '--message-id', '1'], /accepted: --dedup-id TEXT, or --message-id ID/],
-      [[...whose, '--dedup-id', ''], /the identity is empty/],
-      [['--dedup-id', 'a', '--subscription', 'some-sub'], /--consumer is not given/],
-      [['--dedup-id', 'a', '--consumer', 'c'], /--subscription is not given/],
-      [[...whose, '--dedup-id', 'a', '--epoch', '1'], /--epoch is no option of erase/],
+      [whose, /either --dedup-id or --message-id/],
+      [[...whose, '--dedup-id', 'a', '--message-id', '1'], /either --dedup-id or --message-id/],
+      [[...whose, '--dedup-id', ''], /The ID is empty/],
+      [['--dedup-id', 'a', '--subscription', 'some-sub'], /Missing --consumer/],
+      [['--dedup-id', 'a', '--consumer', 'c'], /Missing --subscription/],
+      [[...whose, '--dedup-id', 'a', '--epoch', '1'], /^Unknown option "--epoch"/],
     ] as const) {
       assert.throws(
         () => read(...args),

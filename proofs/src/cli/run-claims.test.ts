@@ -3,9 +3,8 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { runClaims } from '../../../shared/src/cli/claims-command.ts';
-import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
-import { openClaims } from '../../../shared/src/cli/postgres-claims.ts';
+import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
+import { runClaims } from '../../../shared/src/cli/postgres-claims.ts';
 import { request } from '../../../shared/src/contracts/dedup/store.ts';
 import { postgresClaims } from '../../../shared/src/dedup/postgres/index.ts';
 import { silent } from '../../../shared/src/core/log.ts';
@@ -28,16 +27,15 @@ if (binaries === undefined) {
     });
     const { host, port, user, database } = server.config;
     const environment = { DATABASE_URL: `postgresql://${user}@${host}:${port}/${database}` };
-    const run = async (...args: string[]): Promise<object> => {
-      const line = readCommandLine(['claims', ...args, '--schema', 'once'], environment);
-      assert.ok(line !== 'help' && line.area === 'claims');
-      const { close, ...ports } = await openClaims(line);
-      try {
-        return (await runClaims(ports, line.command)).object;
-      } finally {
-        await close();
-      }
-    };
+    const run = async (...args: string[]): Promise<object> =>
+      (
+        await runClaims(
+          readCommandLine<Parameters<typeof runClaims>[0]>(
+            ['claims', ...args, '--schema', 'once'],
+            environment,
+          ),
+        )
+      ).object;
 
     await assert.rejects(run('tidy'), { code: 'STORE_NOT_MIGRATED' });
     const out = await new Promise<string>((resolve) => {

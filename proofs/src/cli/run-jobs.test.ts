@@ -10,9 +10,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
+import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
+import type { Database } from '../../../shared/src/cli/database-options.ts';
 import { openJobs } from '../../../shared/src/cli/postgres-jobs.ts';
-import { runJobs } from '../../../shared/src/cli/run-jobs.ts';
+import { type JobsCommand, runJobs } from '../../../shared/src/cli/run-jobs.ts';
 import type { Printed } from '../../../shared/src/cli/usage.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import type { NewJob } from '../../../shared/src/jobs/job.ts';
@@ -58,8 +59,8 @@ if (binaries === undefined) {
         });
       });
     const run = async (...args: string[]): Promise<Printed> => {
-      const line = readCommandLine(['jobs', ...args], environment);
-      assert.ok(line !== 'help' && line.area === 'jobs' && line.command.kind !== 'work');
+      const line = readCommandLine<Database & { command: JobsCommand }>(['jobs', ...args], environment);
+      assert.ok(line.command.kind !== 'work');
       const { close, ...ports } = await openJobs(line);
       try {
         return await runJobs(ports, line.command);
@@ -243,7 +244,7 @@ if (binaries === undefined) {
       const module = join(folder, 'handlers.mjs');
       await writeFile(
         module,
-        `import { ack } from '${SOURCE}outcome.ts';
+        `import { ack } from '${SOURCE}core/outcome.ts';
          export const options = { poll: '50ms' };
          export const roles = {
            works: {

@@ -13,9 +13,9 @@ import { firestoreOutbox } from '../../../shared/src/outbox/firestore/index.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';
 import { message } from '../outbox/world.ts';
-import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
-import type { OutboxCommand } from '../../../shared/src/cli/outbox-command.ts';
-import { runOutbox } from '../../../shared/src/cli/run-outbox.ts';
+import type { OutboxLine } from '../../../shared/src/cli/firestore-outbox.ts';
+import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
+import { type OutboxCommand, runOutbox } from '../../../shared/src/cli/run-outbox.ts';
 import { CommandLineError } from '../../../shared/src/cli/usage.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
@@ -112,8 +112,10 @@ suite('outbox commands', () => {
 
   test('the ID of a row may begin with a hyphen, also before options', () => {
     for (const row of [`-${'a'.repeat(42)}`, `--${'b'.repeat(41)}`]) {
-      const line = readCommandLine(['outbox', 'reopen', row, '--json'], { GOOGLE_CLOUD_PROJECT: PROJECT });
-      assert.ok(line !== 'help' && line.area === 'outbox' && line.json, row);
+      const line = readCommandLine<OutboxLine>(['outbox', 'reopen', row, '--json'], {
+        GOOGLE_CLOUD_PROJECT: PROJECT,
+      });
+      assert.ok(line.json, row);
       assert.deepEqual(line.command, { kind: 'reopen', row });
     }
   });
@@ -130,14 +132,14 @@ suite('outbox commands', () => {
 
 test('a command line is refused by the name of what is wrong', () => {
   const refused: [readonly string[], RegExp][] = [
-    [['outbox'], /accepted: list, resume, skip, reopen/],
-    [['outbox', 'list', 'k'], /accepted: outbox list/],
+    [['outbox'], /Commands: list, resume, skip, reopen/],
+    [['outbox', 'list', 'k'], /Expected: outbox list/],
     [['outbox', 'list', '--page-size', '0'], /--page-size is "0"/],
-    [['outbox', 'resume'], /accepted: outbox resume KEY/],
+    [['outbox', 'resume'], /^Missing KEY/],
     [['outbox', 'skip', 'k', 'x'], /NUMBER is "x"/],
-    [['outbox', 'reopen', ''], /accepted: outbox reopen ROW/],
-    [['outbox', 'resume', 'k', '--consumer', 'c'], /--consumer is no option of outbox/],
-    [['streams', 'resume', 'k', '--epoch', 'e', '--consumer', 'c'], /--epoch is no option of streams/],
+    [['outbox', 'reopen', ''], /Expected: outbox reopen ROW/],
+    [['outbox', 'resume', 'k', '--consumer', 'c'], /^Unknown option "--consumer"/],
+    [['streams', 'resume', 'k', '--epoch', 'e', '--consumer', 'c'], /^Unknown option "--epoch"/],
     [['outbox', 'list', '--counters', 'a/b'], /--counters/],
     [['outbox', 'list', '--collection', 'a/b'], /--collection/],
   ];
@@ -152,16 +154,14 @@ test('a command line is refused by the name of what is wrong', () => {
 
 test('the environment names the collections, and options come before it', () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', COLLECTION_PREFIX: 'x', COUNTER_SCOPE: 's' };
-  const line = readCommandLine(['outbox', 'list'], environment);
-  assert.ok(line !== 'help' && line.area === 'outbox');
+  const line = readCommandLine<OutboxLine>(['outbox', 'list'], environment);
   const { rows, streams, counters, scope } = line;
   assert.deepEqual(
     [rows, streams, counters, scope],
     ['x-outbox-rows', 'x-outbox-streams', 'x-counters', 's'],
   );
   const options = ['--collection', 'y', '--counters', 'z', '--counter-scope', 't', '--database', 'db'];
-  const other = readCommandLine(['outbox', 'list', ...options], environment);
-  assert.ok(other !== 'help' && other.area === 'outbox');
+  const other = readCommandLine<OutboxLine>(['outbox', 'list', ...options], environment);
   assert.deepEqual(
     [other.rows, other.streams, other.counters, other.scope, other.database],
     ['y-rows', 'y-streams', 'z', 't', 'db'],

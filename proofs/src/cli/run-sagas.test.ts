@@ -9,7 +9,8 @@ import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { startStack, until } from 'pubsub-guarantees-emulator';
-import { readCommandLine } from '../../../shared/src/cli/command-line.ts';
+import type { SagasLine } from '../../../shared/src/cli/firestore-sagas.ts';
+import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
 import { CommandLineError } from '../../../shared/src/cli/usage.ts';
 import { firestoreInbox } from '../../../shared/src/dedup/firestore/index.ts';
 import { inbox } from '../../../shared/src/dedup/inbox/inbox.ts';
@@ -177,23 +178,26 @@ suite('sagas on the local stack', () => {
 test('a wrong command line is one line that names the option and what is accepted', () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', CONSUMER: 'trips' };
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
-    [['sagas'], /accepted: list, inspect, cancel, retry, settle/],
-    [['sagas', 'list', '--state', 'parked'], /--state is "parked"; accepted: running, compensating/],
+    [['sagas'], /Commands: list, inspect, cancel, retry, settle/],
+    [['sagas', 'list', '--state', 'parked'], /--state is "parked"\. Expected: running, compensating/],
     [['sagas', 'list', '--version', '0'], /--version is "0"/],
-    [['sagas', 'list', '--older-than', '1'], /--older-than is "1"; accepted: a whole number with ms/],
-    [['sagas', 'list', '--call', 'c'], /--call is no option of sagas list/],
-    [['sagas', 'list', '--rate', '1'], /--rate is no option of sagas/],
-    [['sagas', 'inspect', 'trip'], /accepted: sagas inspect SAGA ID/],
-    [['sagas', 'cancel', 'trip', 't1'], /--topic is not given/],
+    [['sagas', 'list', '--older-than', '1'], /--older-than is "1"\. Expected: a whole number and a unit/],
+    [['sagas', 'list', '--call', 'c'], /^Unknown option "--call"/],
+    [['sagas', 'list', '--rate', '1'], /^Unknown option "--rate"/],
+    [['sagas', 'inspect', 'trip'], /^Missing ID/],
+    [['sagas', 'cancel', 'trip', 't1'], /Missing --topic/],
     [['sagas', 'cancel', 'trip', 't1', '--topic', 'a/b'], /--topic is "a\/b"/],
     [['sagas', 'retry', 'trip', 't1', '--topic', 'saga', '--wait', 'long'], /--wait is "long"/],
-    [['sagas', 'settle', 'trip', 't1', 's', 'lost', '--topic', 'saga'], /OUTCOME is "lost"; accepted: done/],
-    [['sagas', 'settle', 'trip', 't1', 's', 'done', '--topic', 'saga'], /--reason is not given/],
+    [['sagas', 'settle', 'trip', 't1', 's', 'lost', '--topic', 'saga'], /OUTCOME is "lost"\. Expected: done/],
+    [['sagas', 'settle', 'trip', 't1', 's', 'done', '--topic', 'saga'], /Missing --reason/],
     [
       ['sagas', 'settle', 'trip', 't1', 's', 'done', '--reason', 'r', '--reply', '{'],
-      /--reply is "\{"; accepted: JSON/,
+      /--reply is "\{"\. Expected: JSON/,
     ],
-    [['sagas', 'settle', 'trip', 't1', 's', 'undone', '--reason', 'r', '--reply', '1'], /only with done/],
+    [
+      ['sagas', 'settle', 'trip', 't1', 's', 'undone', '--reason', 'r', '--reply', '1', '--topic', 'saga'],
+      /only with done/,
+    ],
   ];
   for (const [args, message] of wrong)
     assert.throws(
@@ -211,8 +215,7 @@ test('the environment names the orchestrator, its topic and its collection', () 
     SAGA_TOPIC: 'saga',
     COLLECTION_PREFIX: 'shop',
   };
-  const line = readCommandLine(['sagas', 'retry', 'trip', '--', '-1'], environment);
-  assert.ok(line !== 'help' && line.area === 'sagas');
+  const line = readCommandLine<SagasLine>(['sagas', 'retry', 'trip', '--', '-1'], environment);
   assert.deepEqual(line.command, { kind: 'retry', saga: 'trip', id: '-1' });
   assert.deepEqual(
     [line.topic, line.collection, line.consumer, line.wait],

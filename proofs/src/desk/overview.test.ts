@@ -11,7 +11,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { Redis } from 'ioredis';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
-import { readDeskLine } from '../../../shared/src/cli/desk-command.ts';
+import { readDeskLine } from '../../../shared/src/fixtures/command-line.ts';
 import { runDesk } from '../../../shared/src/cli/run-desk.ts';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';

@@ -5,7 +5,7 @@ import { after, before, test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { startToolkit, type Toolkit, until } from 'pubsub-guarantees-emulator';
-import { readDeskLine } from '../../../shared/src/cli/desk-command.ts';
+import { readDeskLine } from '../../../shared/src/fixtures/command-line.ts';
 import { runDesk } from '../../../shared/src/cli/run-desk.ts';
 import { systemClock } from '../../../shared/src/core/clock.ts';
 import { claimKey } from '../../../shared/src/dedup/identity.ts';

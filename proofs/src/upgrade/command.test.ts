@@ -7,7 +7,8 @@ import { text } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
-import { readUpgradeLine } from '../../../shared/src/cli/upgrade-command.ts';
+import type { UpgradeLine } from '../../../shared/src/cli/firestore-upgrade.ts';
+import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
 import { clientOf } from '../servers/firestore-servers.ts';
 import {
   comparableDocuments,
@@ -23,6 +24,9 @@ import {
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const ENVIRONMENT = { GOOGLE_CLOUD_PROJECT: PROJECT, COLLECTION_PREFIX: 'shop' };
+
+const readUpgradeLine = (args: readonly string[]) =>
+  readCommandLine<UpgradeLine>(['upgrade', ...args], ENVIRONMENT);
 
 async function open(t: TestContext, documents: readonly OldDocument[]) {
   const server = await startFirestore({ clock: systemClock() });
@@ -108,7 +112,7 @@ test('flags become options', () => {
     '--schedules s --outbox-rows r --outbox-streams t --inbox-rows i --order o',
     '--schedule-shards 256 --outbox-shards 2 --order-shards 100',
   ];
-  assert.deepEqual(readUpgradeLine(args.join(' ').split(' '), ENVIRONMENT), {
+  assert.deepEqual(readUpgradeLine(args.join(' ').split(' ')), {
     project: PROJECT,
     database: 'db',
     json: false,
@@ -125,8 +129,8 @@ test('flags become options', () => {
       dryRun: true,
     },
   });
-  const literal = readUpgradeLine(['a=orders', '--literal-sources'], ENVIRONMENT);
-  assert.equal(literal !== 'help' && literal.options.sources.get('a'), 'orders');
+  const literal = readUpgradeLine(['a=orders', '--literal-sources']);
+  assert.equal(literal.options.sources.get('a'), 'orders');
 });
 
 test('a wrong command line is rejected with its cause', () => {
@@ -137,9 +141,9 @@ test('a wrong command line is rejected with its cause', () => {
     [['--order-shards', '101'], /from 1 to 100/],
     [['--outbox-shards', '0'], /from 1 to 256/],
     [['--order', ''], /--order needs a value/],
-    [['--dryrun'], /Unknown option/],
+    [['--dryrun'], /^Unknown option "--dryrun"\. Did you mean "--dry-run"\?/],
   ];
   for (const [args, message] of cases) {
-    assert.throws(() => readUpgradeLine(args, ENVIRONMENT), { name: 'CommandLineError', message });
+    assert.throws(() => readUpgradeLine(args), { name: 'CommandLineError', message });
   }
 });

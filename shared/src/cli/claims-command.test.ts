@@ -1,23 +1,17 @@
 /** Command lines of `claims`: what they mean, and what is wrong with one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ClaimsLine, runClaims } from './claims-command.ts';
-import { HELP, readCommandLine } from './command-line.ts';
+import { readCommandLine } from '../fixtures/command-line.ts';
+import type { ClaimsCommand } from './postgres-claims.ts';
 import { CommandLineError } from './usage.ts';
 
 const URL_OF = 'postgresql://app:secret@db:5432/shop';
 
-function read(
-  args: readonly string[],
-  from: Readonly<Record<string, string>> = { DATABASE_URL: URL_OF },
-): ClaimsLine {
-  const line = readCommandLine(['claims', ...args], from);
-  assert.ok(line !== 'help' && line.area === 'claims');
-  return line;
-}
+const read = (args: readonly string[], from: Readonly<Record<string, string>> = { DATABASE_URL: URL_OF }) =>
+  readCommandLine<{ url?: string; command: ClaimsCommand }>(['claims', ...args], from);
 
 test('each command of claims is read with its options', () => {
-  const own = { area: 'claims', url: URL_OF, schema: 'claims', json: false };
+  const own = { url: URL_OF, schema: 'claims', json: false };
   assert.deepEqual(read(['tidy']), { ...own, command: { kind: 'tidy' } });
   assert.deepEqual(read(['migrate', '--json', '--schema', 'once']), {
     ...own,
@@ -30,21 +24,17 @@ test('each command of claims is read with its options', () => {
     grants: ['worker@shop.iam', 'desk'],
   });
   assert.equal(read(['tidy'], { PGHOST: 'db' }).url, undefined, 'the variables of libpq are enough');
-  assert.match(HELP, /claims migrate/);
 });
 
 test('what is wrong with a command of claims is said in one line, without the password', () => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
-    [[], /^claims "" is no command; accepted: migrate, tidy$/],
-    [['work'], /^claims "work" is no command/],
-    [['tidy', 'all'], /^the operands do not fit; accepted: claims tidy$/],
-    [['tidy', '--grant', 'desk'], /^--grant is no option of claims tidy/],
-    [
-      ['migrate', '--grant', 'desk"; drop'],
-      /^--grant is .+; accepted: an account of the database, a name of letters/,
-    ],
-    [['migrate', '--role', 'x'], /^--role is no option of claims/],
-    [['tidy', '--url', 'mysql://app:secret@db/shop'], /^--url is no URL of Postgres/],
+    [[], /^Missing command\. Commands: migrate, tidy\.$/],
+    [['work'], /^Unknown command "claims work"/],
+    [['tidy', 'all'], /^Too many arguments\. Expected: claims tidy\. See/],
+    [['tidy', '--grant', 'desk'], /^Unknown option "--grant"/],
+    [['migrate', '--grant', 'desk"; drop'], /^--grant is .+\. Expected: a name of letters/],
+    [['migrate', '--role', 'x'], /^Unknown option "--role"/],
+    [['tidy', '--url', 'mysql://app:secret@db/shop'], /^--url is not a Postgres URL/],
   ];
   for (const [args, message] of cases) {
     assert.throws(
@@ -58,16 +48,8 @@ test('what is wrong with a command of claims is said in one line, without the pa
   }
 });
 
-test('what the commands have done is printed once the store has answered', async () => {
-  const granted: (readonly string[])[] = [];
-  const ports = {
-    migrate: async (grants: readonly string[]) => void granted.push(grants),
-    tidy: async () => 17,
-  };
-  assert.deepEqual(await runClaims(ports, { kind: 'tidy' }), {
-    object: { deleted: 17 },
-    lines: ['deleted rows: 17'],
+test('a misspelled option before the command does not reveal its value', () => {
+  assert.throws(() => read(['--ur', URL_OF, 'tidy']), {
+    message: 'Unknown option "--ur". Did you mean "--url"?',
   });
-  assert.deepEqual((await runClaims(ports, { kind: 'migrate', grants: ['a'] })).object, { migrated: true });
-  assert.deepEqual(granted, [['a']]);
 });

@@ -1,76 +1,39 @@
-/**
- * The commands of `claims`: the table of `once` in Postgres. What they do and print stands here too, over ports.
- */
-import type { Environment } from '../environment/index.ts';
-import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
-import { type Database, databaseOf } from './database-options.ts';
-import { CommandLineError, checkOperands, noCommand, type Printed } from './usage.ts';
+/** The `claims` commands, which maintain the deduplication table in Postgres. */
+import { type Command, commandGroup } from './command.ts';
+import { checkPostgresUrl, parseIdentifier, readDatabase, schemaName } from './database-options.ts';
+import * as p from './parameters.ts';
+import type { ClaimsCommand } from './postgres-claims.ts';
 
-export const CLAIMS_HELP = `Claims in Postgres:
+const command = commandGroup({
+  isLenient: true,
+  parameters: {
+    url: {
+      ...p.custom('postgresql://user@host:5432/database', checkPostgresUrl, 'URL'),
+      variable: 'DATABASE_URL',
+    },
+    schema: schemaName('the Postgres schema', 'claims'),
+    json: p.JSON_OUTPUT,
+  },
+  read: (input, operation: ClaimsCommand, environment) => ({
+    ...readDatabase(input, environment),
+    command: operation,
+  }),
+  run: async (line) => (await import('./postgres-claims.ts')).runClaims(line),
+});
 
-  claims migrate                  makes the table of once, or brings it to this version
-  claims tidy                     deletes all expired rows; claims also do this by themselves
-
-  --url URL, --schema NAME        as for jobs (default claims)
-  --grant ACCOUNT                 of migrate, for each account that owns nothing and is to claim`;
-
-export type ClaimsCommand =
-  | Readonly<{ kind: 'tidy' }>
-  | Readonly<{ kind: 'migrate'; grants: readonly string[] }>;
-
-export type ClaimsLine = Database & Readonly<{ area: 'claims'; command: ClaimsCommand; json: boolean }>;
-
-export type ClaimsPorts = Readonly<{
-  migrate(grants: readonly string[]): Promise<void>;
-  tidy(): Promise<number>;
-}>;
-
-type Values = Readonly<{ url?: string; schema?: string; grant?: readonly string[]; json?: boolean }>;
-
-export const CLAIMS_OPTIONS: readonly string[] = ['url', 'schema', 'grant', 'json', 'help'];
-
-/** Throws CommandLineError. */
-export function claimsLine(
-  [name = '', ...operands]: readonly string[],
-  values: Values,
-  environment: Environment,
-): ClaimsLine {
-  const command = claimsCommand(name, operands, values);
-  return {
-    area: 'claims',
-    command,
-    json: values.json === true,
-    ...databaseOf(values, environment, 'claims'),
-  };
-}
-
-function claimsCommand(name: string, operands: readonly string[], { grant }: Values): ClaimsCommand {
-  switch (name) {
-    case 'migrate':
-      checkOperands(operands, 0, 'claims migrate');
-      return { kind: name, grants: (grant ?? []).map(accountOf) };
-    case 'tidy':
-      checkOperands(operands, 0, 'claims tidy');
-      if (grant !== undefined) throw new CommandLineError('--grant is no option of claims tidy; see --help');
-      return { kind: name };
-    default:
-      throw noCommand('claims', name, 'migrate, tidy');
-  }
-}
-
-function accountOf(text: string): string {
-  if (isIdentifier(text)) return text;
-  throw new CommandLineError(
-    `--grant is ${JSON.stringify(text)}; accepted: an account of the database, ${IDENTIFIER_RULE}`,
-  );
-}
-
-/** Nothing is printed before the store has answered. */
-export async function runClaims({ migrate, tidy }: ClaimsPorts, command: ClaimsCommand): Promise<Printed> {
-  if (command.kind === 'migrate') {
-    await migrate(command.grants);
-    return { object: { migrated: true }, lines: ['the table is that of this version'] };
-  }
-  const deleted = await tidy();
-  return { object: { deleted }, lines: [`deleted rows: ${deleted}`] };
-}
+export const CLAIMS_COMMANDS: readonly Command[] = [
+  command({
+    name: 'claims migrate',
+    summary: 'Create the table, or migrate it to this version.',
+    example: '--url postgresql://admin@localhost/shop --grant worker',
+    parameters: { grant: p.repeated(p.custom('let this account use the table', parseIdentifier, 'ACCOUNT')) },
+    read: ({ grant }) => ({ kind: 'migrate', grants: grant }),
+  }),
+  command({
+    name: 'claims tidy',
+    summary: 'Delete all expired rows. Consumers also do this as they run.',
+    example: '--url postgresql://admin@localhost/shop',
+    parameters: {},
+    read: () => ({ kind: 'tidy' }),
+  }),
+];

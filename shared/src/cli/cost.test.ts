@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type CostQuestion, costs } from './cost.ts';
-import { answerCost, costQuestion } from './cost-command.ts';
-import { readCommandLine } from './command-line.ts';
+import { answerCost } from './cost-command.ts';
+import { readCommandLine } from '../fixtures/command-line.ts';
 import { CommandLineError } from './usage.ts';
 
 /** A million messages in a month. */
@@ -61,8 +61,8 @@ test('a line is read, and refused by the name of what is wrong', () => {
     ['cost', '--rate', '500', '--size', '2.5mb', '--later', 'ledger', '--order'],
     {},
   );
-  assert.ok(line !== 'help' && line.area === 'cost');
-  assert.deepEqual(line.question, {
+  assert.deepEqual(line, {
+    json: false,
     rate: 500,
     bytes: 2_500_000,
     once: 'firestore',
@@ -72,13 +72,13 @@ test('a line is read, and refused by the name of what is wrong', () => {
     region: 'us-west1',
   });
   for (const [values, says] of [
-    [{}, /--rate is not given/],
-    [{ rate: '0' }, /--rate is "0"; accepted: a number from/],
-    [{ rate: '1', size: '20mb' }, /--size is "20mb"/],
-    [{ rate: '1', once: 'always' }, /accepted: off, firestore, redis/],
+    [[], /Missing --rate/],
+    [['--rate=0'], /--rate is "0"\. Expected: a number from/],
+    [['--rate=1', '--size=20mb'], /--size is "20mb"/],
+    [['--rate=1', '--once=always'], /Expected: off, firestore, redis/],
   ] as const) {
     assert.throws(
-      () => costQuestion([], values),
+      () => readCommandLine(['cost', ...values], {}),
       (error: Error) => error instanceof CommandLineError && says.test(error.message),
     );
   }

@@ -1,40 +1,33 @@
-/**
- * Where the tables of a command are: options, or the environment. Pure.
- */
+/** The options that locate a Postgres or MongoDB database. Errors never show a URL, which may contain a password. */
+import { withDefault } from '../desk/core/parameters.ts';
 import { type Environment, optional } from '../environment/index.ts';
 import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { parsePostgresUrl, POSTGRES_URL_FORMS } from '../postgres/url.ts';
-import { CommandLineError } from './usage.ts';
+import type { CommandParameter } from './command.ts';
+import { custom, reject } from './parameters.ts';
 
-export type Database = Readonly<{
-  /** Holds a password: never shown. Undefined: the variables of libpq say where Postgres is. */
-  url?: string;
-  schema: string;
-}>;
-
-const A_URL = 'postgresql://user@host:5432/database';
+/** Without `url`, libpq's environment variables locate Postgres. */
+export type Database = Readonly<{ url?: string; schema: string }>;
 
 export const isMongodb = (url: string | undefined): url is string =>
   /^mongodb(?:\+srv)?:\/\//.test(url ?? '');
 
-/** `standard`: the schema where none is given. Throws CommandLineError. */
-export function databaseOf(
-  values: Readonly<{ url?: string; schema?: string }>,
-  environment: Environment,
-  standard: string,
-  checkUrl = urlOf,
-): Database {
-  const { schema = standard } = values;
-  if (!isIdentifier(schema))
-    throw new CommandLineError(`--schema is ${JSON.stringify(schema)}; accepted: ${IDENTIFIER_RULE}`);
-  const url = values.url ?? optional(environment, 'DATABASE_URL');
-  if (url === undefined && optional(environment, 'PGHOST') === undefined)
-    throw new CommandLineError(`--url is not given; accepted: ${A_URL}, or DATABASE_URL`);
-  return { schema, ...(url !== undefined && { url: checkUrl('--url', url) }) };
+export const parseIdentifier = (text: string, label: string): string =>
+  isIdentifier(text) ? text : reject(label, text, IDENTIFIER_RULE);
+
+export const schemaName = (help: string, standard: string): CommandParameter<string> =>
+  withDefault(custom(help, parseIdentifier, 'NAME'), standard);
+
+export function checkPostgresUrl(text: string, label: string): string {
+  if (parsePostgresUrl(text) !== undefined) return text;
+  throw new Error(`${label} is not a Postgres URL. Expected: ${POSTGRES_URL_FORMS}.`);
 }
 
-/** What is refused is not shown: it has a password. */
-export function urlOf(option: string, text: string): string {
-  if (parsePostgresUrl(text) !== undefined) return text;
-  throw new CommandLineError(`${option} is no URL of Postgres; accepted: ${POSTGRES_URL_FORMS}`);
+export function readDatabase(
+  { url, schema }: Readonly<{ url: string | undefined; schema: string }>,
+  environment: Environment,
+): Database {
+  if (url !== undefined) return { url, schema };
+  if (optional(environment, 'PGHOST') !== undefined) return { schema };
+  throw new Error('Missing --url. Pass postgresql://user@host:5432/database, or set DATABASE_URL or PGHOST.');
 }

@@ -1,12 +1,11 @@
-/** The command line of `pubsub-guarantees desk`, derived from the declarations of the actions. Pure. */
-import { parseArgs, type ParseArgsOptionsConfig } from 'node:util';
+/** Derives the `desk` commands from the declarations of Desk's actions. */
 import type { Action } from '../desk/core/action.ts';
-import { type Parameter, parseInput } from '../desk/core/parameters.ts';
-import { ACTIONS } from '../desk/perform.ts';
+import { flag, type Parameter } from '../desk/core/parameters.ts';
 import type { Call } from '../desk/core/view.ts';
-import { textOf } from '../core/errors.ts';
+import { ACTIONS } from '../desk/perform.ts';
 import { fitsShellWord, shellWord } from '../input/shell-word.ts';
-import { columns, CommandLineError, noCommand } from './usage.ts';
+import { type Command, type CommandParameters, optionOf } from './command.ts';
+import { JSON_OUTPUT, string } from './parameters.ts';
 
 export type DeskLine = Readonly<{
   action: Action;
@@ -17,103 +16,100 @@ export type DeskLine = Readonly<{
   applyFor: string | undefined;
 }>;
 
+type ReadFile = (path: string) => Buffer;
+
 const COMMON = {
-  config: { type: 'string' },
-  json: { type: 'boolean' },
-  help: { type: 'boolean', short: 'h' },
-} as const;
+  config: {
+    ...string(
+      "the deployment description (default: the local stack's at LOCAL_STACK_CONTROL, or guarantees.json)",
+    ),
+    placeholder: 'FILE',
+  },
+  json: JSON_OUTPUT,
+};
 
-const COMMON_HELP = [
-  [
-    '  --config FILE',
-    'the description (default: that of the local stack at LOCAL_STACK_CONTROL, or guarantees.json)',
-  ],
-  ['  --json', 'one JSON object, as the HTTP API answers'],
-];
+const APPLY = {
+  yes: flag('apply the plan immediately, and follow it until it ends'),
+  reason: string('why you make this change (required with --yes)'),
+};
 
-const APPLY = { yes: { type: 'boolean' }, reason: { type: 'string' } } as const;
-const APPLY_HELP = [['  --yes --reason TEXT', 'apply the plan at once, and follow it to its end']];
+export const deskCommands = (
+  readFile: ReadFile,
+  run: (line: DeskLine) => Promise<number>,
+): readonly Command[] =>
+  ACTIONS.map((action): Command<CommandParameters, DeskLine> => {
+    const own = Object.entries(action.parameters);
+    return {
+      name: `desk ${action.name}`,
+      summary: action.summary,
+      example: exampleOf(action),
+      parameters: {
+        ...Object.fromEntries(own.map(([name, parameter]) => [name, validateOnly(parameter, readFile)])),
+        ...(action.isDraft && APPLY),
+        ...COMMON,
+      },
+      operands: action.operand === undefined ? [] : [action.operand],
+      read(values) {
+        const {
+          yes,
+          reason = '',
+          config,
+          json,
+        } = values as Partial<{ yes: boolean; reason: string; config: string; json: boolean }>;
+        if (yes && reason === '')
+          throw new Error('Missing --reason. With --yes, say why you make this change.');
+        const input = Object.fromEntries(own.map(([name]) => [name, values[name]]));
+        return { action, input, config, json: json === true, applyFor: yes ? reason : undefined };
+      },
+      run,
+    };
+  }).toSorted((a, b) => a.name.localeCompare(b.name, 'en'));
 
-const optionOf = (name: string): string => name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+/** `perform` parses the input itself, so the command passes each value on as the HTTP API would receive it. */
+const validateOnly = (parameter: Parameter, readFile: ReadFile): Parameter => ({
+  ...parameter,
+  parse(label, given) {
+    // An unset shell variable must not widen a selection, as an empty form field does.
+    if (given === '') throw new Error(`${label} is empty.`);
+    const isFile = parameter.kind === 'bytes' && typeof given === 'string';
+    const value = isFile ? readFile(given).toString('base64') : given;
+    parameter.parse(label, value === '' ? undefined : value);
+    return value;
+  },
+});
 
-/** Answers a text where the line asks for help. Throws CommandLineError. */
-export function readDeskLine(args: readonly string[], readFile: (path: string) => Buffer): DeskLine | string {
-  const named = (words: number) => ACTIONS.find(({ name }) => name === args.slice(0, words).join(' '));
-  const action = named(2) ?? named(1);
-  if (action === undefined) {
-    const area = ACTIONS.filter(({ name }) => name.startsWith(`${args[0]} `));
-    const offered = area.length > 0 ? area : ACTIONS;
-    if (args.length === 0 || args.includes('--help') || args.includes('-h')) return listOf(offered);
-    throw noCommand('desk', args.slice(0, 2).join(' '), offered.map(({ name }) => name).join(', '));
-  }
-  try {
-    return read(action, args.slice(action.name.split(' ').length), readFile);
-  } catch (error) {
-    throw new CommandLineError(`${textOf(error).split('\n')[0]} (see desk ${action.name} --help)`);
-  }
-}
+/** Values for the examples, by parameter name, or by action and parameter name. */
+const SAMPLES: Readonly<Record<string, string>> = {
+  consumer: 'billing',
+  key: 'order-42',
+  keys: 'order-42',
+  number: '7',
+  reason: 'bug fixed',
+  from: '2030-01-31T08:00:00Z',
+  to: '2030-01-31T09:00:00Z',
+  by: '1h',
+  set: 'region=eu',
+  data: 'message.json',
+  step: 'hotel',
+  outcome: 'done',
+  'counters advance to': '100',
+  'lookup dedupId': 'order-42',
+  'jobs discard role': 'export',
+  'jobs relaunch role': 'export',
+  'sagas cancel saga': 'trip',
+  'sagas retry saga': 'trip',
+  'sagas settle saga': 'trip',
+};
 
-function read(
-  action: Action,
-  args: readonly string[],
-  readFile: (path: string) => Buffer,
-): DeskLine | string {
-  const { parameters, operand } = action;
-  const options: ParseArgsOptionsConfig = { ...COMMON, ...(action.isDraft && APPLY) };
-  for (const [name, { kind }] of Object.entries(parameters)) {
-    if (name === operand) continue;
-    options[optionOf(name)] = { type: kind === 'flag' ? 'boolean' : 'string', multiple: kind === 'list' };
-  }
-  const { values, positionals } = parseArgs({ args, options, allowPositionals: operand !== undefined });
-  if (values['help'] === true) return helpOf(action);
-  const valueOf = (name: string, { kind }: Parameter): unknown => {
-    if (name === operand) return positionals.length > 1 ? positionals : positionals[0];
-    const value = values[optionOf(name)];
-    return kind === 'bytes' && typeof value === 'string' ? readFile(value).toString('base64') : value;
-  };
-  const input = Object.fromEntries(
-    Object.entries(parameters).map(([name, one]) => [name, valueOf(name, one)]),
+function exampleOf({ name: action, parameters, operand }: Action): string {
+  const samples = Object.entries(parameters).flatMap(([name, { isRequired, placeholder }]) => {
+    const isNeeded = isRequired || placeholder !== undefined || name === operand || name === 'consumer';
+    const sample = SAMPLES[`${action} ${name}`] ?? (isNeeded ? SAMPLES[name] : undefined);
+    return sample === undefined ? [] : [[name, sample] as const];
+  });
+  return commandOf({ action, input: Object.fromEntries(samples) }).slice(
+    `npx pubsub-guarantees desk ${action} `.length,
   );
-  // An unset variable of the shell must not widen a selection, as an empty field of a form does.
-  const empty = Object.keys(input).find((name) => input[name] === '' && parameters[name]?.kind !== 'bytes');
-  if (empty !== undefined) throw new CommandLineError(`${optionOf(empty)} is empty; accepted: a value`);
-  parseInput(parameters, input);
-  const applyFor = values['yes'] === true ? String(values['reason'] ?? '') : undefined;
-  if (applyFor === '')
-    throw new CommandLineError('--reason is not given; accepted: with --yes, why you make this change');
-  return {
-    action,
-    input,
-    applyFor,
-    config: values['config'] as string | undefined,
-    json: values['json'] === true,
-  };
-}
-
-const listOf = (actions: readonly Action[]): string =>
-  [
-    'Usage: pubsub-guarantees desk <command> [options]',
-    '',
-    ...columns(actions.map(({ name, summary }) => [`  ${name}`, summary])).toSorted(),
-    '',
-    'Each command has --help. Exit code 0: done; 1: refused or failed; 2: the command line is wrong; 3: a plan is drafted and not applied.',
-  ].join('\n');
-
-const PLACEHOLDERS = { text: ' VALUE', list: ' VALUE…', bytes: ' FILE', flag: '' } as const;
-
-function helpOf({ name: command, summary, parameters, operand, isDraft }: Action): string {
-  const rows = Object.entries(parameters).map(([name, { kind, help, choices, isRequired }]) => [
-    name === operand ? `  ${name.toUpperCase()}` : `  --${optionOf(name)}${PLACEHOLDERS[kind]}`,
-    `${help}${choices === undefined ? '' : `: ${choices.join(', ')}`}${isRequired ? ' (required)' : ''}`,
-  ]);
-  const usage = `Usage: pubsub-guarantees desk ${command}${operand === undefined ? '' : ` ${operand.toUpperCase()}`}`;
-  return [
-    `${usage} [options]`,
-    '',
-    summary,
-    '',
-    ...columns([...rows, ...(isDraft ? APPLY_HELP : []), ...COMMON_HELP]),
-  ].join('\n');
 }
 
 /** The command line of a call, safe to paste into bash or zsh. It has a placeholder for each needed value that is missing. */

@@ -1,45 +1,38 @@
-/**
- * The command `erase`: whose record is meant. Pure.
- */
+/** The `erase` command. */
 import { hashOf } from '../core/hash.ts';
-import { CommandLineError, checkOperands } from './usage.ts';
+import { flag, required } from '../desk/core/parameters.ts';
+import { fullName } from '../environment/index.ts';
+import { type Command, command } from './command.ts';
+import * as p from './parameters.ts';
 
-export const ERASE_HELP = `What de-duplication keeps of one message, a hash of its identity:
-
-  erase                           deletes the record; what comes again under the identity is processed again
-
-  --dedup-id TEXT                 the publisher's dedupId, or instead:
-  --message-id ID                 Pub/Sub's ID of a message without one
-  --consumer NAME                 the function's CONSUMER (default: CONSUMER)
-  --subscription ID               the function's subscription, an ID or a full name (default: SOURCE_SUBSCRIPTION)
-  --dry-run                       says what is there, and deletes nothing
-  --collection NAME               default: COLLECTION_PREFIX-claims, or pubsub-guarantees-claims`;
-
-export type EraseCommand = Readonly<{
-  /** The record's name: the hash that the middleware has for the identity. */
-  key: string;
-  isDry: boolean;
-}>;
-
-type Values = Readonly<{
-  'dedup-id'?: string | undefined;
-  'message-id'?: string | undefined;
-  'dry-run'?: boolean | undefined;
-}>;
-
-/** `subscription`: a full name. Throws CommandLineError. */
-export function eraseCommand(
-  operands: readonly string[],
-  values: Values,
-  { consumer, subscription }: Readonly<{ consumer: string; subscription: string }>,
-): EraseCommand {
-  checkOperands(operands, 0, 'erase --dedup-id TEXT, or erase --message-id ID');
-  const { 'dedup-id': dedupId, 'message-id': messageId } = values;
-  if ((dedupId === undefined) === (messageId === undefined)) {
-    throw new CommandLineError('the identity is not given; accepted: --dedup-id TEXT, or --message-id ID');
-  }
-  const [kind, value = ''] =
-    dedupId === undefined ? (['messageId', messageId] as const) : (['dedupId', dedupId] as const);
-  if (value === '') throw new CommandLineError('the identity is empty; accepted: one character or more');
-  return { key: hashOf(consumer, subscription, kind, value), isDry: values['dry-run'] === true };
-}
+export const ERASE_COMMAND: Command = command({
+  name: 'erase',
+  summary: 'Delete the deduplication record of one message.',
+  details: 'If a message with the same identity arrives afterwards, it is processed again.',
+  example: '--dedup-id order-42 --consumer billing --subscription billing --dry-run',
+  isLenient: true,
+  parameters: {
+    dedupId: p.string("the publisher's dedupId"),
+    messageId: p.string('the Pub/Sub message ID, if the message has no dedupId'),
+    consumer: required(p.string("the function's consumer name", 'CONSUMER')),
+    subscription: required(p.string("the function's subscription ID or full name", 'SOURCE_SUBSCRIPTION')),
+    dryRun: flag('show the record without deleting it'),
+    collection: p.collection('claims'),
+    ...p.FIRESTORE,
+  },
+  read({ dedupId, messageId, consumer, dryRun, ...input }, environment) {
+    const { prefix, ...firestore } = p.readFirestore(input, environment);
+    const subscription = fullName(firestore.project, 'subscriptions', '--subscription', input.subscription);
+    if ((dedupId === undefined) === (messageId === undefined))
+      throw new Error('Pass either --dedup-id or --message-id.');
+    const identity = dedupId ?? messageId;
+    if (!identity) throw new Error('The ID is empty.');
+    const key = hashOf(consumer, subscription, dedupId === undefined ? 'messageId' : 'dedupId', identity);
+    return {
+      ...firestore,
+      command: { key, isDry: dryRun },
+      collection: p.checkCollection('--collection', input.collection ?? `${prefix}-claims`),
+    };
+  },
+  run: async (line) => (await import('./firestore-erase.ts')).runErase(line),
+});

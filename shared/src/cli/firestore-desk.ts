@@ -15,21 +15,19 @@ import {
   readBytes,
   readText,
 } from '../input/index.ts';
-import { readDeskLine } from './desk-command.ts';
+import type { Command } from './command.ts';
+import { type DeskLine, deskCommands } from './desk-command.ts';
 import { runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
 
+export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFirestore);
+
 /**
- * Answers the exit code, and the caller ends the process. The clients stay open: an action may answer while Firestore's
+ * Returns the exit code, and the caller ends the process. The clients stay open: an action may answer while Firestore's
  * client still repeats a call, and if it is closed then, it throws where nothing can catch it.
  */
-export async function deskCommand(args: readonly string[], environment: Environment): Promise<number> {
-  const { stdout } = process;
-  const line = readDeskLine(args, readBytes);
-  if (typeof line === 'string') {
-    stdout.write(`${line}\n`);
-    return 0;
-  }
+async function runInFirestore(line: DeskLine): Promise<number> {
+  const { stdout, env: environment } = process;
   const description = await readDescription(line.config, environment);
   const { openDesk } = await import('../desk/firestore.ts');
   const desk = openDesk(description, { environment, clock: await clockOf(description.localStack) });

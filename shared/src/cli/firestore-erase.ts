@@ -6,8 +6,15 @@ import { Firestore, Timestamp } from '@google-cloud/firestore';
 import { PermanentError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { dataOf } from '../firestore/values.ts';
-import type { EraseLine } from './command-line.ts';
 import type { Printed } from './usage.ts';
+
+/** `key` is the hash of the message's identity, which names the record. */
+export type EraseLine = Readonly<{
+  project: string;
+  database: string;
+  collection: string;
+  command: Readonly<{ key: string; isDry: boolean }>;
+}>;
 
 /** Rejects with PermanentError `IN_PROGRESS` for a record that a handler may be at work under. */
 export async function runErase({ project, database, collection, command }: EraseLine): Promise<Printed> {

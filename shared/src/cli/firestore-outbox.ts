@@ -1,20 +1,18 @@
-/**
- * The outbox that a command line names, over Google's client. Nothing here publishes. `close` ends what was opened.
- */
+/** Runs an `outbox` command with Google's client. Nothing here publishes. */
 import { Firestore } from '@google-cloud/firestore';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
-import type { RelayStore } from '../outbox/outbox-store.ts';
-import type { OutboxLine } from './command-line.ts';
+import { closeAfter } from './closing.ts';
+import { type OutboxCommand, runOutbox } from './run-outbox.ts';
+import type { Printed } from './usage.ts';
 
-export function openOutbox(line: OutboxLine): Readonly<{ store: RelayStore; close(): Promise<void> }> {
-  if (line.isTroubled) process.stderr.write('warning: `outbox troubled` is deprecated; use `outbox list`\n');
-  const { project, database, rows, streams, counters, scope } = line;
+export type OutboxLine = Readonly<
+  Record<'project' | 'database' | 'rows' | 'streams' | 'counters', string> & {
+    command: OutboxCommand;
+    scope?: string;
+  }
+>;
+
+export function runInFirestore({ project, database, command, ...options }: OutboxLine): Promise<Printed> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
-  const store = firestoreOutbox(firestore, {
-    rows,
-    streams,
-    counters,
-    ...(scope !== undefined && { scope }),
-  });
-  return { store, close: () => firestore.terminate() };
+  return closeAfter(runOutbox(firestoreOutbox(firestore, options), command), () => firestore.terminate());
 }

@@ -1,39 +1,32 @@
-/**
- * The sagas that a command line names, over Google's clients. `close` ends what was opened.
- */
+/** Runs a `sagas` command with Google's clients. */
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
+import type { Duration } from '../core/duration.ts';
 import { pubsubPublisher } from '../publish/pubsub.ts';
 import { firestoreSagas } from '../sagas/firestore/index.ts';
-import { type Sagas, sagas } from '../sagas/sagas.ts';
-import type { SagasLine } from './command-line.ts';
+import { sagas } from '../sagas/sagas.ts';
+import { closeAfter } from './closing.ts';
+import { runSagas, type SagasCommand } from './run-sagas.ts';
+import type { Printed } from './usage.ts';
 
-export type OpenedSagas = Readonly<{ sagas: Sagas; close(): Promise<void> }>;
+export type SagasLine = Readonly<Record<'project' | 'database' | 'collection' | 'consumer', string>> &
+  Readonly<{ command: SagasCommand; topic?: string; wait: Duration }>;
 
-export function openSagas({
-  project,
-  database,
-  collection,
-  consumer,
-  wait,
-  ...line
-}: SagasLine): OpenedSagas {
-  // Where it is absent the command only reads, and nothing is published.
-  const { topic = 'none' } = line;
+export function runInFirestore(line: SagasLine): Promise<Printed> {
+  // The topic is absent only if the command publishes nothing.
+  const { project, database, collection, consumer, topic = 'none', wait: answerTimeout } = line;
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const client = new PubSub({ projectId: project });
   const publisher = pubsubPublisher(client);
-  return {
-    sagas: sagas(firestoreSagas(firestore, { collection }), {
-      consumer,
-      topic,
-      publisher,
-      answerTimeout: wait,
-    }),
-    async close() {
-      await publisher.close();
-      await client.close();
-      await firestore.terminate();
-    },
-  };
+  const operations = sagas(firestoreSagas(firestore, { collection }), {
+    consumer,
+    topic,
+    publisher,
+    answerTimeout,
+  });
+  return closeAfter(runSagas(operations, line.command), async () => {
+    await publisher.close();
+    await client.close();
+    await firestore.terminate();
+  });
 }

@@ -1,23 +1,37 @@
-/**
- * The streams that a command line names, over Google's clients. `close` ends what was opened.
- */
+/** Runs a `streams` command with Google's clients. */
 import { Firestore } from '@google-cloud/firestore';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
-import type { StreamOperations } from '../order/admin.ts';
 import { firestoreStreams } from '../order/firestore/index.ts';
 import { orderedDelivery } from '../order/in-order.ts';
-import type { StreamsLine } from './command-line.ts';
+import { closeAfter } from './closing.ts';
+import { runStreams, type StreamsCommand } from './run-streams.ts';
+import type { Printed } from './usage.ts';
 
-export type OpenedStreams = Readonly<{ streams: StreamOperations; close(): Promise<void> }>;
+export type StreamsLine = Readonly<{
+  project: string;
+  database: string;
+  command: StreamsCommand;
+  collection: string;
+  /** Holds the data of large messages. */
+  payloadCollection: string;
+  consumer: string;
+  /** Empty for a list, and if streams span all sources. */
+  source: string;
+  scope: 'source' | 'consumer';
+  deadLetterTopic?: string;
+  /** Set if the command was spelled `orders`. With scope `source`, an empty `source` is then looked up. */
+  isOrders?: true;
+}>;
 
-export async function openStreams(line: StreamsLine): Promise<OpenedStreams> {
-  if (line.isOrders) process.stderr.write('warning: `orders` is deprecated; use `streams`\n');
+export async function runInFirestore(line: StreamsLine): Promise<Printed> {
   const firestore = new Firestore({ projectId: line.project, databaseId: line.database });
   const store = firestoreStreams(firestore, { collection: line.collection });
   const { deadLetterTopic, command, scope: streamScope } = line;
   // Only one command publishes, and only then is the client worth its start.
   if (command.kind !== 'skip' || deadLetterTopic === undefined) {
-    return { streams: orderedDelivery(store, { streamScope }), close: () => firestore.terminate() };
+    return closeAfter(runStreams(orderedDelivery(store, { streamScope }), line, command), () =>
+      firestore.terminate(),
+    );
   }
   const [{ PubSub }, { pubsubPublisher }, { firestorePayloads }] = await Promise.all([
     import('@google-cloud/pubsub'),
@@ -28,12 +42,10 @@ export async function openStreams(line: StreamsLine): Promise<OpenedStreams> {
   const client = new PubSub({ projectId: line.project });
   const publisher = pubsubPublisher(client);
   const deadLetters = deadLettering(publisher, deadLetterTopic);
-  return {
-    streams: orderedDelivery(store, { streamScope, deadLetters, payloads }),
-    async close() {
-      await publisher.close();
-      await client.close();
-      await firestore.terminate();
-    },
-  };
+  const streams = orderedDelivery(store, { streamScope, deadLetters, payloads });
+  return closeAfter(runStreams(streams, line, command), async () => {
+    await publisher.close();
+    await client.close();
+    await firestore.terminate();
+  });
 }

@@ -1,9 +1,10 @@
 /** Runs `pubsub-guarantees upgrade` with Google's client, and formats its progress and its report. */
 import { Firestore } from '@google-cloud/firestore';
 import { type Counts, type Kind, MAX_PROBLEMS, type UpgradeReport } from '../upgrade/report.ts';
-import { upgrade } from '../upgrade/upgrade.ts';
-import type { UpgradeLine } from './upgrade-command.ts';
+import { upgrade, type UpgradeOptions } from '../upgrade/upgrade.ts';
 import { columns, type Printed } from './usage.ts';
+
+export type UpgradeLine = Readonly<{ project: string; database: string; options: UpgradeOptions }>;
 
 const LABELS: Readonly<Record<Kind, string>> = {
   schedules: 'schedules',

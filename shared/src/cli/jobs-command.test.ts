@@ -1,21 +1,18 @@
 /** Command lines of `jobs`: what they mean, and what is wrong with one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HELP, readCommandLine } from './command-line.ts';
-import type { JobsLine } from './jobs-command.ts';
+import { readCommandLine } from '../fixtures/command-line.ts';
+import type { JobsCommand } from './run-jobs.ts';
 import { CommandLineError } from './usage.ts';
 
 const URL_OF = 'postgresql://app:secret@db:5432/shop';
 const environment = { DATABASE_URL: URL_OF };
 
-function read(args: readonly string[], from: Readonly<Record<string, string>> = environment): JobsLine {
-  const line = readCommandLine(['jobs', ...args], from);
-  assert.ok(line !== 'help' && line.area === 'jobs');
-  return line;
-}
+const read = (args: readonly string[], from: Readonly<Record<string, string>> = environment) =>
+  readCommandLine<{ url?: string; command: JobsCommand }>(['jobs', ...args], from);
 
 test('each command of jobs is read with its options', () => {
-  const commands: readonly (readonly [readonly string[], JobsLine['command']])[] = [
+  const commands: readonly (readonly [readonly string[], JobsCommand])[] = [
     [['list'], { kind: 'list', query: { pageSize: 100 } }],
     [
       ['list', '--role', 'ingest', '--state', 'waiting', '--page', '17', '--page-size', '5'],
@@ -57,7 +54,6 @@ test('each command of jobs is read with its options', () => {
 
 test('where Postgres is comes from the option, then DATABASE_URL, then the variables of libpq', () => {
   assert.deepEqual(read(['tidy', '--json', '--schema', 'work']), {
-    area: 'jobs',
     command: { kind: 'tidy' },
     url: URL_OF,
     schema: 'work',
@@ -69,32 +65,35 @@ test('where Postgres is comes from the option, then DATABASE_URL, then the varia
 
 test('a wrong command line of jobs names what is wrong and what is accepted, and never a password', () => {
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
-    [[], /accepted: list, show, cancel, dead, relaunch, discard, health, tidy, migrate, work$/],
-    [['list', 'x'], /accepted: jobs list$/],
-    [['list', '--state', 'dead'], /^--state is "dead"; accepted: ready, running, waiting$/],
-    [['list', '--page', 'x'], /^--page is "x"; accepted: the ID of a job/],
+    [[], /Commands: list, show, cancel, dead, relaunch, discard, health, tidy, migrate, work\.$/],
+    [['list', 'x'], /Expected: jobs list\. See/],
+    [['list', '--state', 'dead'], /^--state is "dead"\. Expected: ready, running, waiting\. See/],
+    [['list', '--page', 'x'], /^--page is "x"\. Expected: a job ID/],
     [['list', '--page-size', '501'], /^--page-size is "501"/],
-    [['list', '--grant', 'a=b'], /^--grant is no option of jobs list/],
-    [['list', '--project', 'p'], /^--project is no option of jobs/],
+    [['list', '--grant', 'a=b'], /^Unknown option "--grant"/],
+    [['list', '--project', 'p'], /^Unknown option "--project"/],
     [['list', '--schema', 'a b'], /^--schema is "a b"/],
-    [['show'], /accepted: jobs show ID$/],
+    [['show'], /^Missing ID/],
     [['show', '1; drop table job'], /^ID is "1; drop table job"/],
-    [['cancel', '1', '2'], /accepted: jobs cancel ID$/],
-    [['relaunch'], /accepted: jobs relaunch ID …$/],
+    [['cancel', '1', '2'], /Expected: jobs cancel ID\. See/],
+    [['relaunch'], /^Missing ID/],
     [['cancel', '9223372036854775808'], /^ID is "9223372036854775808"/],
     [['discard', '0'], /^ID is "0"/],
-    [['health', '--backlog', '-1'], /^--backlog is "-1"|argument is ambiguous/],
-    [['health', '--pick-up-p95', '5'], /^--pick-up-p95 is "5"; accepted: a whole number with ms/],
-    [['migrate', '--also', 'inbox,mail'], /^--also has "mail"; accepted: outbox, inbox, sagas$/],
-    [['list', '--also', 'inbox'], /^--also is no option of jobs list/],
-    [['migrate', '--grant', 'app'], /^--grant is "app"; accepted: ACCOUNT=ROLE,ROLE/],
-    [['migrate', '--grant', 'a"b=c'], /^--grant has the account "a."b"; accepted: a name of letters/],
-    [['work'], /accepted: jobs work MODULE$/],
-    [['work', 'h.js', '--concurrency', '0'], /^--concurrency is "0"; accepted: a whole number from 1$/],
-    [['tidy', '--url', 'mysql://app:secret@db/shop'], /^--url is no URL of Postgres; accepted: postgresql:/],
+    [['health', '--backlog', '-1'], /^--backlog needs a value/],
+    [['health', '--pick-up-p95', '5'], /^--pick-up-p95 is "5"\. Expected: a whole number and a unit/],
+    [['migrate', '--also', 'inbox,mail'], /^--also is "mail"\. Expected: outbox, inbox, sagas\. See/],
+    [['list', '--also', 'inbox'], /^Unknown option "--also"/],
+    [['migrate', '--grant', 'app'], /^--grant is "app"\. Expected: ACCOUNT=ROLE,ROLE/],
+    [['migrate', '--grant', 'a"b=c'], /^The account in --grant is "a."b"\. Expected: a name of letters/],
+    [['work'], /^Missing MODULE/],
+    [
+      ['work', 'h.js', '--concurrency', '0'],
+      /^--concurrency is "0"\. Expected: an integer of 1 or more\. See/,
+    ],
+    [['tidy', '--url', 'mysql://app:secret@db/shop'], /^--url is not a Postgres URL\. Expected: postgresql:/],
     [['tidy', '--url', 'mongodb://app:secret@db/?tls=true'], /^--url names no database/],
-    [['migrate', '--url', 'mongodb://a,b/shop', '--also', 'inbox'], /^--also is no option for MongoDB/],
-    [['work', 'h.js', '--direct-url', 'secret'], /^--direct-url is no URL of Postgres/],
+    [['migrate', '--url', 'mongodb://a,b/shop', '--also', 'inbox'], /^--also does not work with MongoDB/],
+    [['work', 'h.js', '--direct-url', 'secret'], /^--direct-url is not a Postgres URL/],
   ];
   for (const [args, message] of wrong) {
     assert.throws(
@@ -104,10 +103,5 @@ test('a wrong command line of jobs names what is wrong and what is accepted, and
       args.join(' '),
     );
   }
-  assert.throws(() => read(['tidy'], {}), /^CommandLineError: --url is not given; accepted: .*DATABASE_URL$/);
-});
-
-test('the help names each command of jobs', () => {
-  for (const name of 'list show cancel dead relaunch discard health tidy migrate work'.split(' '))
-    assert.match(HELP, new RegExp(`^  jobs ${name} `, 'm'));
+  assert.throws(() => read(['tidy'], {}), /^CommandLineError: Missing --url.*DATABASE_URL/);
 });

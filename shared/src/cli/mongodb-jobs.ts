@@ -5,13 +5,13 @@ import type { Db } from 'mongodb';
 import { ConfigError } from '../core/errors.ts';
 import { migrateMongodbJobs } from '../jobs/mongodb/index.ts';
 import { connect, operatedJobs } from '../jobs/mongodb/operated.ts';
-import type { JobsLine } from './jobs-command.ts';
+import type { Database } from './database-options.ts';
 import type { JobsPorts } from './run-jobs.ts';
 
 export async function openJobs({
   url = '',
   schema: collection,
-}: JobsLine): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
+}: Database): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
   const db = await openMongodb(url);
   return { ...operatedJobs(db, collection), migrate: () => migrateMongodbJobs(db, { collection }) };
 }

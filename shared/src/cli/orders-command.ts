@@ -4,18 +4,19 @@
  */
 import { PermanentError } from '../core/errors.ts';
 import type { StreamOperations, StreamStatus, StreamView } from '../order/admin.ts';
-import { CommandLineError, shown } from './usage.ts';
+import type { ListedState } from '../order/stream-store.ts';
+import { reject } from './parameters.ts';
+import { shown } from './usage.ts';
 
 const OLD_STATES: Readonly<Partial<Record<StreamStatus, string>>> = { blocked: 'halted', due: 'ready' };
 
 export const oldState = ({ status }: StreamView): string => OLD_STATES[status] ?? status;
 
 /** Translates the value of `orders list --state` to the value of `streams list --state`. */
-export function currentState(state = 'any'): string {
+export function currentState(state: string, label: string): ListedState {
   if (state === 'any' || state === 'waiting') return state;
-  const current = Object.entries(OLD_STATES).find(([, old]) => old === state)?.[0];
-  if (current !== undefined) return current;
-  throw new CommandLineError(`--state is ${JSON.stringify(state)}; accepted: any, waiting, halted, ready`);
+  if (state === 'halted') return 'blocked';
+  return state === 'ready' ? 'due' : reject(label, state, 'any, waiting, halted, ready');
 }
 
 /**

@@ -1,48 +1,72 @@
-/**
- * The commands of `outbox`. Pure.
- */
-import { checkOperands, noCommand, numberOf, pageSizeOf } from './usage.ts';
+/** The `outbox` commands. */
+import { required } from '../desk/core/parameters.ts';
+import { type Command, commandGroup } from './command.ts';
+import * as p from './parameters.ts';
+import type { OutboxCommand } from './run-outbox.ts';
 
-export const OUTBOX_HELP = `The outbox of publishers:
+const command = commandGroup({
+  isLenient: true,
+  parameters: {
+    collection: p.collection('outbox', 'the collection name before -rows and -streams'),
+    counters: p.collection('counters', "the collection of the publishers' counters"),
+    counterScope: p.string("the scope of the publishers' counters", 'COUNTER_SCOPE'),
+    ...p.FIRESTORE,
+    epoch: p.IGNORED,
+    pageSize: p.IGNORED,
+  },
+  read(input, operation: OutboxCommand, environment) {
+    const { prefix, ...firestore } = p.readFirestore(input, environment);
+    const collection = p.checkCollection('--collection', input.collection ?? `${prefix}-outbox`);
+    return {
+      ...firestore,
+      command: operation,
+      rows: `${collection}-rows`,
+      streams: `${collection}-streams`,
+      counters: p.checkCollection('--counters', input.counters ?? `${prefix}-counters`),
+      ...p.defined({ scope: input.counterScope }),
+    };
+  },
+  run: async (line) => (await import('./firestore-outbox.ts')).runInFirestore(line),
+});
 
-  outbox list                     streams that are blocked, and rows without order that failed for good
-  outbox resume KEY               a blocked stream tries its row again
-  outbox skip KEY NUMBER          skips the row at which the stream is blocked: a gap for every consumer
-  outbox reopen ROW               a row without order that failed for good is tried again
+const STREAM = {
+  key: required(p.string('the sequence key of the stream')),
+  epoch: p.string('select the stream of an earlier counter, as "outbox list" shows it'),
+};
 
-  --epoch EPOCH                   the stream of an earlier counter of KEY, as list --json names it
-  --collection NAME               default: COLLECTION_PREFIX-outbox, or pubsub-guarantees-outbox; -rows and -streams follow
-  --counters NAME                 default: COLLECTION_PREFIX-counters, or pubsub-guarantees-counters
-  --counter-scope TEXT            of the publishers' counters (default: COUNTER_SCOPE)
-  --page-size N                   of a list, 1 to 500 of each (default 100)`;
+const LIST = command({
+  name: 'outbox list',
+  summary: 'List blocked streams, and unordered rows that failed permanently.',
+  example: '--page-size 20',
+  parameters: { pageSize: p.PAGE_SIZE },
+  read: ({ pageSize }) => ({ kind: 'list', limit: pageSize }),
+});
 
-export type OutboxCommand =
-  | Readonly<{ kind: 'list'; limit: number }>
-  | Readonly<{ kind: 'resume'; key: string; epoch?: string }>
-  | Readonly<{ kind: 'skip'; key: string; epoch?: string; number: number }>
-  | Readonly<{ kind: 'reopen'; row: string }>;
-
-type Values = Readonly<{ epoch?: string; 'page-size'?: string }>;
-
-export function outboxCommand([name = '', ...operands]: readonly string[], values: Values): OutboxCommand {
-  const epoch = values.epoch === undefined ? {} : { epoch: values.epoch };
-  switch (name) {
-    case 'list':
-      checkOperands(operands, 0, 'outbox list');
-      return { kind: 'list', limit: pageSizeOf(values['page-size']) };
-    case 'resume': {
-      const [key = ''] = checkOperands(operands, 1, 'outbox resume KEY');
-      return { kind: 'resume', key, ...epoch };
-    }
-    case 'skip': {
-      const [key = '', number = ''] = checkOperands(operands, 2, 'outbox skip KEY NUMBER');
-      return { kind: 'skip', key, number: numberOf(number), ...epoch };
-    }
-    case 'reopen': {
-      const [row = ''] = checkOperands(operands, 1, 'outbox reopen ROW');
-      return { kind: 'reopen', row };
-    }
-    default:
-      throw noCommand('outbox', name, 'list, resume, skip, reopen');
-  }
-}
+export const OUTBOX_COMMANDS: readonly Command[] = [
+  LIST,
+  { ...LIST, name: 'outbox troubled', deprecation: '`outbox troubled` is deprecated; use `outbox list`' },
+  command({
+    name: 'outbox resume',
+    summary: 'Retry the row that blocks a stream.',
+    example: 'order-42',
+    parameters: STREAM,
+    operands: ['key'],
+    read: ({ key, epoch }) => ({ kind: 'resume', key, ...p.defined({ epoch }) }),
+  }),
+  command({
+    name: 'outbox skip',
+    summary: 'Skip the row that blocks a stream. Every consumer gets a gap.',
+    example: 'order-42 7',
+    parameters: { key: STREAM.key, number: required(p.SEQUENCE_NUMBER), epoch: STREAM.epoch },
+    operands: ['key', 'number'],
+    read: ({ key, number, epoch }) => ({ kind: 'skip', key, number, ...p.defined({ epoch }) }),
+  }),
+  command({
+    name: 'outbox reopen',
+    summary: 'Retry an unordered row that failed permanently.',
+    example: 'Zk3vQ1x8TnB0aLw5yHc7RmE2uJd9sPo4gXi6VfK_t-A',
+    parameters: { row: required(p.string('the row ID, as "outbox list" shows it')) },
+    operands: ['row'],
+    read: ({ row }) => ({ kind: 'reopen', row }),
+  }),
+];

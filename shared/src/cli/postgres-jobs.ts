@@ -10,10 +10,10 @@ import { postgresJobViews } from '../jobs/postgres/views.ts';
 import { migrateOutbox } from '../outbox/postgres/index.ts';
 import type { ListeningClient } from '../postgres/listen.ts';
 import { migrateSagas } from '../sagas/postgres/index.ts';
-import type { AlsoMigrated, JobsLine } from './jobs-command.ts';
-import type { JobsPorts } from './run-jobs.ts';
+import type { Database } from './database-options.ts';
+import type { AlsoMigrated, JobsPorts } from './run-jobs.ts';
 
-type Database = Readonly<{
+type Connection = Readonly<{
   pool: PostgresPool;
   /** A connection that is not the pool's. */
   listenAt(url: string): ListeningClient;
@@ -21,7 +21,7 @@ type Database = Readonly<{
 }>;
 
 /** `connections`: at most so many at once. Rejects with ConfigError `CLIENT_MISSING`. */
-export async function openDatabase({ url }: Pick<JobsLine, 'url'>, connections: number): Promise<Database> {
+export async function openDatabase({ url }: Database, connections: number): Promise<Connection> {
   const { Client, Pool } = await loaded();
   const name = 'pubsub-guarantees';
   const of = (connectionString: string | undefined) =>
@@ -36,7 +36,7 @@ export async function openDatabase({ url }: Pick<JobsLine, 'url'>, connections: 
   };
 }
 
-export async function openJobs(line: JobsLine): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
+export async function openJobs(line: Database): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
   const { schema } = line;
   const { pool, close } = await openDatabase(line, 2);
   return {

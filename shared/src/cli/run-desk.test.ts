@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readDeskLine } from '../fixtures/command-line.ts';
 import { type DeskWorld, deskWorld, EDITOR } from '../fixtures/desk-world.ts';
-import { commandOf, readDeskLine } from './desk-command.ts';
+import { commandOf } from './desk-command.ts';
 import { runDesk } from './run-desk.ts';
 
 const read = (...args: string[]) => readDeskLine(args, () => assert.fail());
@@ -53,10 +54,10 @@ test('a printed command quotes a hostile key, and keeps it from reading as an op
 });
 
 test('refuses a wrong command line before any store is asked', () => {
-  assert.throws(() => read('plans', 'aply'), /accepted: plans list, plans show, plans apply/);
+  assert.throws(() => read('plans', 'aply'), /Did you mean "apply"\? Commands: apply, list, pause/);
   assert.throws(() => read('dead-letters', 'discard', '--consumer', 'a', '--group', ''), /group is empty/);
-  assert.throws(() => read('dead-letters', 'discard', 'id', '--yes'), /--reason is not given/);
-  assert.throws(() => read('dead-letters', 'relaunch', '--rate', '501'), /rate is 501; accepted: .* to 500/);
+  assert.throws(() => read('dead-letters', 'discard', 'id', '--yes'), /Missing --reason/);
+  assert.throws(() => read('dead-letters', 'relaunch', '--rate', '501'), /rate is 501\. Expected: .* to 500/);
 });
 
 test('the printed commands lead from an empty draft through an edit to the relaunch', async () => {

@@ -2,20 +2,37 @@
  * What each command of `jobs` does but `work`, and what it prints. Nothing is printed before the store has answered.
  */
 import { PermanentError } from '../core/errors.ts';
-import type { Health } from '../jobs/health.ts';
-import { displayablePayload, type JobDetails, type JobView, type JobViews } from '../jobs/job-views.ts';
+import type { Health, HealthOptions } from '../jobs/health.ts';
+import {
+  displayablePayload,
+  type JobDetails,
+  type JobListQuery,
+  type JobView,
+  type JobViews,
+} from '../jobs/job-views.ts';
 import type { DeadJob } from '../jobs/job-store.ts';
 import type { Jobs } from '../jobs/jobs.ts';
-import type { AlsoMigrated, JobsCommand } from './jobs-command.ts';
 import { columns, type Printed, shown } from './usage.ts';
+
+/** The features that have their own tables in Postgres. */
+export type AlsoMigrated = 'outbox' | 'inbox' | 'sagas';
+/** The roles that each database account may run. */
+export type Grants = Readonly<Record<string, '*' | readonly string[]>>;
+
+export type JobsCommand =
+  | Readonly<{ kind: 'list'; query: JobListQuery }>
+  | Readonly<{ kind: 'show' | 'cancel'; id: string }>
+  | Readonly<{ kind: 'dead'; role?: string; pageSize: number; page?: string }>
+  | Readonly<{ kind: 'relaunch' | 'discard'; ids: readonly string[] }>
+  | Readonly<{ kind: 'health'; accepted: HealthOptions }>
+  | Readonly<{ kind: 'tidy' }>
+  | Readonly<{ kind: 'migrate'; grants: Grants; also: readonly AlsoMigrated[] }>
+  | Readonly<{ kind: 'work'; module: string; concurrency?: number; directUrl?: string }>;
 
 export type JobsPorts = Readonly<{
   queue: Pick<Jobs<never>, 'cancel' | 'dead' | 'relaunch' | 'discard' | 'health' | 'tidy'>;
   views: JobViews;
-  migrate(
-    grants: Readonly<Record<string, '*' | readonly string[]>>,
-    also: readonly AlsoMigrated[],
-  ): Promise<void>;
+  migrate(grants: Grants, also: readonly AlsoMigrated[]): Promise<void>;
 }>;
 
 type OneShot = Exclude<JobsCommand, Readonly<{ kind: 'work' }>>;

@@ -5,8 +5,13 @@ import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
 import type { RelayStore, OutboxFailures } from '../outbox/outbox-store.ts';
 import type { StreamRef } from '../outbox/rows.ts';
-import type { OutboxCommand } from './outbox-command.ts';
 import { columns, type Printed, shown } from './usage.ts';
+
+export type OutboxCommand =
+  | Readonly<{ kind: 'list'; limit: number }>
+  | Readonly<{ kind: 'resume'; key: string; epoch?: string }>
+  | Readonly<{ kind: 'skip'; key: string; epoch?: string; number: number }>
+  | Readonly<{ kind: 'reopen'; row: string }>;
 
 export async function runOutbox(store: RelayStore, command: OutboxCommand): Promise<Printed> {
   switch (command.kind) {

@@ -2,10 +2,19 @@
  * What each command of `sagas` does, and what it prints. Nothing is printed before the store has answered.
  */
 import { PermanentError } from '../core/errors.ts';
-import type { CallAnswer, Sagas } from '../sagas/sagas.ts';
+import type { SettledOutcome } from '../sagas/operations.ts';
+import type { CallAnswer, SagaListOptions, Sagas } from '../sagas/sagas.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
-import type { SagasCommand } from './sagas-command.ts';
 import { columns, type Printed, shown } from './usage.ts';
+
+type Call = Readonly<{ saga: string; id: string; call?: string }>;
+
+export type SagasCommand =
+  | Readonly<{ kind: 'list'; options: SagaListOptions }>
+  | Readonly<{ kind: 'inspect'; saga: string; id: string }>
+  | (Call & Readonly<{ kind: 'cancel' | 'retry' }>)
+  | (Call &
+      Readonly<{ kind: 'settle'; step: string; outcome: SettledOutcome; reason: string; reply?: unknown }>);
 
 /** Rejects with `SAGA_INSTANCE_UNKNOWN` where there is no such instance. */
 export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<Printed> {

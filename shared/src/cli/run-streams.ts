@@ -3,9 +3,14 @@
  */
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { StreamDetails, StreamOperations, StreamView } from '../order/admin.ts';
+import type { ListedState } from '../order/stream-store.ts';
 import { findSource, oldState } from './orders-command.ts';
-import type { StreamsCommand } from './streams-command.ts';
 import { columns, type Printed, shown } from './usage.ts';
+
+export type StreamsCommand =
+  | Readonly<{ kind: 'list'; state: ListedState; pageSize: number; page?: string }>
+  | Readonly<{ kind: 'inspect' | 'resume'; key: string }>
+  | Readonly<{ kind: 'skip'; key: string; number: number }>;
 
 /** Whose streams these are. `source` is empty if they span all sources. `isOrders` selects the deprecated output. */
 type Owner = Readonly<{ consumer: string; source: string; scope?: 'source' | 'consumer'; isOrders?: true }>;

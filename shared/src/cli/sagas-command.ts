@@ -1,147 +1,122 @@
-/**
- * The commands of `sagas`. Pure.
- */
-import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { textOf } from '../core/errors.ts';
+/** The `sagas` commands. */
+import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
+import { fullName } from '../environment/index.ts';
 import { decodeJson } from '../input/json.ts';
-import type { SagaState } from '../sagas/instance.ts';
-import type { SettledOutcome } from '../sagas/operations.ts';
-import type { SagaListOptions } from '../sagas/sagas.ts';
-import { CommandLineError, checkOperands, noCommand, pageSizeOf } from './usage.ts';
+import { type Command, commandGroup } from './command.ts';
+import * as p from './parameters.ts';
+import type { SagasCommand } from './run-sagas.ts';
 
-export const SAGAS_HELP = `Sagas of one orchestrator:
+const topic = p.string("the orchestrator's topic", 'SAGA_TOPIC');
+const wait = withDefault(p.duration("how long to wait for the orchestrator's reply"), '30s');
 
-  sagas list [--saga NAME] [--state STATE] [--version N] [--older-than DURATION] [--parked]
-                                  STATE: running, compensating, completed, compensated (default: all)
-  sagas inspect SAGA ID           steps, problems and history of one instance
-  sagas cancel SAGA ID            cancels it; answers cancelling, asked (the pivot decides) or tooLate
-  sagas retry SAGA ID             sends every open command again, now
-  sagas settle SAGA ID STEP OUTCOME --reason TEXT [--reply JSON]
-                                  OUTCOME: done, refused, undone; of a parked instance alone
+const command = commandGroup({
+  isLenient: true,
+  parameters: {
+    consumer: required(p.string("the orchestrator's consumer name", 'CONSUMER')),
+    collection: p.collection('sagas'),
+    ...p.FIRESTORE,
+    topic: p.hidden(topic),
+    wait: p.hidden(wait),
+  },
+  read(input, operation: SagasCommand, environment) {
+    const { prefix, ...firestore } = p.readFirestore(input, environment);
+    return {
+      ...firestore,
+      command: operation,
+      collection: p.checkCollection('--collection', input.collection ?? `${prefix}-sagas`),
+      consumer: input.consumer,
+      wait: input.wait,
+      ...(input.topic !== undefined && {
+        topic: fullName(firestore.project, 'topics', '--topic', input.topic),
+      }),
+    };
+  },
+  run: async (line) => (await import('./firestore-sagas.ts')).runInFirestore(line),
+});
 
-  --consumer NAME                 whose sagas (default: CONSUMER)
-  --topic TOPIC                   the orchestrator's, for cancel, retry and settle (default: SAGA_TOPIC)
-  --call NAME                     repeats that call: it is applied once, and has the same answer
-  --wait DURATION                 for the answer of a call (default 30s)
-  --collection NAME               default: COLLECTION_PREFIX-sagas, or pubsub-guarantees-sagas
-  --page TOKEN, --page-size N     as for streams`;
+const INSTANCE = { saga: required(p.string('the saga name')), id: required(p.string('the instance ID')) };
+const CALL = {
+  topic: required(topic),
+  call: p.string('repeat the call with this name; it is applied once and returns the same result'),
+  wait,
+};
 
-type Call = Readonly<{ saga: string; id: string; call?: string }>;
-
-export type SagasCommand =
-  | Readonly<{ kind: 'list'; options: SagaListOptions }>
-  | Readonly<{ kind: 'inspect'; saga: string; id: string }>
-  | (Call & Readonly<{ kind: 'cancel' | 'retry' }>)
-  | (Call &
-      Readonly<{ kind: 'settle'; step: string; outcome: SettledOutcome; reason: string; reply?: unknown }>);
-
-type Values = Readonly<{
-  saga?: string;
-  state?: string;
-  version?: string;
-  'older-than'?: string;
-  parked?: boolean;
-  page?: string;
-  'page-size'?: string;
-  call?: string;
-  reason?: string;
-  reply?: string;
-}>;
-
-const STATES: readonly SagaState[] = ['running', 'compensating', 'completed', 'compensated'];
-const OUTCOMES: readonly SettledOutcome[] = ['done', 'refused', 'undone'];
-
-/** Throws CommandLineError, also for an option that the command does not have: `list --call` would be ignored. */
-export function sagasCommand([name = '', ...operands]: readonly string[], values: Values): SagasCommand {
-  switch (name) {
-    case 'list':
-      checkOperands(operands, 0, 'sagas list');
-      only(values, name, ['saga', 'state', 'version', 'older-than', 'parked', 'page', 'page-size']);
-      return { kind: 'list', options: listOptions(values) };
-    case 'inspect': {
-      const [saga = '', id = ''] = checkOperands(operands, 2, 'sagas inspect SAGA ID');
-      only(values, name, []);
-      return { kind: name, saga, id };
-    }
-    case 'cancel':
-    case 'retry': {
-      const [saga = '', id = ''] = checkOperands(operands, 2, `sagas ${name} SAGA ID`);
-      only(values, name, ['call']);
-      return { kind: name, saga, id, ...callOf(values) };
-    }
-    case 'settle': {
-      const usage = 'sagas settle SAGA ID STEP OUTCOME --reason TEXT';
-      const [saga = '', id = '', step = '', said = ''] = checkOperands(operands, 4, usage);
-      only(values, name, ['call', 'reason', 'reply']);
-      const outcome = oneOf('OUTCOME', said, OUTCOMES);
-      const { reason = '', reply } = values;
-      if (reason === '') throw new CommandLineError(`--reason is not given; accepted: ${usage}`);
-      if (reply !== undefined && outcome !== 'done')
-        throw new CommandLineError(`--reply is given with ${outcome}; accepted: only with done`);
-      const given = reply === undefined ? {} : { reply: jsonIn(reply) };
-      return { kind: name, saga, id, step, outcome, reason, ...given, ...callOf(values) };
-    }
-    default:
-      throw noCommand('sagas', name, 'list, inspect, cancel, retry, settle');
-  }
-}
-
-function listOptions(values: Values): SagaListOptions {
-  const { saga, state, version, parked, page } = values;
-  const olderThan = values['older-than'];
-  return {
-    pageSize: pageSizeOf(values['page-size']),
-    ...(saga !== undefined && { saga }),
-    ...(state !== undefined && { state: oneOf('--state', state, STATES) }),
-    ...(version !== undefined && { version: versionOf(version) }),
-    ...(olderThan !== undefined && { olderThan: durationOf('--older-than', olderThan) }),
-    ...(parked === true && { parked }),
-    ...(page !== undefined && { pageToken: page }),
-  };
-}
-
-function versionOf(text: string): number {
-  if (/^[1-9][0-9]{0,14}$/.test(text)) return Number(text);
-  throw new CommandLineError(`--version is ${JSON.stringify(text)}; accepted: a whole number from 1`);
-}
-
-export function durationOf(option: string, text: string): Duration {
+function parseReply(text: string, label: string): unknown {
   try {
-    toMilliseconds(text as Duration, option);
-    return text as Duration;
-  } catch {
-    throw new CommandLineError(
-      `${option} is ${JSON.stringify(text)}; accepted: a whole number with ms, s, m, h or d`,
-    );
-  }
-}
-
-const callOf = ({ call }: Values): Readonly<{ call?: string }> => (call === undefined ? {} : { call });
-
-function jsonIn(text: string): unknown {
-  try {
-    return decodeJson(text, '--reply');
+    return decodeJson(text, label);
   } catch (error) {
-    const isSyntax = error instanceof Error && error.cause instanceof SyntaxError;
-    throw new CommandLineError(
-      isSyntax ? `--reply is ${JSON.stringify(text)}; accepted: JSON` : textOf(error),
-    );
+    if (error instanceof Error && error.cause instanceof SyntaxError) p.reject(label, text, 'JSON');
+    throw error;
   }
 }
 
-function oneOf<Value extends string>(what: string, text: string, accepted: readonly Value[]): Value {
-  const known = accepted.find((one) => one === text);
-  if (known !== undefined) return known;
-  throw new CommandLineError(`${what} is ${JSON.stringify(text)}; accepted: ${accepted.join(', ')}`);
-}
-
-/** Those that some command of the area has, and not this one. */
-function only(values: Values, command: string, accepted: readonly (keyof Values)[]): void {
-  const all: readonly (keyof Values)[] = [
-    ...(['saga', 'state', 'version', 'older-than', 'parked', 'page', 'page-size'] as const),
-    ...(['call', 'reason', 'reply'] as const),
-  ];
-  const foreign = all.find((name) => values[name] !== undefined && !accepted.includes(name));
-  if (foreign !== undefined)
-    throw new CommandLineError(`--${foreign} is no option of sagas ${command}; see --help`);
-}
+export const SAGAS_COMMANDS: readonly Command[] = [
+  command({
+    name: 'sagas list',
+    summary: 'List the saga instances of an orchestrator.',
+    example: '--consumer trips --state running --older-than 1h',
+    parameters: {
+      saga: p.string('filter by saga name'),
+      state: choice('filter by state', ['running', 'compensating', 'completed', 'compensated']),
+      version: p.integer('filter by definition version', 1, Infinity, /^[1-9]\d{0,14}$/),
+      olderThan: p.duration('filter by minimum age'),
+      parked: flag('list only parked instances'),
+      page: p.PAGE_TOKEN,
+      pageSize: p.PAGE_SIZE,
+    },
+    read: ({ saga, state, version, olderThan, parked, page: pageToken, pageSize }) => ({
+      kind: 'list',
+      options: p.defined({
+        saga,
+        state,
+        version,
+        olderThan,
+        parked: parked || undefined,
+        pageToken,
+        pageSize,
+      }),
+    }),
+  }),
+  command({
+    name: 'sagas inspect',
+    summary: 'Show the steps, problems and history of an instance.',
+    example: 'trip trip-42 --consumer trips',
+    parameters: INSTANCE,
+    operands: ['saga', 'id'],
+    read: ({ saga, id }) => ({ kind: 'inspect', saga, id }),
+  }),
+  ...(
+    [
+      ['cancel', 'Cancel an instance. Prints cancelling, asked (the pivot step decides) or tooLate.'],
+      ['retry', 'Resend every open command of an instance.'],
+    ] as const
+  ).map(([kind, summary]) =>
+    command({
+      name: `sagas ${kind}`,
+      summary,
+      example: 'trip trip-42 --consumer trips --topic trips',
+      parameters: { ...INSTANCE, ...CALL },
+      operands: ['saga', 'id'],
+      read: ({ saga, id, call }) => ({ kind, saga, id, ...p.defined({ call }) }),
+    }),
+  ),
+  command({
+    name: 'sagas settle',
+    summary: 'Set the outcome of a step in a parked instance.',
+    example: 'trip trip-42 hotel done --reason "booked by phone" --consumer trips --topic trips',
+    parameters: {
+      ...INSTANCE,
+      step: required(p.string('the step name')),
+      outcome: required(choice('the outcome', ['done', 'refused', 'undone'])),
+      reason: required(p.string('why you settle the step')),
+      reply: p.custom("the step's reply, if the outcome is done", parseReply, 'JSON'),
+      ...CALL,
+    },
+    operands: ['saga', 'id', 'step', 'outcome'],
+    read({ saga, id, step, outcome, reason, reply, call }) {
+      if (reason === '') throw new Error('--reason needs a value.');
+      if (reply !== undefined && outcome !== 'done') throw new Error('--reply works only with done.');
+      return { kind: 'settle', saga, id, step, outcome, reason, ...p.defined({ reply, call }) };
+    },
+  }),
+];

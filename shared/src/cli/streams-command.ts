@@ -1,55 +1,104 @@
-/**
- * The commands of `streams`. Pure.
- */
-import type { ListedState } from '../order/stream-store.ts';
-import { CommandLineError, checkOperands, noCommand, numberOf, pageSizeOf } from './usage.ts';
+/** The `streams` commands, and the same commands under the deprecated name `orders`. */
+import { choice, required, withDefault } from '../desk/core/parameters.ts';
+import { fullName, optional } from '../environment/index.ts';
+import { type Command, commandGroup } from './command.ts';
+import { currentState } from './orders-command.ts';
+import * as p from './parameters.ts';
+import type { StreamsCommand } from './run-streams.ts';
 
-export const STREAMS_HELP = `Streams of in-order delivery of one consumer:
+const key = required(p.string('the sequence key of the stream'));
+const source = p.string('the subscription, as "streams list" shows it (or set SOURCE_SUBSCRIPTION)');
+const deadLetterTopic = p.string(
+  'the topic for a skipped message that blocks its stream',
+  'DEAD_LETTER_TOPIC',
+);
+const STATE = withDefault(choice('filter by state', ['any', 'due', 'waiting', 'blocked']), 'any');
+const SCOPE = withDefault(choice("the consumer's stream scope", ['source', 'consumer']), 'source');
 
-  streams list [--state STATE]    any (default), due, waiting, blocked
-  streams inspect KEY             last, next, held, gap, poison, lease of one stream
-  streams resume KEY              a blocked stream tries its number again
-  streams skip KEY NUMBER         skips what the stream waits for, up to NUMBER
-
-  --consumer NAME                 whose streams (default: CONSUMER)
-  --source NAME                   the subscription of the stream, as list shows it (default: SOURCE_SUBSCRIPTION)
-  --scope SCOPE                   source (default), or consumer, as the consumer has it (default: ORDER_SCOPE)
-  --collection NAME               default: COLLECTION_PREFIX-order, or pubsub-guarantees-order
-  --dead-letter-topic TOPIC       where skip puts a message that blocks its stream (default: DEAD_LETTER_TOPIC)
-  --page TOKEN                    the next page of a list, as the page before names it
-  --page-size N                   1 to 500 (default 100)`;
-
-export type StreamsCommand =
-  | Readonly<{ kind: 'list'; state: ListedState; pageSize: number; page?: string }>
-  | Readonly<{ kind: 'inspect' | 'resume'; key: string }>
-  | Readonly<{ kind: 'skip'; key: string; number: number }>;
-
-const STATES: readonly ListedState[] = ['any', 'due', 'waiting', 'blocked'];
-
-type Values = Readonly<{ state?: string; page?: string; 'page-size'?: string }>;
-
-export function streamsCommand([name = '', ...operands]: readonly string[], values: Values): StreamsCommand {
-  switch (name) {
-    case 'list': {
-      checkOperands(operands, 0, 'streams list');
-      const { state = 'any', page } = values;
-      const known = STATES.find((one) => one === state);
-      if (known === undefined) {
-        throw new CommandLineError(`--state is ${JSON.stringify(state)}; accepted: ${STATES.join(', ')}`);
-      }
-      const pageSize = pageSizeOf(values['page-size']);
-      return { kind: 'list', state: known, pageSize, ...(page !== undefined && { page }) };
-    }
-    case 'inspect':
-    case 'resume': {
-      const [key = ''] = checkOperands(operands, 1, `streams ${name} KEY`);
-      return { kind: name, key };
-    }
-    case 'skip': {
-      const [key = '', number = ''] = checkOperands(operands, 2, 'streams skip KEY NUMBER');
-      return { kind: 'skip', key, number: numberOf(number) };
-    }
-    default:
-      throw noCommand('streams', name, 'list, inspect, resume, skip');
-  }
+function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
+  const isOrders = group === 'orders';
+  const oldState = withDefault(p.custom('any, waiting, halted or ready', currentState), 'any');
+  const command = commandGroup({
+    isLenient: true,
+    parameters: {
+      consumer: required(p.string('the consumer that owns the streams', 'CONSUMER')),
+      scope: { ...SCOPE, variable: 'ORDER_SCOPE' },
+      collection: p.collection('order'),
+      ...p.FIRESTORE,
+      source: p.hidden(source),
+      deadLetterTopic: p.hidden(deadLetterTopic),
+      state: isOrders ? p.hidden(oldState) : p.IGNORED,
+      page: p.IGNORED,
+      pageSize: p.IGNORED,
+    },
+    read(input, operation: StreamsCommand, environment) {
+      const { prefix, ...firestore } = p.readFirestore(input, environment);
+      const { consumer, scope, deadLetterTopic: topic } = input;
+      const readSource = (): string => {
+        // The option is used as typed, because a receiver can give its source any name. Functions use full names.
+        if (input.source) return input.source;
+        const name = optional(environment, 'SOURCE_SUBSCRIPTION');
+        if (name !== undefined)
+          return fullName(firestore.project, 'subscriptions', 'SOURCE_SUBSCRIPTION', name);
+        if (isOrders) return '';
+        throw new Error(
+          'Missing --source. Pass the subscription that "streams list" shows, or --scope consumer.',
+        );
+      };
+      return {
+        ...firestore,
+        command: operation,
+        collection: p.checkCollection('--collection', input.collection ?? `${prefix}-order`),
+        payloadCollection: `${prefix}-payload`,
+        consumer,
+        source: operation.kind === 'list' || scope === 'consumer' ? '' : readSource(),
+        scope,
+        ...(isOrders && { isOrders }),
+        ...(topic !== undefined && {
+          deadLetterTopic: fullName(firestore.project, 'topics', '--dead-letter-topic', topic),
+        }),
+      };
+    },
+    run: async (line) => (await import('./firestore-streams.ts')).runInFirestore(line),
+  });
+  return [
+    command({
+      name: `${group} list`,
+      summary: 'List the streams of a consumer.',
+      example: '--consumer billing --state blocked',
+      parameters: { state: isOrders ? oldState : STATE, page: p.PAGE_TOKEN, pageSize: p.PAGE_SIZE },
+      read: ({ state, page, pageSize }) => ({ kind: 'list', state, pageSize, ...p.defined({ page }) }),
+    }),
+    ...(
+      [
+        ['inspect', 'Show the position, held messages, gap, error and lease of a stream.'],
+        ['resume', 'Retry the message that blocks a stream.'],
+      ] as const
+    ).map(([kind, summary]) =>
+      command({
+        name: `${group} ${kind}`,
+        summary,
+        example: 'order-42 --consumer billing --source projects/shop/subscriptions/billing',
+        parameters: { key, source },
+        operands: ['key'],
+        read: (input) => ({ kind, key: input.key }),
+      }),
+    ),
+    command({
+      name: `${group} skip`,
+      summary: 'Skip missing messages up to NUMBER, or the message that blocks the stream.',
+      example: 'order-42 7 --consumer billing --scope consumer',
+      parameters: { key, number: required(p.SEQUENCE_NUMBER), source, deadLetterTopic },
+      operands: ['key', 'number'],
+      read: (input) => ({ kind: 'skip', key: input.key, number: input.number }),
+    }),
+  ];
 }
+
+export const STREAMS_COMMANDS: readonly Command[] = [
+  ...declareCommands('streams'),
+  ...declareCommands('orders').map((old) => ({
+    ...old,
+    deprecation: '`orders` is deprecated; use `streams`',
+  })),
+];

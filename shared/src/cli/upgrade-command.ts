@@ -1,122 +1,74 @@
-/** Parses the command line of `pubsub-guarantees upgrade`. Pure. */
-import { parseArgs } from 'node:util';
-import { type Environment, firestoreNames, fullName, project } from '../environment/index.ts';
-import { textOf } from '../core/errors.ts';
-import type { UpgradeOptions } from '../upgrade/upgrade.ts';
-import { CommandLineError } from './usage.ts';
+/** The `upgrade` command. */
+import { flag } from '../desk/core/parameters.ts';
+import { fullName } from '../environment/index.ts';
+import { type Command, command, optionOf } from './command.ts';
+import * as p from './parameters.ts';
 
-export const UPGRADE_HELP = `Usage: pubsub-guarantees upgrade [CONSUMER=SUBSCRIPTION | CONSUMER=]... [options]
+const shards = (owner: string, max: number) =>
+  p.integer(`the "shards" option of ${owner}, 1 to ${max} (default: 16)`, 1, max, /^[1-9]\d*$/);
 
-Converts the Firestore documents of the first release (schedules, outbox, inbox and ordered streams) to the current
-format. Stop all functions, subscribers, publishers, relays and the republisher first, unless you pass --dry-run.
-You can interrupt the command and run it again, but you cannot undo it.
-
-  pubsub-guarantees upgrade orders-fifo=orders-fifo-push --project shop --dry-run
-
-Pass one pair for each consumer that has ordered streams. A dry run without pairs lists those consumers.
-
-  CONSUMER=SUBSCRIPTION           the consumer's subscription, as an ID or a full name
-  CONSUMER=                       the streams span all subscriptions (consumer scope)
-
-Options:
-
-  --dry-run                       read and report, but write nothing
-  --json                          print the report as one JSON object
-  --project ID                    default: GOOGLE_CLOUD_PROJECT
-  --database ID                   default: FIRESTORE_DATABASE, or (default)
-  --pubsub-project ID             the project of short topic and subscription names; default: --project
-  --literal-sources               use each SUBSCRIPTION as typed, for receivers with a custom "source" option
-  --prefix NAME                   default: COLLECTION_PREFIX, or pubsub-guarantees
-  --schedules NAME                default: PREFIX-schedules
-  --outbox-rows NAME              default: PREFIX-outbox-rows
-  --outbox-streams NAME           default: PREFIX-outbox-streams
-  --inbox-rows NAME               the old inbox's outgoing messages; default: PREFIX-outbox
-  --order NAME                    default: PREFIX-order
-  --schedule-shards N             the "shards" option of firestoreLedger, 1 to 256; default: 16
-  --outbox-shards N               the "shards" option of firestoreOutbox, 1 to 256; default: 16
-  --order-shards N                the "shards" option of firestoreStreams, 1 to 100; default: 16
-  --help
-
-Progress goes to standard error. FIRESTORE_EMULATOR_HOST is respected.
-Exit code 0: success; 1: some documents were not converted, or Firestore failed; 2: the command line is wrong.`;
-
-const OPTIONS = {
-  'dry-run': { type: 'boolean' },
-  json: { type: 'boolean' },
-  project: { type: 'string' },
-  database: { type: 'string' },
-  'pubsub-project': { type: 'string' },
-  'literal-sources': { type: 'boolean' },
-  prefix: { type: 'string' },
-  schedules: { type: 'string' },
-  'outbox-rows': { type: 'string' },
-  'outbox-streams': { type: 'string' },
-  'inbox-rows': { type: 'string' },
-  order: { type: 'string' },
-  'schedule-shards': { type: 'string' },
-  'outbox-shards': { type: 'string' },
-  'order-shards': { type: 'string' },
-  help: { type: 'boolean', short: 'h' },
-} as const;
-
-export type UpgradeLine = Readonly<{
-  project: string;
-  database: string;
-  json: boolean;
-  options: UpgradeOptions;
-}>;
-
-/** Throws CommandLineError. */
-export function readUpgradeLine(args: readonly string[], environment: Environment): UpgradeLine | 'help' {
-  try {
-    return read(args, environment);
-  } catch (error) {
-    throw new CommandLineError(textOf(error));
-  }
-}
-
-function read(args: readonly string[], environment: Environment): UpgradeLine | 'help' {
-  const { values, positionals } = parseArgs({ args: [...args], allowPositionals: true, options: OPTIONS });
-  if (values.help === true) return 'help';
-  const empty = Object.entries(values).find(([, value]) => value === '');
-  if (empty !== undefined) throw new Error(`--${empty[0]} needs a value.`);
-  const from: Environment = {
-    ...environment,
-    ...(values.project !== undefined && { GOOGLE_CLOUD_PROJECT: values.project }),
-    ...(values.database !== undefined && { FIRESTORE_DATABASE: values.database }),
-    ...(values.prefix !== undefined && { COLLECTION_PREFIX: values.prefix }),
-  };
-  const { database, collectionPrefix } = firestoreNames(from);
-  const pubsubProject = values['pubsub-project'] ?? project(from);
-  if (/[\s/]/.test(pubsubProject)) throw new Error('--pubsub-project must be a project ID.');
-  const toSource = (name: string): string =>
-    name === '' || values['literal-sources'] === true
-      ? name
-      : fullName(pubsubProject, 'subscriptions', 'SUBSCRIPTION', name);
-  return {
-    project: project(from),
-    database,
-    json: values.json === true,
-    options: {
+export const UPGRADE_COMMAND: Command = command({
+  name: 'upgrade',
+  summary: "Convert the first release's Firestore documents to the current format.",
+  details:
+    'Converts schedules, the outbox, the inbox and ordered streams. Stop all functions, subscribers, publishers, ' +
+    'relays and the republisher first, unless you pass --dry-run. You can interrupt the command and run it again, ' +
+    'but you cannot undo it. Progress goes to standard error. Exits with 1 if a document was not converted.',
+  example: 'orders-fifo=orders-fifo-push --project shop --dry-run',
+  parameters: {
+    pair: p.repeated(
+      p.string(
+        'CONSUMER=SUBSCRIPTION for each consumer that has ordered streams, or CONSUMER= if its streams span all ' +
+          'subscriptions. A dry run without pairs lists those consumers.',
+      ),
+    ),
+    dryRun: flag('read and report, but write nothing'),
+    ...p.FIRESTORE,
+    pubsubProject: p.string('the project of short topic and subscription names (default: --project)'),
+    literalSources: flag('use each SUBSCRIPTION as typed, for receivers with a custom "source" option'),
+    prefix: p.string('the collection prefix, if it is not pubsub-guarantees', 'COLLECTION_PREFIX'),
+    schedules: p.string('default: PREFIX-schedules'),
+    outboxRows: p.string('default: PREFIX-outbox-rows'),
+    outboxStreams: p.string('default: PREFIX-outbox-streams'),
+    inboxRows: p.string("the old inbox's outgoing messages (default: PREFIX-outbox)"),
+    order: p.string('default: PREFIX-order'),
+    scheduleShards: shards('firestoreLedger', 256),
+    outboxShards: shards('firestoreOutbox', 256),
+    orderShards: shards('firestoreStreams', 100),
+  },
+  operands: ['pair'],
+  read(input, environment) {
+    const empty = Object.entries(input).find(([, value]) => value === '');
+    if (empty !== undefined) throw new Error(`--${optionOf(empty[0])} needs a value.`);
+    const { prefix, ...firestore } = p.readFirestore(input, {
+      ...environment,
+      COLLECTION_PREFIX: input.prefix,
+    });
+    const {
+      schedules,
+      outboxRows,
+      outboxStreams,
+      inboxRows,
+      order,
+      pubsubProject = firestore.project,
+    } = input;
+    if (/[\s/]/.test(pubsubProject)) throw new Error('--pubsub-project must be a project ID.');
+    const toSource = (name: string): string =>
+      name === '' || input.literalSources
+        ? name
+        : fullName(pubsubProject, 'subscriptions', 'SUBSCRIPTION', name);
+    const options = {
       project: pubsubProject,
-      sources: parsePairs(positionals, toSource),
-      prefix: collectionPrefix,
-      collections: {
-        schedules: values.schedules,
-        outboxRows: values['outbox-rows'],
-        outboxStreams: values['outbox-streams'],
-        inboxRows: values['inbox-rows'],
-        order: values.order,
-      },
-      shards: {
-        schedules: parseShards('--schedule-shards', values['schedule-shards'], 256),
-        outbox: parseShards('--outbox-shards', values['outbox-shards'], 256),
-        order: parseShards('--order-shards', values['order-shards'], 100),
-      },
-      dryRun: values['dry-run'] === true,
-    },
-  };
-}
+      sources: parsePairs(input.pair, toSource),
+      prefix,
+      collections: { schedules, outboxRows, outboxStreams, inboxRows, order },
+      shards: { schedules: input.scheduleShards, outbox: input.outboxShards, order: input.orderShards },
+      dryRun: input.dryRun,
+    };
+    return { ...firestore, options };
+  },
+  run: async (line) => (await import('./firestore-upgrade.ts')).runUpgrade(line),
+});
 
 function parsePairs(
   pairs: readonly string[],
@@ -136,10 +88,4 @@ function parsePairs(
     sources.set(consumer, toSource(pair.slice(at + 1)));
   }
   return sources;
-}
-
-function parseShards(option: string, text: string | undefined, max: number): number | undefined {
-  if (text === undefined) return undefined;
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
-  throw new Error(`${option} must be an integer from 1 to ${max}, but is ${JSON.stringify(text)}.`);
 }

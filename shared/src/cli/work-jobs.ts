@@ -10,10 +10,10 @@ import { mongodbJobs } from '../jobs/mongodb/index.ts';
 import { postgresJobs } from '../jobs/postgres/index.ts';
 import { worker } from '../jobs/worker.ts';
 import type { RoleOptions, WorkerOptions } from '../jobs/worker-options.ts';
-import { isMongodb } from './database-options.ts';
-import type { JobsCommand, JobsLine } from './jobs-command.ts';
+import { type Database, isMongodb } from './database-options.ts';
 import { openMongodb } from './mongodb-jobs.ts';
 import { openDatabase } from './postgres-jobs.ts';
+import type { JobsCommand } from './run-jobs.ts';
 import type { Printed } from './usage.ts';
 
 /** What the module exports: the two arguments of `worker`, and for handlers that publish an outbox. */
@@ -31,8 +31,8 @@ const ACCEPTED = 'a file that exports roles, as worker(store, roles) takes them'
 /** Beside one for each handler: for the exchange, for the passes over due jobs, and for what a handler enqueues itself. */
 const OTHER_CONNECTIONS = 3;
 
-/** `say` is told when it begins. Resolves when all that it held has ended. Rejects with ConfigError, before a claim. */
-export async function workJobs(line: JobsLine, command: Work, say: (text: string) => void): Promise<Printed> {
+/** Resolves when all that it held has ended. Rejects with ConfigError, before a claim. */
+export async function workJobs(line: Database, command: Work): Promise<Printed> {
   const { roles: exported, options = {}, outbox } = await moduleAt(command.module);
   const { concurrency = options.concurrency ?? 1, directUrl } = command;
   const work = async <Tx>(
@@ -45,7 +45,7 @@ export async function workJobs(line: JobsLine, command: Work, say: (text: string
     const roles = typeof exported === 'function' ? await exported(database) : exported;
     const running = worker(store, roles, { ...options, concurrency });
     const names = Object.keys(roles);
-    say(`works ${names.join(', ')}, ${concurrency} at once; SIGTERM or Ctrl-C ends it`);
+    process.stderr.write(`works ${names.join(', ')}, ${concurrency} at once; SIGTERM or Ctrl-C ends it\n`);
     await asked(() => running.stop());
     await close();
     return {

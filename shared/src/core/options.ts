@@ -221,8 +221,8 @@ export const ledger = port(
   'a ledger, for example firestoreLedger(firestore)',
 );
 
-/** The name with the fewest changes of a letter, where they are few. */
-function nearest(name: string, known: readonly string[]): string | undefined {
+/** Returns the known name with the smallest edit distance, or undefined if none is close. */
+export function nearest(name: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
   let least = Math.max(2, Math.floor(name.length / 2)) + 1;
   for (const one of known) {

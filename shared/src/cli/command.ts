@@ -1,0 +1,73 @@
+/** A command is declared once. The parser and the help are derived from the declaration. */
+import type { InputOf, Parameter } from '../desk/core/parameters.ts';
+import type { Environment } from '../environment/index.ts';
+import type { Printed } from './usage.ts';
+
+export type CommandParameter<Value = unknown> = Parameter<Value> &
+  Readonly<{
+    /** The environment variable to read if the option is absent. */
+    variable?: string;
+    /** Accepted, but left out of the help. */
+    isHidden?: true;
+  }>;
+
+/** The parameter `pageSize` is the option `--page-size`. */
+export type CommandParameters = Readonly<Record<string, CommandParameter>>;
+
+export type Command<Declared extends CommandParameters = CommandParameters, Request = unknown> = Readonly<{
+  /** The words that select the command, such as `jobs list`. */
+  name: string;
+  summary: string;
+  /** More text for the command's own help. */
+  details?: string;
+  /** The arguments after the name in a valid command line. */
+  example: string;
+  parameters: Declared;
+  /** The positional parameters, in order. A list takes all remaining arguments. */
+  operands?: readonly string[];
+  /** Printed as a warning on each run. A deprecated command is not listed in the help. */
+  deprecation?: string;
+  /** Options may come before the name, and an operand may be an ID that starts with a hyphen. */
+  isLenient?: true;
+  /** Combines the parsed parameters without any I/O. An error thrown here is a usage error. */
+  read(input: InputOf<Declared>, environment: Environment): Request;
+  /**
+   * Load clients here with `import()`, so that help and usage errors stay fast. A command that writes its own output
+   * returns its exit code, and the process then exits.
+   */
+  run(request: Request): Promise<Printed | number>;
+}>;
+
+/** The top-level help lists groups and one-word commands. */
+export type CommandTable = readonly (Command | Pick<Command, 'name' | 'summary'>)[];
+
+/** Infers the types within a declaration, and hides them from the table. */
+export const command = <Declared extends CommandParameters, Request>(
+  declared: Command<Declared, Request>,
+): Command => declared;
+
+type Group<Shared extends CommandParameters, Operation, Request> = Readonly<{
+  parameters: Shared;
+  isLenient?: true;
+  read(input: InputOf<Shared>, operation: Operation, environment: Environment): Request;
+  run(request: Request): Promise<Printed>;
+}>;
+
+/** Returns a `command` function for commands that share parameters and `run`. Their own parameters take precedence. */
+export const commandGroup =
+  <Shared extends CommandParameters, Operation, Request>(group: Group<Shared, Operation, Request>) =>
+  <Own extends CommandParameters>(own: Omit<Command<Own, Operation>, 'run'>): Command => ({
+    ...group,
+    ...own,
+    // The first spread puts the command's own parameters at the top of the help.
+    parameters: { ...own.parameters, ...group.parameters, ...own.parameters },
+    read: (input, environment) =>
+      group.read(input as InputOf<Shared>, own.read(input as InputOf<Own>, environment), environment),
+  });
+
+export const optionOf = (name: string): string =>
+  name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+
+/** The name of a parameter in help and errors: `KEY` or `--page-size`. */
+export const labelOf = ({ operands = [] }: Command, name: string): string =>
+  operands.includes(name) ? name.toUpperCase() : `--${optionOf(name)}`;

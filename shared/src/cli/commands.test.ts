@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readCommandLine } from '../fixtures/command-line.ts';
+import type { CommandTable } from './command.ts';
+import { COMMANDS } from './commands.ts';
+import { deskCommands } from './desk-command.ts';
+import { parseCommandLine } from './parser.ts';
+
+const ENVIRONMENT = { GOOGLE_CLOUD_PROJECT: 'shop', DATABASE_URL: 'postgresql://app@db/shop' };
+const TABLE: CommandTable = [
+  ...COMMANDS,
+  ...deskCommands(
+    () => Buffer.from('{}'),
+    () => assert.fail(),
+  ),
+];
+const listed = TABLE.filter((entry) => !('deprecation' in entry));
+
+const split = (line: string): string[] =>
+  (line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) => word.replaceAll(/["']/g, ''));
+const parse = (line: string) => parseCommandLine(TABLE, split(line), ENVIRONMENT);
+
+function helpOf(name: string): string {
+  const help = parse(`${name} --help`);
+  assert.ok(typeof help === 'string');
+  return help;
+}
+
+test('the top-level help fits on one screen and lists every group', () => {
+  const help = helpOf('');
+  assert.ok(help.split('\n').length <= 24);
+  for (const { name } of listed) assert.match(help, new RegExp(`^  ${name.split(' ')[0]} `, 'm'));
+  assert.equal(parse('-h'), help);
+});
+
+test('every help is at most 100 columns wide and has an example that parses', () => {
+  const groups = listed.map(({ name }) => name.split(' ').slice(0, -1).join(' '));
+  for (const name of new Set([...groups, ...listed.map((entry) => entry.name)])) {
+    const help = helpOf(name);
+    for (const line of help.split('\n')) assert.ok(line.length <= 100, line);
+    const [, example = ''] =
+      /^Example:\n {2}pubsub-guarantees (.+)$/m.exec(help.replace('\\\n', '')) ?? assert.fail(help);
+    const parsed = parse(example);
+    assert.ok(typeof parsed !== 'string' && parsed.command.name.startsWith(name), example);
+  }
+});
+
+test('the help of a group lists its commands, except the deprecated ones', () => {
+  for (const { name } of listed.filter((entry) => entry.name.includes(' ')))
+    assert.match(helpOf(name.split(' ')[0]!), new RegExp(`^  ${name} `, 'm'));
+  for (const group of ['', 'outbox', 'orders']) assert.doesNotMatch(helpOf(group), /\borders\b|troubled/);
+});
+
+test('options can come before the command, and take a value after "="', () => {
+  const read = (line: string): object => readCommandLine(split(line), ENVIRONMENT);
+  const expected = read('streams list --consumer list --json');
+  assert.deepEqual(read('--consumer list --json streams list'), expected);
+  assert.deepEqual(read('streams --consumer=list list --json'), expected);
+});
+
+test('options that a release accepted and ignored still parse, but are not in the help', () => {
+  assert.doesNotThrow(() => parse('streams resume k --consumer c --source s --page-size 0'));
+  assert.doesNotThrow(() => parse('cost --rate 1 --project p'));
+  assert.doesNotMatch(helpOf('cost'), /--project/);
+});
+
+test('a mistake gets a plain message, with a suggestion if a name is close', () => {
+  for (const [line, message] of [
+    ['upgrade --dryrun', 'Unknown option "--dryrun". Did you mean "--dry-run"? See "upgrade --help".'],
+    ['desk audit --acter a', 'Unknown option "--acter". Did you mean "--actor"? See "desk audit --help".'],
+    ['jobs list --constructor', 'Unknown option "--constructor". See "jobs list --help".'],
+    ['claims tidi', 'Unknown command "claims tidi". Did you mean "tidy"? Commands: migrate, tidy.'],
+    ['stream list', /^Unknown command "stream"\. Did you mean "streams"\?/],
+    ['jobs list --json=yes', /^--json takes no value/],
+    ['jobs list --role', /^--role needs a value/],
+    ['jobs list --role --json', /^--role needs a value/],
+    ['--json upgrade', /^Put the options after "upgrade"/],
+  ] as const)
+    assert.throws(() => parse(line), { name: 'CommandLineError', message }, line);
+});

@@ -1,0 +1,33 @@
+/** Every command of `pubsub-guarantees`, in the order of the help. To add a command, add its declaration here. */
+import { CLAIMS_COMMANDS } from './claims-command.ts';
+import type { CommandTable } from './command.ts';
+import { COST_COMMAND } from './cost-command.ts';
+import { ERASE_COMMAND } from './erase-command.ts';
+import { JOBS_COMMANDS } from './jobs-command.ts';
+import { OUTBOX_COMMANDS } from './outbox-command.ts';
+import { SAGAS_COMMANDS } from './sagas-command.ts';
+import { STREAMS_COMMANDS } from './streams-command.ts';
+import { UPGRADE_COMMAND } from './upgrade-command.ts';
+
+export const COMMANDS: CommandTable = [
+  { name: 'desk', summary: 'Use Desk, the operator console: dead letters, bulk changes and the audit log.' },
+  { name: 'streams', summary: 'Inspect and unblock the ordered streams of a consumer.' },
+  ...STREAMS_COMMANDS,
+  { name: 'outbox', summary: 'Inspect and unblock the Firestore outbox.' },
+  ...OUTBOX_COMMANDS,
+  { name: 'sagas', summary: 'Inspect, cancel, retry and settle saga instances.' },
+  ...SAGAS_COMMANDS,
+  { name: 'jobs', summary: 'Inspect, manage and run jobs in Postgres or MongoDB.' },
+  ...JOBS_COMMANDS,
+  { name: 'claims', summary: 'Maintain the deduplication table in Postgres.' },
+  ...CLAIMS_COMMANDS,
+  ERASE_COMMAND,
+  COST_COMMAND,
+  UPGRADE_COMMAND,
+];
+
+/** Desk's declarations import all of its actions, so they load only for a line that mentions Desk. */
+export async function loadCommands(args: readonly string[]): Promise<CommandTable> {
+  if (!args.includes('desk')) return COMMANDS;
+  return [...COMMANDS, ...(await import('./firestore-desk.ts')).DESK_COMMANDS];
+}

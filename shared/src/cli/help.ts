@@ -1,0 +1,78 @@
+/** Renders the help for the program, a group or a command. */
+import { type Command, type CommandParameter, type CommandTable, labelOf } from './command.ts';
+
+const PROGRAM = 'pubsub-guarantees';
+const MAX_COLUMNS = 100;
+
+/** The entries that the help of a group lists. The empty group is the top level. */
+export const listedUnder = (table: CommandTable, group: readonly string[]): CommandTable =>
+  table.filter(
+    (entry) =>
+      !('deprecation' in entry) &&
+      (group.length === 0 ? !entry.name.includes(' ') : entry.name.startsWith(`${group.join(' ')} `)),
+  );
+
+export function groupHelp(table: CommandTable, group: readonly string[]): string {
+  const entries = listedUnder(table, group);
+  const first = (group.length === 0 ? table : entries).find((entry) => 'run' in entry);
+  return paragraphs(
+    `Usage: ${[PROGRAM, ...group].join(' ')} <command> [options]`,
+    list(entries.map(({ name, summary }) => [name, summary])),
+    first && exampleOf(first),
+    'Add --help to a command to see its options and an example.\n' +
+      'Commands use local emulators if FIRESTORE_EMULATOR_HOST or PUBSUB_EMULATOR_HOST is set.\n' +
+      'Exit codes: 0 success, 1 failed or unhealthy, 2 usage error, 3 Desk plan drafted but not applied.',
+  );
+}
+
+export function commandHelp(command: Command): string {
+  const rows = Object.entries(command.parameters)
+    .filter(([, { isHidden }]) => !isHidden)
+    .map(([name, parameter]): Row => {
+      const { kind, placeholder = kind === 'bytes' ? 'FILE' : 'VALUE' } = parameter;
+      const takesValue = kind !== 'flag' && !command.operands?.includes(name);
+      const label = `${labelOf(command, name)}${takesValue ? ` ${placeholder}` : ''}`;
+      return [kind === 'list' ? `${label}...` : label, describe(parameter)];
+    });
+  return paragraphs(
+    `Usage: ${PROGRAM} ${usageOf(command)} [options]`,
+    ...[command.summary, command.details, command.deprecation].map((text) => text && wrap(text, 0)),
+    list(rows),
+    exampleOf(command),
+  );
+}
+
+export function usageOf({ name, parameters, operands = [] }: Command): string {
+  const words = operands.map((operand) => {
+    const word = `${operand.toUpperCase()}${parameters[operand]?.kind === 'list' ? '...' : ''}`;
+    return parameters[operand]?.isRequired ? word : `[${word}]`;
+  });
+  return [name, ...words].join(' ');
+}
+
+function describe({ help, choices, variable, isRequired }: CommandParameter): string {
+  const text = choices === undefined ? help : help.replace(/(?= \(default: )|$/, `: ${choices.join(', ')}`);
+  if (variable !== undefined) return `${text} (${isRequired ? 'required, or set ' : 'or set '}${variable})`;
+  return isRequired ? `${text} (required)` : text;
+}
+
+/** A long example continues on a second line, in a form that a shell accepts. */
+function exampleOf({ name, example }: Command): string {
+  const line = `  ${PROGRAM} ${name} ${example}`.trimEnd();
+  const at = line.length > MAX_COLUMNS ? line.lastIndexOf(' --', MAX_COLUMNS - 2) : -1;
+  return `Example:\n${at < 0 ? line : `${line.slice(0, at)} \\\n   ${line.slice(at)}`}`;
+}
+
+const paragraphs = (...texts: readonly (string | undefined)[]): string => texts.filter(Boolean).join('\n\n');
+
+type Row = readonly [label: string, text: string];
+
+function list(rows: readonly Row[]): string {
+  const width = Math.max(...rows.map(([label]) => label.length));
+  return rows.map(([label, text]) => `  ${label.padEnd(width)}  ${wrap(text, width + 4)}`).join('\n');
+}
+
+const wrap = (text: string, indent: number): string =>
+  (text.match(new RegExp(`\\S.{0,${MAX_COLUMNS - indent - 1}}(?= |$)|\\S+`, 'g')) ?? []).join(
+    `\n${' '.repeat(indent)}`,
+  );

@@ -1,0 +1,91 @@
+/** Parameter types that the command line adds to Desk's, and the parameters that several commands share. */
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import { flag, withDefault } from '../desk/core/parameters.ts';
+import { type Environment, firestoreNames, project } from '../environment/index.ts';
+import type { CommandParameter } from './command.ts';
+
+type Optional<Value> = CommandParameter<Value | undefined>;
+
+/** An optional parameter. `convert` throws if the string is invalid. */
+export const custom = <Value>(
+  help: string,
+  convert: (text: string, label: string) => Value,
+  placeholder = 'VALUE',
+): Optional<Value> => ({
+  kind: 'text',
+  help,
+  placeholder,
+  parse: (label, given) => (typeof given === 'string' ? convert(given, label) : undefined),
+});
+
+/** An option that can be repeated, or all remaining operands. */
+export const repeated = <Value>(parameter: Optional<Value>): CommandParameter<readonly Value[]> => ({
+  ...parameter,
+  kind: 'list',
+  parse: (label, given = []) => (given as string[]).map((text) => parameter.parse(label, text) as Value),
+});
+
+export const hidden = <Value>(parameter: CommandParameter<Value>): CommandParameter<Value> => ({
+  ...parameter,
+  isHidden: true,
+});
+
+export const string = (help: string, variable?: string): Optional<string> => ({
+  ...custom(help, (text) => text),
+  ...(variable !== undefined && { variable }),
+});
+
+export function reject(label: string, text: string, expected: string): never {
+  throw refused(label, text, expected);
+}
+
+export function integer(help: string, min: number, max = Infinity, digits = /^\d{1,9}$/): Optional<number> {
+  const expected = max === Infinity ? `an integer of ${min} or more` : `an integer from ${min} to ${max}`;
+  const isValid = (text: string): boolean => digits.test(text) && Number(text) >= min && Number(text) <= max;
+  return custom(help, (text, label) => (isValid(text) ? Number(text) : reject(label, text, expected)), 'N');
+}
+
+function parseDuration(text: string, label: string): Duration {
+  toMilliseconds(text, label);
+  return text as Duration;
+}
+
+export const duration = (help: string): Optional<Duration> => custom(help, parseDuration, 'DURATION');
+
+export const checkCollection = (label: string, name: string): string =>
+  /^[A-Za-z][A-Za-z0-9-]{0,120}$/.test(name) ? name : reject(label, name, 'letters, digits and hyphens');
+
+export const collection = (suffix: string, help = 'the Firestore collection'): Optional<string> =>
+  string(`${help} (default: $COLLECTION_PREFIX-${suffix}, or pubsub-guarantees-${suffix})`);
+
+/** An option that a release accepted on a command that does not use it. */
+export const IGNORED = hidden(string(''));
+export const JSON_OUTPUT = flag('print the result as one JSON object');
+export const PAGE_SIZE = withDefault(integer('rows per page, 1 to 500', 1, 500, /^\d{1,3}$/), 100);
+export const PAGE_TOKEN = string('the token printed at the end of the previous page');
+export const SEQUENCE_NUMBER = integer('the sequence number', 1, Infinity, /^[1-9]\d{0,15}$/);
+
+export const FIRESTORE = {
+  project: string('the Google Cloud project', 'GOOGLE_CLOUD_PROJECT'),
+  database: string('a named Firestore database', 'FIRESTORE_DATABASE'),
+  json: JSON_OUTPUT,
+};
+
+/** Validates the project, the database and the collection prefix by the same rules as a deployed function. */
+export function readFirestore(
+  input: Readonly<{ project: string | undefined; database: string | undefined }>,
+  environment: Environment,
+): Readonly<{ project: string; database: string; prefix: string }> {
+  const merged = { ...environment, GOOGLE_CLOUD_PROJECT: input.project, FIRESTORE_DATABASE: input.database };
+  if (input.project === undefined)
+    throw new Error('Missing --project. Pass it, or set GOOGLE_CLOUD_PROJECT.');
+  const { database, collectionPrefix } = firestoreNames(merged);
+  return { project: project(merged), database, prefix: collectionPrefix };
+}
+
+/** Drops the properties that are undefined. */
+export const defined = <Values extends object>(values: Values) =>
+  Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {
+    [Name in keyof Values]?: Exclude<Values[Name], undefined>;
+  };

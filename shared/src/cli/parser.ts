@@ -1,0 +1,138 @@
+/** Parses a command line against a table of commands. */
+import { parseArgs, type ParseArgsOptionsConfig } from 'node:util';
+import { ConfigError, textOf } from '../core/errors.ts';
+import { nearest } from '../core/options.ts';
+import { type Environment, optional } from '../environment/index.ts';
+import { type Command, type CommandTable, labelOf, optionOf } from './command.ts';
+import { commandHelp, groupHelp, listedUnder, usageOf } from './help.ts';
+import { CommandLineError } from './usage.ts';
+
+export type Invocation = Readonly<{ command: Command; request: unknown; json: boolean }>;
+
+/** Returns the text to print if the line asks for help. Throws CommandLineError. */
+export function parseCommandLine(
+  table: CommandTable,
+  args: readonly string[],
+  environment: Environment,
+): Invocation | string {
+  const commands = table.filter((entry) => 'run' in entry);
+  const find = (words: readonly string[]): Command | undefined =>
+    commands
+      .filter(({ name }) => startsWith(words, name))
+      .toSorted((a, b) => b.name.length - a.name.length)[0];
+  // To find a name among options, the parser must know which options take a value.
+  const lenient = commands.filter(({ isLenient }) => isLenient);
+  const loose = tokenize(lenient, moveRowIds(args));
+  const command = find(args) ?? find(loose.positionals);
+  if (command === undefined) {
+    const group = groupOf(table, loose.positionals);
+    if (loose.values['help'] === true) return groupHelp(table, group);
+    // The value of a misspelled option looks like a command name, and may contain a password.
+    if (!startsWith(args, loose.positionals.slice(0, group.length + 1).join(' ')))
+      checkOptions(commands, loose);
+    throw unknownCommand(table, group, loose.positionals[group.length]);
+  }
+  const parsed = tokenize([command], command.isLenient ? moveRowIds(args) : args);
+  if (parsed.values['help'] === true) return commandHelp(command);
+  try {
+    if (!command.isLenient && !startsWith(args, command.name))
+      throw new Error(`Put the options after "${command.name}".`);
+    checkOptions([command], parsed);
+    const input = readInput(command, parsed, environment);
+    return { command, request: command.read(input, environment), json: input['json'] === true };
+  } catch (error) {
+    throw new CommandLineError(`${describe(error)} See "${command.name} --help".`);
+  }
+}
+
+const startsWith = (words: readonly string[], name: string): boolean =>
+  name.split(' ').every((word, index) => words[index] === word);
+
+/** An outbox row ID is 43 characters of URL-safe base64, so it can start with a hyphen. No option is that long. */
+function moveRowIds(args: readonly string[]): readonly string[] {
+  const ids = args.filter((arg) => /^-[\w-]{42}$/.test(arg));
+  if (ids.length === 0 || args.includes('--')) return args;
+  return [...args.filter((arg) => !ids.includes(arg)), '--', ...ids];
+}
+
+function optionsOf(commands: readonly Command[]): ParseArgsOptionsConfig {
+  const options: ParseArgsOptionsConfig = { help: { type: 'boolean', short: 'h' } };
+  for (const { parameters, operands = [] } of commands)
+    for (const [name, { kind }] of Object.entries(parameters))
+      if (!operands.includes(name))
+        options[optionOf(name)] = { type: kind === 'flag' ? 'boolean' : 'string', multiple: kind === 'list' };
+  return options;
+}
+
+/** Not strict, because `checkOptions` reports the same mistakes more clearly. */
+const tokenize = (commands: readonly Command[], args: readonly string[]) =>
+  parseArgs({ args: [...args], options: optionsOf(commands), strict: false, tokens: true });
+
+type Parsed = ReturnType<typeof tokenize>;
+
+function checkOptions(commands: readonly Command[], { tokens }: Parsed): void {
+  const options = new Map(Object.entries(optionsOf(commands)));
+  for (const token of tokens) {
+    if (token.kind !== 'option') continue;
+    const { name, rawName, value, inlineValue } = token;
+    const type = options.get(name)?.type;
+    if (type === undefined) {
+      const known = [...options.keys()].map((option) => `--${option}`);
+      throw new CommandLineError(`Unknown option "${rawName}".${suggest(name, known)}`);
+    }
+    if (type === 'boolean' && value !== undefined) throw new CommandLineError(`${rawName} takes no value.`);
+    if (type === 'string' && (value === undefined || (!inlineValue && /^-./s.test(value))))
+      throw new CommandLineError(`${rawName} needs a value. If it starts with "-", write ${rawName}=VALUE.`);
+  }
+}
+
+function readInput(command: Command, parsed: Parsed, environment: Environment): Record<string, unknown> {
+  const { parameters, operands = [] } = command;
+  const rest = parsed.positionals.slice(command.name.split(' ').length);
+  const takesList = operands.some((name) => parameters[name]?.kind === 'list');
+  if (!takesList && rest.length > operands.length)
+    throw new Error(`Too many arguments. Expected: ${usageOf(command)}.`);
+  // An unset shell variable must not select everything.
+  if (rest.includes('')) throw new Error(`An argument is empty. Expected: ${usageOf(command)}.`);
+  const input: Record<string, unknown> = {};
+  for (const [name, { kind, help, variable, isRequired, parse }] of Object.entries(parameters)) {
+    const at = operands.indexOf(name);
+    const operand = kind === 'list' && at < rest.length ? rest.slice(at) : rest[at];
+    const given =
+      (at < 0 ? parsed.values[optionOf(name)] : operand) ?? (variable && optional(environment, variable));
+    const label = labelOf(command, name);
+    if (given === undefined && isRequired)
+      throw new Error(`Missing ${label} (${help}).${variable ? ` Pass it, or set ${variable}.` : ''}`);
+    input[name] = parse(label, given);
+  }
+  return input;
+}
+
+/** Returns the leading words that name a group, such as `desk plans`. */
+function groupOf(table: CommandTable, words: readonly string[]): readonly string[] {
+  const end = words.findIndex((_, index) => listedUnder(table, words.slice(0, index + 1)).length === 0);
+  return end < 0 ? words : words.slice(0, end);
+}
+
+function unknownCommand(table: CommandTable, group: readonly string[], word?: string): CommandLineError {
+  const names = [
+    ...new Set(listedUnder(table, group).map(({ name }) => name.split(' ')[group.length] ?? '')),
+  ];
+  const problem =
+    word === undefined
+      ? 'Missing command.'
+      : `Unknown command ${JSON.stringify([...group, word].join(' '))}.${suggest(word, names)}`;
+  return new CommandLineError(`${problem} Commands: ${names.join(', ')}.`);
+}
+
+function suggest(word: string, known: readonly string[]): string {
+  const bare = known.map((name) => name.replace(/^--/, ''));
+  const match = known[bare.indexOf(nearest(word, bare) ?? '')];
+  return match === undefined ? '' : ` Did you mean "${match}"?`;
+}
+
+function describe(error: unknown): string {
+  const option = error instanceof ConfigError ? error.option : undefined;
+  if (option !== undefined) return `${option.path} is ${option.value}. Expected: ${option.accepted}.`;
+  return (textOf(error).split('\n')[0] ?? '').replace(/(?<![.?])$/, '.');
+}
