@@ -25,7 +25,7 @@ const seconds = (ms: number): string => `${Math.round(ms / 1_000)} s`;
 console.log(
   `Chaos run: ${minutes} min, seed ${seed}, lease ${seconds(LEASE_MS)}, ${seconds(RECOVERY_MS)} to recover`,
 );
-const { faults, evidence, completedMs, elapsedMs } = await runChaos(
+const { faults, evidence, completedMs, elapsedMs, relaunched } = await runChaos(
   { durationMs: minutes * 60_000, seed, leaseMs: LEASE_MS, recoveryMs: RECOVERY_MS, verbose: values.verbose },
   interrupted.signal,
 );
@@ -37,6 +37,8 @@ console.log(`Faults: ${[...faults].map(([kind, count]) => `${kind} ${count}`).jo
 Work: ${submitted} jobs in each database, ${distinct} ordered messages (${messages.length - distinct} copies), ${sagas.length} sagas (${completed} completed)
 After the last fault: work ${completedMs === undefined ? 'not complete' : `complete in ${seconds(completedMs)}`}
 Connections after ${seconds(elapsedMs)}: Postgres ${postgres.connections} (baseline ${baseline.postgres}), MongoDB ${mongodb.connections} (baseline ${baseline.mongodb})`);
+console.log(`Jobs that died of three separate process faults and were relaunched: ${relaunched.length}`);
+for (const description of relaunched) console.log(`        ${description}`);
 for (const [check, violations] of Object.entries(judge(evidence))) {
   console.log(violations.length === 0 ? `ok    ${check}` : `FAIL  ${check} (${violations.length})`);
   for (const violation of violations.slice(0, 5)) console.log(`        ${violation}`);

@@ -12,7 +12,14 @@ import { poolOf } from '../jobs/postgres-jobs.ts';
 import { end, heard } from '../servers/child-processes.ts';
 import { startMongodb } from '../servers/mongodb-server.ts';
 import { startBroker } from './broker.ts';
-import type { Evidence } from './judge.ts';
+import {
+  lapsedRuns,
+  readMongodbRuns,
+  RECORD_POSTGRES_RUNS,
+  selectPostgresRuns,
+  type StoredRun,
+} from './crashes.ts';
+import { attributeFaults, type Death, type Evidence, type ProcessFault } from './judge.ts';
 import { type Network, startNetwork } from './network.ts';
 import { type Own, startPostgresPair } from './postgres-pair.ts';
 import { type Role, TABLES, type WorkerTask } from './workload.ts';
@@ -44,12 +51,15 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
   const db = own(new MongoClient(mongodb.url, { appName: 'producer' })).db();
   for (const migrateSchema of [migrate, migrateOutbox, migrateInbox, migrateSagas]) await migrateSchema(pool);
   await pool.query(TABLES);
+  await pool.query(RECORD_POSTGRES_RUNS);
   await migrateMongodbJobs(db);
   const effects = await db.createCollection<{ n: number }>('effect');
   const patient = { callTimeout: '30s', log: silent } as const;
   const stores = { postgres: postgresJobs(pool, patient), mongodb: mongodbJobs(db, patient) };
 
   const exits: string[] = [];
+  const processFaults: ProcessFault[] = [];
+  const pidByOwner = new Map<string, number | undefined>();
   const startWorker = async (role: Role): Promise<WorkerProcess> => {
     const networks = [await networkTo(postgres.port), await networkTo(() => mongodb.port)] as const;
     const task: WorkerTask = {
@@ -60,14 +70,18 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
       leaseMs,
       verbose,
     };
-    const start = (): ChildProcess =>
-      fork(new URL('./worker-process.ts', import.meta.url), [JSON.stringify(task)], {
+    const start = (): ChildProcess => {
+      const started = fork(new URL('./worker-process.ts', import.meta.url), [JSON.stringify(task)], {
         execArgv: ['--conditions=source'],
         stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      }).on(
-        'exit',
-        (code, signal) => signal === 'SIGKILL' || exits.push(`a worker ended with ${code ?? signal}`),
-      );
+      });
+      return started
+        .on('message', (owners: string[]) => owners.forEach((owner) => pidByOwner.set(owner, started.pid)))
+        .on(
+          'exit',
+          (code, signal) => signal === 'SIGKILL' || exits.push(`a worker ended with ${code ?? signal}`),
+        );
+    };
     let child = start();
     let isClosed = false;
     own({ close: () => ((isClosed = true), end(child)) });
@@ -98,10 +112,27 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
         .toArray()
     ).length,
   });
-  const reasonsOf = async (name: keyof typeof stores) =>
-    (await stores[name].dead({ limit: 100 })).items.map(
-      ({ role, payload, reason }) => `${role} job ${Number(payload)} is dead: ${reason.code} ${reason.text}`,
-    );
+  const readRuns = {
+    postgres: (id: string) => postgres.query<StoredRun>(selectPostgresRuns(id)),
+    mongodb: (id: string) => readMongodbRuns(db, id),
+  };
+  const deathsIn = async (name: keyof typeof stores): Promise<Death[]> => {
+    const deaths: Death[] = [];
+    for (const { id, role, payload, reason } of (await stores[name].dead({ limit: 100 })).items) {
+      const lapsed = reason.code === 'CRASHED' ? lapsedRuns(await readRuns[name](id)) : [];
+      const runs = lapsed.map(({ owner, fromMs, untilMs }) => ({
+        pid: pidByOwner.get(owner),
+        fromMs,
+        untilMs,
+      }));
+      deaths.push({
+        id,
+        reason: `${role} job ${Number(payload)} is dead: ${reason.code} ${reason.text}`,
+        lapses: attributeFaults(runs, processFaults),
+      });
+    }
+    return deaths;
+  };
   const collectEvidence = async (): Promise<Omit<Evidence, 'submitted' | 'baseline'>> => {
     const connections = await countConnections();
     const { jobs } = collectionsOf(db, 'jobs');
@@ -109,13 +140,13 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
       postgres: {
         unfinished: await count('jobs.job'),
         effects: (await postgres.query<{ n: number }>('select n from effect')).map(({ n }) => n),
-        dead: await reasonsOf('postgres'),
+        dead: await deathsIn('postgres'),
         connections: connections.postgres,
       },
       mongodb: {
         unfinished: await jobs.countDocuments({ state: { $nin: ['done', 'dead'] } }),
         effects: (await effects.find().toArray()).map(({ n }) => n),
-        dead: await reasonsOf('mongodb'),
+        dead: await deathsIn('mongodb'),
         connections: connections.mongodb,
       },
       silentConnections: workers
@@ -128,5 +159,5 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
       exits,
     };
   };
-  return { postgres, mongodb, stores, workers, countConnections, collectEvidence };
+  return { postgres, mongodb, stores, workers, processFaults, countConnections, collectEvidence };
 }

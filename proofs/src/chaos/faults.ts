@@ -17,7 +17,7 @@ type Kind = (typeof ROUND)[number] | 'promotion' | 'mongodb restart';
 
 /** Resolves when the last fault has ended, with the number of faults of each kind. */
 export async function injectFaults(
-  { workers, postgres, mongodb }: Cluster,
+  { workers, postgres, mongodb, processFaults }: Cluster,
   { durationMs, seed, leaseMs, verbose }: FaultOptions,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Kind, number>> {
@@ -40,17 +40,20 @@ export async function injectFaults(
     const [victim, size] = [random.pick(victims), fraction()];
     await sleep(atMs, undefined, { signal });
     if (verbose) process.stderr.write(`${new Date().toISOString()} ${kind}\n`);
+    const [child, fromMs] = [victim.current(), Date.now()];
+    const record = (): void => void processFaults.push({ kind, pid: child.pid, fromMs, untilMs: Date.now() });
     switch (kind) {
       case 'kill':
-        return victim.replace();
-      case 'stop': {
-        const child = victim.current();
+        await victim.replace();
+        return record();
+      case 'stop':
         child.kill('SIGSTOP');
         await sleep((0.2 + 2 * size) * leaseMs, undefined, { signal });
-        return void child.kill('SIGCONT');
-      }
+        child.kill('SIGCONT');
+        return record();
       case 'silence':
-        return victim.networks.forEach((network) => network.silence(() => Math.random() < 0.3 + size));
+        for (const network of victim.networks) network.silence(() => Math.random() < 0.3 + size);
+        return record();
       case 'outage': {
         const repairs = workers.flatMap(({ networks }) => networks.map((network) => network.cut()));
         await sleep((1.2 + size) * leaseMs, undefined, { signal });

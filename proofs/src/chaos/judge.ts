@@ -1,12 +1,24 @@
 /** Judges a chaos run only by what the databases hold and what the subscriber received. */
+import { MOST_CRASHES } from '../../../shared/src/jobs/job.ts';
 import { hasMessage, hasSaga, isChargeRejected } from './workload.ts';
+
+/** Times are in milliseconds since the epoch. A run lasts from its claim until its rescue. */
+export type HeldRun = Readonly<{ pid: number | undefined; fromMs: number; untilMs: number }>;
+/** A kill, a stop or silent connections of one worker process. Outages and failovers must never count as crashes. */
+export type ProcessFault = HeldRun & Readonly<{ kind: string }>;
+
+export type Death = Readonly<{
+  id: string;
+  reason: string;
+  /** The runs whose lease lapsed, oldest first. */
+  lapses: readonly (HeldRun & Readonly<{ fault: ProcessFault | undefined }>)[];
+}>;
 
 export type DatabaseEvidence = Readonly<{
   /** The job number of each effect. */
   effects: readonly number[];
   unfinished: number;
-  /** The reason of each dead job. */
-  dead: readonly string[];
+  dead: readonly Death[];
   connections: number;
 }>;
 
@@ -25,6 +37,31 @@ export type Evidence = Readonly<{
   /** Worker processes that ended without being killed. */
   exits: readonly string[];
 }>;
+
+/** Gives each run a fault that hit its process during the run. No fault explains two runs. */
+export function attributeFaults(runs: readonly HeldRun[], faults: readonly ProcessFault[]): Death['lapses'] {
+  const unused = new Set(faults.toSorted((one, other) => one.untilMs - other.untilMs));
+  return runs.map((run) => {
+    const fault = [...unused].find(
+      ({ pid, fromMs, untilMs }) => pid === run.pid && fromMs <= run.untilMs && untilMs >= run.fromMs,
+    );
+    if (fault !== undefined) unused.delete(fault);
+    return { ...run, fault };
+  });
+}
+
+/** The store must give up a job whose runs were hit by three separate faults. Any other death is a violation. */
+export const isExpectedDeath = ({ lapses }: Death): boolean =>
+  lapses.length === MOST_CRASHES && lapses.every(({ fault }) => fault !== undefined);
+
+export function describeDeath({ reason, lapses }: Death): string {
+  const time = (ms: number): string => new Date(ms).toISOString().slice(11, -1);
+  const runs = lapses.map(
+    ({ pid, fromMs, untilMs, fault }) =>
+      `process ${pid} held it from ${time(fromMs)} to ${time(untilMs)} (${fault ? `${fault.kind} at ${time(fault.fromMs)}` : 'no fault'})`,
+  );
+  return [reason, ...runs].join('; ');
+}
 
 /** The violations of each check. Work is complete once all are empty, apart from `connections`. */
 export function judge(evidence: Evidence) {
@@ -72,7 +109,7 @@ export function judge(evidence: Evidence) {
           : actions !== '' && actions !== 'release reserve',
       )
       .map(({ n, state, actions }) => `saga ${n} is ${state} with the effects "${actions}"`),
-    'no job dead': inBoth(({ dead }) => dead),
+    'no job dead': inBoth(({ dead }) => dead.map(describeDeath)),
     'every job finished': inBoth(({ unfinished }) => (unfinished > 0 ? [`${unfinished} unfinished`] : [])),
     'no process crashed': exits,
     connections: [

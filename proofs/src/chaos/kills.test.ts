@@ -26,7 +26,7 @@ test('jobs, outbox and sagas survive a short chaos run, and each check can fail'
     'outbox order per key': { messages: messages.map((one) => ({ ...one, sequence: one.sequence + 1 })) },
     'every saga ended': { sagas: sagas.map((saga) => ({ ...saga, state: 'running' })) },
     'saga effects all or nothing': { sagas: sagas.map((saga) => ({ ...saga, actions: 'reserve' })) },
-    'no job dead': { postgres: { ...postgres, dead: ['CRASHED'] } },
+    'no job dead': { postgres: { ...postgres, dead: [{ id: '1', reason: 'CRASHED', lapses: [] }] } },
     'every job finished': { mongodb: { ...mongodb, unfinished: 1 } },
     'no process crashed': { exits: ['a worker ended with 1'] },
     connections: { postgres: { ...postgres, connections: evidence.baseline.postgres + 1 } },

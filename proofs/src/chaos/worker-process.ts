@@ -50,6 +50,7 @@ const db = new MongoClient(mongodbUrl(mongodbPort), {
 }).db();
 const rows = postgresOutbox(pool, { projectId: PROJECT, callTimeout, shards: 2 });
 
+const owners: string[] = [];
 function work<Tx>(store: JobStore<Tx>, effect: JobHandler<Tx>): void {
   const retry = { min: '200ms', max: leases(0.5) } as const;
   const options = {
@@ -58,7 +59,7 @@ function work<Tx>(store: JobStore<Tx>, effect: JobHandler<Tx>): void {
     retry,
     handle: { effect },
   };
-  worker(store, { [role]: options }, { concurrency: 4, log });
+  owners.push(worker(store, { [role]: options }, { concurrency: 4, log }).owner);
 }
 
 /** Pauses before and inside the transaction, so that faults hit both phases. */
@@ -135,4 +136,4 @@ if (role === 'plain') {
 }
 // A killed process would not write the compile cache for its successor.
 flushCompileCache();
-process.send?.('started');
+process.send?.(owners);
