@@ -69,6 +69,8 @@ test('a mistake gets a plain message, with a suggestion if a name is close', () 
     ['upgrade --dryrun', 'Unknown option "--dryrun". Did you mean "--dry-run"? See "upgrade --help".'],
     ['desk audit --acter a', 'Unknown option "--acter". Did you mean "--actor"? See "desk audit --help".'],
     ['jobs list --constructor', 'Unknown option "--constructor". See "jobs list --help".'],
+    ['claims help', 'Unknown command "claims help". Did you mean "--help"? Commands: migrate, tidy.'],
+    ['--version', 'To see the version, run "npm ls pubsub-guarantees".'],
     ['claims tidi', 'Unknown command "claims tidi". Did you mean "tidy"? Commands: migrate, tidy.'],
     ['stream list', /^Unknown command "stream"\. Did you mean "streams"\?/],
     ['jobs list --json=yes', /^--json takes no value/],

@@ -27,6 +27,9 @@ export function parseCommandLine(
   if (command === undefined) {
     const group = groupOf(table, loose.positionals);
     if (loose.values['help'] === true) return groupHelp(table, group);
+    // Some commands have a --version option, whose error would mislead here.
+    if (args.join(' ') === '--version')
+      throw new CommandLineError('To see the version, run "npm ls pubsub-guarantees".');
     // The value of a misspelled option looks like a command name, and may contain a password.
     if (!startsWith(args, loose.positionals.slice(0, group.length + 1).join(' ')))
       checkOptions(commands, loose);
@@ -118,10 +121,11 @@ function unknownCommand(table: CommandTable, group: readonly string[], word?: st
   const names = [
     ...new Set(listedUnder(table, group).map(({ name }) => name.split(' ')[group.length] ?? '')),
   ];
+  const hint = word === 'help' ? ' Did you mean "--help"?' : suggest(word ?? '', names);
   const problem =
     word === undefined
       ? 'Missing command.'
-      : `Unknown command ${JSON.stringify([...group, word].join(' '))}.${suggest(word, names)}`;
+      : `Unknown command ${JSON.stringify([...group, word].join(' '))}.${hint}`;
   return new CommandLineError(`${problem} Commands: ${names.join(', ')}.`);
 }
 

@@ -73,7 +73,9 @@ export function translate(what: string, error: unknown): Error {
     case 'denied':
       return new ConfigError('STORE_DENIED', text, { cause: error });
     case 'missing':
-      return new ConfigError('STORE_NOT_MIGRATED', text, { cause: error });
+      return new ConfigError('STORE_NOT_MIGRATED', `${text}. Check the schema name, or run migrate`, {
+        cause: error,
+      });
     case 'refused':
       return new PermanentError('STORE_REFUSED', text, { cause: error });
     case 'other':
