@@ -91,7 +91,7 @@ type Commented = Readonly<{ file: string; name: string; comment: string }>;
 async function comments(): Promise<readonly Commented[]> {
   const all: Commented[] = [];
   for (const file of await readdir(new URL('src/', LIBRARY), { recursive: true })) {
-    if (!file.endsWith('.ts') || /\.test\.ts$|(?:^|\/)testing\/engine\//.test(file)) continue;
+    if (!file.endsWith('.ts') || /\.test\.ts$|(?:^|\/)(?:testing\/engine|fixtures)\//.test(file)) continue;
     const source = await readFile(new URL(`src/${file}`, LIBRARY), 'utf8');
     for (const [, comment = '', name = ''] of source.matchAll(
       /\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\s*(?:export )?(?:async )?(?:function |const )?(\w+)/g,
