@@ -21,7 +21,11 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'examples/src/jobs/**',
     'proofs/src/{sagas/firestore,servers/firestore-resilience}.test.ts',
   ],
-  simulations: ['proofs/src/{jobs/interruptions,order/streams,order/killers,outbox/starving}.test.ts'],
+  simulations: [
+    'proofs/src/jobs/{interruptions,limits,recurring,schedules}.test.ts',
+    'proofs/src/{order/streams,order/killers,outbox/starving,sagas/programs}.test.ts',
+    'proofs/src/dedup/{inbox,row}-schedules.test.ts',
+  ],
   conformance: ['proofs/src/emulator/conformance/*/suite.test.ts'],
   examples: [
     'examples/src/{examples,python,demo/cli,sagas/demo/cli,sagas/approval,recipes/recipes,testing/on-stack}.test.ts',
@@ -32,7 +36,9 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'emulator/src/official/**',
     'emulator/src/faults/same-seed.test.ts',
     'emulator/src/stack/{cli,command,foreign*,later*,moved-*,real-time,toolkit-state}.test.ts',
-    'functions/src/{streams,ledger-all,trace}.test.ts',
+    'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',
+    'proofs/src/cli/**',
+    'proofs/src/desk/{overview,plans,hostile-text}.test.ts',
     'proofs/src/{credentials,cli,runner/cli,testing/on-stack,testing/replay,receive/pubsub-process}.test.ts',
   ],
 };
