@@ -21,9 +21,15 @@ test('the local stack continues a state that release ac5f078a saved', async (t) 
   });
   await once(target.listen(0, '127.0.0.1'), 'listening');
   t.after(() => target.close());
+  const state = JSON.parse(readRecording('emulator/stack.json'));
+  // A stack never goes back in time, so the machine's date must be that of the recording.
+  const realNow = Date.now;
+  const ageMs = realNow() - state.now;
+  Date.now = () => realNow() - ageMs;
+  t.after(() => (Date.now = realNow));
   const stack = await startStack({
     project: PROJECT,
-    state: JSON.parse(readRecording('emulator/stack.json')),
+    state,
     appEngine: `http://127.0.0.1:${(target.address() as AddressInfo).port}`,
   });
   const subscriber = new v1.SubscriberClient(pubsubOptions(stack));
