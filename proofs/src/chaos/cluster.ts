@@ -151,7 +151,7 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
       },
       silentConnections: workers
         .flatMap(({ networks }) => networks)
-        .reduce((sum, one) => sum + one.countSilent(), 0),
+        .flatMap((network) => network.listSilent()),
       messages: [...broker.messages],
       sagas: await postgres.query(`
         select saga_id::integer as n, state, coalesce(string_agg(action, ' ' order by action), '') as actions

@@ -29,7 +29,8 @@ export type Evidence = Readonly<{
   mongodb: DatabaseEvidence;
   /** Server connections of the idle workers before the run. */
   baseline: Readonly<{ postgres: number; mongodb: number }>;
-  silentConnections: number;
+  /** The last request on each silent connection that is still open. */
+  silentConnections: readonly string[];
   /** In order of arrival, with duplicates. */
   messages: readonly Readonly<{ n: number; key: string; sequence: number }>[];
   /** `actions` is sorted and separated by spaces. */
@@ -116,7 +117,7 @@ export function judge(evidence: Evidence) {
       ...inBoth(({ connections }, before) =>
         connections > before ? [`${connections}, baseline ${before}`] : [],
       ),
-      ...(silentConnections > 0 ? [`${silentConnections} silent connections are open`] : []),
+      ...silentConnections.map((request) => `a silent connection is open after "${request}"`),
     ],
   };
 }

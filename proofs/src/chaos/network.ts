@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export type Network = Awaited<ReturnType<typeof startNetwork>>;
-type Link = { client: Socket; server: Socket; isSilent: boolean };
+type Link = { client: Socket; server: Socket; isSilent: boolean; lastRequest: Buffer };
 
 /** `targetPort` is read for each new connection, so that it can follow a promotion. */
 export async function startNetwork(targetPort: () => number, keepAliveMs: number) {
@@ -21,9 +21,12 @@ export async function startNetwork(targetPort: () => number, keepAliveMs: number
   };
   const proxy = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
     const server = connect({ port: targetPort(), host: '127.0.0.1', noDelay: true });
-    const link = { client, server, isSilent: outages > 0 };
+    const link = { client, server, isSilent: outages > 0, lastRequest: Buffer.alloc(0) };
     links.add(link);
-    client.on('data', (chunk) => link.isSilent || server.write(chunk));
+    client.on('data', (chunk: Buffer) => {
+      link.lastRequest = Buffer.from(chunk.subarray(0, 200));
+      if (!link.isSilent) server.write(chunk);
+    });
     server.on('data', (chunk) => link.isSilent || client.write(chunk));
     for (const event of ['end', 'error']) {
       server.on(event, () => link.isSilent || remove(link));
@@ -44,7 +47,11 @@ export async function startNetwork(targetPort: () => number, keepAliveMs: number
       silence(() => true);
       return () => void (outages -= 1);
     },
-    countSilent: (): number => [...links].filter(({ isSilent }) => isSilent).length,
+    /** The start of the last request on each silent connection, which shows who left it open. */
+    listSilent: (): string[] =>
+      [...links]
+        .filter(({ isSilent }) => isSilent)
+        .map(({ lastRequest }) => lastRequest.toString('latin1').replaceAll(/[^ -~]+/g, ' ')),
     async close(): Promise<void> {
       for (const { client, server } of links) for (const socket of [client, server]) socket.destroy();
       await once(proxy.close(), 'close');
