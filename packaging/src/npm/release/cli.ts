@@ -57,8 +57,9 @@ async function checkInstalled(tarballs: readonly Tarball[]): Promise<void> {
     const names = tarballs.flatMap(({ manifest }) =>
       Object.keys(manifest['exports'] as object).map((path) => `${manifest.name}${path.slice(1)}`),
     );
-    // Its client is an optional peer.
-    const loaded = names.filter((name) => name !== 'pubsub-guarantees/dedup/redis');
+    // These need ioredis, an optional peer that the README's command does not install.
+    const needRedis = ['pubsub-guarantees/dedup/redis', 'pubsub-guarantees/internal/dedup/redis-connection'];
+    const loaded = names.filter((name) => !needRedis.includes(name));
     const lines = (load: (name: string) => string): string =>
       loaded.map((name) => `${load(name)};\n`).join('');
     await writeFile(
