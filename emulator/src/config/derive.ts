@@ -1,0 +1,208 @@
+/** Derives the same resources and variables as terraform/modules/stack and deploy/gcloud.sh. */
+import { dirname, resolve } from 'node:path';
+import {
+  type Config,
+  type FunctionConfig,
+  type SubscriberConfig,
+  targetsOf,
+  type Variables,
+} from './config.ts';
+import { DELAYING, maxBytesInFlight, ORDERING, policyVariables, timeoutsOf } from './function-settings.ts';
+import type { DerivedFunction, DerivedSubscriber, Subscription, Topology } from './topology.ts';
+
+/** The names that differ between a project and the stack of `npm start`. */
+export type Naming = Readonly<{
+  delayQueue: string;
+  wakeQueue: string;
+  pushSubscription(functionName: string, topic: string): string;
+  /** The owner is a function, a subscriber or `republisher`. Owners may share a topic. */
+  deadLetterTopic(owner: string): string;
+  deadLetterSubscription(topic: string): string;
+}>;
+
+const DEPLOYED_NAMING: Naming = {
+  delayQueue: 'delay',
+  wakeQueue: 'wake',
+  pushSubscription: (name) => `${name}-push`,
+  deadLetterTopic: (owner) => `${owner}-dead-letters`,
+  deadLetterSubscription: (topic) => topic,
+};
+
+const DAY_SECONDS = 86_400;
+const APP_ENGINE_F1_BYTES = 384_000_000;
+
+type Context = Readonly<{
+  config: Config;
+  naming: Naming;
+  project: string;
+  delayQueue: string;
+  wakeQueue: string;
+}>;
+
+export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING): Topology {
+  const { project = 'demo-project', region = 'us-central1' } = config;
+  const queue = (id: string): string => `projects/${project}/locations/${region}/queues/${id}`;
+  const [delayQueue, wakeQueue] = [queue(naming.delayQueue), queue(naming.wakeQueue)];
+  const context = { config, naming, project, delayQueue, wakeQueue };
+  const functions = Object.entries(config.functions).map(([name, each]) =>
+    deriveFunction(name, each, context),
+  );
+  const subscribers = Object.fromEntries(
+    Object.entries(config.subscribers).map(([name, each]) => [name, deriveSubscriber(name, each, naming)]),
+  );
+  const republisher = deriveRepublisher(Object.values(subscribers), context);
+  const owners = [...functions, ...Object.values(subscribers), ...(republisher ? [republisher] : [])];
+  const subscriptions = [
+    ...functions.flatMap(pushSubscriptions),
+    ...Object.values(subscribers).flatMap(pullSubscriptions),
+    ...unique(owners.map((owner) => owner.deadLetterTopic)).map((topic) => ({
+      name: naming.deadLetterSubscription(topic),
+      topic,
+      ackDeadlineSeconds: 60,
+      retentionSeconds: 31 * DAY_SECONDS,
+    })),
+  ];
+  const topics = unique([...namedTopics(config), ...subscriptions.map(({ topic }) => topic)]);
+  return {
+    project,
+    region,
+    topics: topics.map((name) => ({ name, existing: config.topics[name]?.existing === true })),
+    subscriptions,
+    queues: {
+      ...(republisher && { delay: delayQueue }),
+      ...(functions.some(({ kind }) => ORDERING.includes(kind)) && { wake: wakeQueue }),
+    },
+    functions,
+    subscribers,
+    ...(republisher && { republisher }),
+    app: {
+      version: 1,
+      project,
+      firestore: { database: config.database.name, prefix: config.database.prefix },
+      ...(republisher && { delay: { queues: [delayQueue], republisher: { service: republisher.service } } }),
+      subscribers,
+    },
+  };
+}
+
+function deriveFunction(name: string, each: FunctionConfig, context: Context): DerivedFunction {
+  const { config, naming } = context;
+  const { kind, from } = each;
+  const subscription = naming.pushSubscription(name, from);
+  const deadLetterTopic = naming.deadLetterTopic(name);
+  const policy = policyVariables(each);
+  const hasOutbox = policy['OUTBOX'] === 'on';
+  const isStateless =
+    kind === 'delay' && policy['DELAY_LEDGER'] === 'off' && policy['DELAY_PAYLOADS'] === 'off';
+  return {
+    name,
+    kind,
+    from,
+    targets: targetsOf(each),
+    ...(each.kind === 'saga' && { module: resolve(dirname(config.path), each.module) }),
+    subscription,
+    deadLetterTopic,
+    ...(config.desk && { returnTopic: `${name}-return` }),
+    ...(each.env['OUTBOX'] === 'on' && { outboxTopics: namedTopics(config) }),
+    swept: kind !== 'dedup' || hasOutbox,
+    variables: {
+      GOOGLE_CLOUD_PROJECT: context.project,
+      CONSUMER: name,
+      SOURCE_SUBSCRIPTION: subscription,
+      DEAD_LETTER_TOPIC: deadLetterTopic,
+      LOG_EXECUTION_ID: 'true',
+      ...(each.kind === 'saga'
+        ? { SAGA_TOPIC: from, SAGA_MODULE: `sagas-${name}.js` }
+        : { TARGET_TOPIC: each.to }),
+      ...(kind === 'pipeline' && { SOURCE_TOPIC: from }),
+      ...((hasOutbox || !isStateless) && databaseVariables(config)),
+      ...(ORDERING.includes(kind) && { WAKE_QUEUE: context.wakeQueue }),
+      ...(DELAYING.includes(kind) && {
+        DELAY_QUEUES: context.delayQueue,
+        REPUBLISHER_SERVICE: config.republisher.service,
+      }),
+      ...policy,
+    },
+  };
+}
+
+const deriveSubscriber = (name: string, each: SubscriberConfig, naming: Naming): DerivedSubscriber => ({
+  topic: each.topic,
+  subscription: name,
+  deadLetterTopic: naming.deadLetterTopic(name),
+  returnTopic: `${name}-return`,
+  returnSubscription: `${name}-return`,
+  once: each.once,
+  inOrder: each.inOrder,
+  later: each.later,
+});
+
+function deriveRepublisher(
+  subscribers: readonly DerivedSubscriber[],
+  context: Context,
+): Topology['republisher'] {
+  const { config, naming } = context;
+  const allowedTopics = unique([
+    ...Object.values(config.functions)
+      .filter(({ kind }) => DELAYING.includes(kind))
+      .map((each) => (each.kind === 'delay' ? each.to : each.from)),
+    ...subscribers.filter(({ later }) => later).map(({ returnTopic }) => returnTopic),
+  ]);
+  if (allowedTopics.length === 0) return undefined;
+  const deadLetterTopic = naming.deadLetterTopic('republisher');
+  const memoryBytes = config.republisher.image === undefined ? APP_ENGINE_F1_BYTES : 512 * 2 ** 20;
+  return {
+    service: config.republisher.service,
+    allowedTopics,
+    deadLetterTopic,
+    variables: {
+      ALLOWED_TOPICS: allowedTopics.join(','),
+      DEAD_LETTER_TOPIC: deadLetterTopic,
+      DELAY_QUEUES: context.delayQueue,
+      ...databaseVariables(config),
+      MAX_BYTES_IN_FLIGHT: maxBytesInFlight(memoryBytes),
+    },
+  };
+}
+
+function pushSubscriptions(each: DerivedFunction): Subscription[] {
+  const settings = { pushTo: each.name, ...deliverySettings(each.deadLetterTopic, each.variables) };
+  const { returnTopic } = each;
+  return [
+    { name: each.subscription, topic: each.from, ...settings },
+    ...(returnTopic === undefined ? [] : [{ name: returnTopic, topic: returnTopic, ...settings }]),
+  ];
+}
+
+function pullSubscriptions(each: DerivedSubscriber): Subscription[] {
+  const settings = deliverySettings(each.deadLetterTopic, {});
+  return [
+    { name: each.subscription, topic: each.topic, ...settings },
+    { name: each.returnSubscription, topic: each.returnTopic, ...settings },
+  ];
+}
+
+const deliverySettings = (
+  deadLetterTopic: string,
+  variables: Variables,
+): Omit<Subscription, 'name' | 'topic'> => ({
+  ackDeadlineSeconds: timeoutsOf(variables).ackDeadline,
+  retentionSeconds: 7 * DAY_SECONDS,
+  retry: { minimumBackoffSeconds: 10, maximumBackoffSeconds: 600 },
+  deadLetter: { topic: deadLetterTopic, maxDeliveryAttempts: 20 },
+});
+
+const databaseVariables = ({ database }: Config): Variables => ({
+  FIRESTORE_DATABASE: database.name,
+  COLLECTION_PREFIX: database.prefix,
+});
+
+/** Returns the topics whose names are written in the file. */
+const namedTopics = ({ topics, functions, subscribers }: Config): string[] =>
+  unique([
+    ...Object.keys(topics),
+    ...Object.values(functions).flatMap((each) => [each.from, ...targetsOf(each)]),
+    ...Object.values(subscribers).map(({ topic }) => topic),
+  ]);
+
+const unique = (names: readonly string[]): string[] => [...new Set(names)].toSorted();
