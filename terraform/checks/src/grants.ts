@@ -57,6 +57,20 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'cloud_run_v2_service: roles/run.invoker to iap_agent',
     'iap_web_cloud_run_service: roles/iap.httpsResourceAccessor to ${each.value.member}',
   ],
+  // `app` is the account of the user's own code.
+  'modules/subscriber': [
+    'pubsub_subscription: roles/pubsub.subscriber to app',
+    'pubsub_subscription: roles/pubsub.subscriber to pubsub_agent',
+    'pubsub_topic (dead_letters): roles/pubsub.publisher to app',
+    'pubsub_topic (dead_letters): roles/pubsub.publisher to pubsub_agent',
+  ],
+  'modules/stack': [
+    'pubsub_topic (each of config): roles/pubsub.publisher to app',
+    'project: roles/datastore.user to app, under a condition',
+    'cloud_tasks_queue (each of app_delays): roles/cloudtasks.enqueuer to app',
+    'project: ${module.republisher[0].target.app_engine_role} to app',
+    'service_account (caller): roles/iam.serviceAccountUser to app',
+  ],
   'modules/sweep': ['cloud_run_service: roles/run.invoker to sweep'],
   'modules/outbox-trigger': [
     'cloud_run_service: roles/run.invoker to outbox',

@@ -141,9 +141,14 @@ const CHECKS: Readonly<Record<string, readonly Check[]>> = {
         return unless(isNamed, `${text(values['role'])} is for all of the project`);
       }
       if (!text(values['role']).startsWith('roles/datastore.')) return [];
-      const databases = all
-        .filter((one) => values['member'] === `serviceAccount:${accountOf(one)}`)
-        .map((one) => environmentOf(one)['FIRESTORE_DATABASE']);
+      // The user's own code is not in the plan. Its database is the one that has the indexes.
+      const databases = text(values['member']).startsWith('serviceAccount:guarantees-app@')
+        ? all
+            .filter(({ type }) => type === 'google_firestore_field')
+            .map((one) => text(one.values['database']))
+        : all
+            .filter((one) => values['member'] === `serviceAccount:${accountOf(one)}`)
+            .map((one) => environmentOf(one)['FIRESTORE_DATABASE']);
       const expression = text(at(values, 'condition', 'expression'));
       const expected = databases.map(
         (name) => `resource.name == "projects/${text(values['project'])}/databases/${name}"`,

@@ -69,6 +69,7 @@ export const CASES: Readonly<
     },
   },
   'existing-project': { example: 'existing-project', variables: EXISTING },
+  stack: { example: 'stack', variables: {} },
   postgres: { example: 'postgres', variables: {} },
   'postgres-password': {
     example: 'postgres',
@@ -82,7 +83,14 @@ export const CASES: Readonly<
 };
 
 /** Those that are kept, to be judged, and what `deploy/gcloud.sh` is compared with. */
-export const KEPT = ['complete', 'redis', 'existing-project', 'postgres', 'postgres-password'] as const;
+export const KEPT = [
+  'complete',
+  'redis',
+  'existing-project',
+  'postgres',
+  'postgres-password',
+  'stack',
+] as const;
 
 export const planFile = (name: string): URL => new URL(`../plans/${name}.json`, import.meta.url);
 
@@ -99,7 +107,8 @@ export async function runPlan(
     if (init.code !== 0) return init;
   }
   const given = Object.entries({
-    project_id: PROJECT,
+    // The stack reads its project from the config file.
+    ...(name !== 'stack' && { project_id: PROJECT }),
     project_number: PROJECT_NUMBER,
     labels: '{team="a-team"}',
     ...CASES[name]?.variables,

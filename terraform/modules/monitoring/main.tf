@@ -9,7 +9,11 @@ locals {
   backlogs = merge(
     { for name, function in var.functions : name => merge(function, { function = name }) },
     { for name in var.desk == null ? [] : var.desk.subscriptions : name => { function = var.desk.function, subscription = name, oldest_age_seconds = 600 } },
+    { for name in local.pull_subscriptions : name => { function = null, subscription = name, oldest_age_seconds = 600 } },
   )
+
+  pull_subscriptions      = flatten([for subscriber in var.subscribers : [subscriber.subscription, subscriber.return_subscription]])
+  subscriber_dead_letters = { for name, subscriber in var.subscribers : name => subscriber.dead_letter_subscription }
 
   # Where the republisher's lines come from.
   republisher = {
@@ -162,12 +166,13 @@ resource "google_monitoring_alert_policy" "backlog" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "Messages of ${each.value.subscription} are refused, or come faster than they are handled. Look at the warnings and errors in the log of the function ${each.value.function}: a store or a target that is down, or a handler that fails. Nothing is lost until the subscription's retention ends."
+    content   = "Messages of ${each.value.subscription} are refused, or come faster than they are handled. Look at the warnings and errors in the log of ${each.value.function == null ? "the subscriber" : "the function ${each.value.function}"}: a store or a target that is down, or a handler that fails. Nothing is lost until the subscription's retention ends."
   }
 }
 
 resource "google_monitoring_alert_policy" "dead_letters" {
-  for_each = var.desk == null ? var.dead_letter_subscriptions : {}
+  # Desk does not store the dead letters of subscribers.
+  for_each = merge(var.desk == null ? var.dead_letter_subscriptions : {}, local.subscriber_dead_letters)
 
   project               = var.project_id
   display_name          = "${var.name}: dead letters of ${each.key}"
@@ -502,15 +507,52 @@ resource "google_monitoring_alert_policy" "dead_jobs" {
   }
 }
 
+# A stream acknowledges the messages that it holds, so the backlog alert misses a blocked one. Subscribers run anywhere, so
+# the filter names no resource and leaves out the functions, which have their own alerts.
+resource "google_monitoring_alert_policy" "subscribers" {
+  count = length(var.subscribers) == 0 ? 0 : 1
+
+  project               = var.project_id
+  display_name          = "${var.name}: blocked subscribers"
+  combiner              = "OR"
+  severity              = "ERROR"
+  notification_channels = var.notification_channels
+  user_labels           = var.labels
+
+  conditions {
+    display_name = "A subscriber's stream, outbox or saga needs an operator"
+
+    condition_matched_log {
+      filter = join(" AND ", concat(
+        ["jsonPayload.event = (\"order_blocked\" OR \"order_gap_old\" OR \"outbox_blocked\" OR \"outbox_failed\" OR \"saga_parked\")"],
+        [for name in sort(keys(var.functions)) : "NOT resource.labels.service_name = \"${name}\""],
+      ))
+    }
+  }
+
+  alert_strategy {
+    auto_close = "604800s"
+
+    notification_rate_limit {
+      period = "3600s"
+    }
+  }
+
+  documentation {
+    mime_type = "text/markdown"
+    content   = "The log line names the stream or the saga. Look up its `event` in docs/reference.md for the command that continues it."
+  }
+}
+
 resource "google_monitoring_dashboard" "dashboard" {
   count = var.create_dashboard ? 1 : 0
 
   project = var.project_id
   dashboard_json = templatefile("${path.module}/dashboard.json.tftpl", {
     name          = var.name
-    functions     = join("|", sort(keys(var.functions)))
-    subscriptions = join("|", sort([for function in values(var.functions) : function.subscription]))
-    dead_letters  = join("|", sort(values(var.dead_letter_subscriptions)))
+    functions     = coalesce(join("|", sort(keys(var.functions))), "none")
+    subscriptions = join("|", sort(concat([for function in values(var.functions) : function.subscription], local.pull_subscriptions)))
+    dead_letters  = join("|", sort(concat(values(var.dead_letter_subscriptions), values(local.subscriber_dead_letters))))
     queues        = join("|", concat(sort([for queue in values(local.queues) : queue.name]), length(local.queues) == 0 ? ["none"] : []))
   })
 }

@@ -11,6 +11,7 @@ output "alerts" {
     { for policy in google_monitoring_alert_policy.app : "app-engine/application" => policy },
     { for key, policy in google_monitoring_alert_policy.log : "log/${key}" => policy },
     { for key, policy in google_monitoring_alert_policy.jobs : "jobs/${key}" => policy },
+    { for policy in google_monitoring_alert_policy.subscribers : "log/subscribers" => policy },
   )
 }
 

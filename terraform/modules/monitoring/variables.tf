@@ -17,9 +17,19 @@ variable "functions" {
   }))
 
   validation {
-    condition     = length(var.functions) >= 1
-    error_message = "functions must have at least one function."
+    condition     = length(var.functions) + length(var.subscribers) >= 1
+    error_message = "functions must have at least one function, unless subscribers is set."
   }
+}
+
+variable "subscribers" {
+  description = "Your own subscribers by name: `names` of the subscriber module. An alert opens on a backlog older than 10 minutes and on dead letters. If they log to Cloud Logging, it also opens on blocked streams, old gaps and parked sagas."
+  type = map(object({
+    subscription             = string
+    return_subscription      = string
+    dead_letter_subscription = string
+  }))
+  default = {}
 }
 
 variable "dead_letter_subscriptions" {

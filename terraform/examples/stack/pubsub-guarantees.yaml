@@ -1,0 +1,8 @@
+project: demo-project
+region: europe-west1
+
+functions:
+  signups-once: { kind: dedup, from: signups, to: signups-unique }
+
+subscribers:
+  billing: { topic: orders, once: true, inOrder: true, later: true }

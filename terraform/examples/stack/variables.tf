@@ -1,0 +1,16 @@
+variable "project_number" {
+  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`."
+  type        = string
+}
+
+variable "packages" {
+  description = "The folder that `npm run package` writes to."
+  type        = string
+  default     = "../../../build"
+}
+
+variable "labels" {
+  description = "Labels for every resource that supports them."
+  type        = map(string)
+  default     = {}
+}

@@ -1,0 +1,103 @@
+# Fills in the defaults and checks how the entries fit together. The guarantee module checks the timeouts and retention
+# periods of each function.
+
+locals {
+  # The checks below assume that every key has the right type.
+  file = jsondecode(length(local.key_problems) == 0 ? jsonencode(var.config) : "{}")
+
+  functions = {
+    for name, function in try(local.file.functions, {}) : name => {
+      kind  = try(function.kind, "")
+      from  = try(function.from, "")
+      to    = try(function.to, null)
+      steps = try(function.steps, [])
+      env   = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
+      seconds = tomap({
+        for key, value in try(function.env, {}) : key => tonumber(trim(value, "smhd")) * { s = 1, m = 60, h = 3600, d = 86400 }[substr(value, -1, 1)]
+        if lookup(local.rules, "functions.*.env.${key}", local.text) == local.duration
+      })
+    }
+  }
+  subscribers = {
+    for name, subscriber in try(local.file.subscribers, {}) :
+    name => merge({ topic = "", once = false, inOrder = false, later = false }, subscriber)
+  }
+  topics = {
+    for name in toset(compact(flatten([
+      keys(try(local.file.topics, {})),
+      [for function in local.functions : [function.from, function.to, function.steps]],
+      [for subscriber in local.subscribers : subscriber.topic],
+    ]))) : name => { existing = try(local.file.topics[name].existing, false) }
+  }
+  creates_app = try(local.file.republisher.createApp, false)
+  republisher = merge({ service = local.creates_app ? "default" : "republisher", createApp = false, image = null }, try(local.file.republisher, {}))
+
+  names = concat(keys(local.functions), keys(local.subscribers))
+  # The topic that each function and subscriber reads.
+  sources = merge(
+    { for name, function in local.functions : "functions.${name}" => function.from },
+    { for name, subscriber in local.subscribers : "subscribers.${name}" => subscriber.topic },
+  )
+  # Topics and subscriptions that the stack names after a function or subscriber.
+  derived_topics        = flatten([[for name in local.names : ["${name}-dead-letters", "${name}-return"]], "republisher-dead-letters"])
+  derived_subscriptions = concat(local.derived_topics, [for name in keys(local.functions) : "${name}-push"])
+
+  # Variables that only some kinds of function read, by prefix.
+  kinds_of_variables = {
+    DEDUP_             = ["dedup", "pipeline", "saga"]
+    ORDER_             = ["fifo", "pipeline"]
+    DELAY_LEDGER       = ["delay", "pipeline", "saga"]
+    DELAY_PAYLOADS     = ["delay", "pipeline", "saga"]
+    DELAY_SPREAD       = ["pipeline", "saga"]
+    REPUBLISHER_OUTAGE = ["pipeline", "saga"]
+  }
+
+  function_problems = [for name, function in local.functions : [
+    [
+      for key in function.kind == "saga" ? ["from", "steps", "module"] : ["kind", "from", "to"] :
+      "functions.${name}.${key} is required." if !can(local.file.functions[name][key])
+    ],
+    [
+      for key in function.kind == "saga" ? ["to"] : ["steps", "module"] :
+      "functions.${name}.${key} does not apply to kind ${function.kind}. Remove it." if can(local.file.functions[name][key])
+    ],
+    contains(flatten([function.to, function.steps]), function.from) ? ["functions.${name} publishes to ${function.from}, the topic that it reads. Use another topic."] : [],
+    [
+      for path, topic in local.sources :
+      "${path} reads ${topic}, where the pipeline ${name} receives its delayed messages again. Give the pipeline a topic of its own."
+      if function.kind == "pipeline" && topic == function.from && path != "functions.${name}"
+    ],
+    [for prefix, kinds in local.kinds_of_variables : [
+      for key in keys(function.env) : "functions.${name}.env.${key} applies only to ${join(", ", kinds)}. Remove it."
+      if startswith(key, prefix) && !contains(kinds, function.kind)
+    ]],
+    [
+      for key in ["OUTBOX_SHARDS", "OUTBOX_RETENTION"] : "functions.${name}.env.${key} needs OUTBOX: \"on\"."
+      if contains(keys(function.env), key) && function.kind != "saga" && lookup(function.env, "OUTBOX", "off") == "off"
+    ],
+    function.kind == "saga" && lookup(function.env, "OUTBOX", "on") == "off" ? ["functions.${name}.env.OUTBOX cannot be off for a saga. Remove it."] : [],
+    lookup(function.seconds, "HANDLER_TIMEOUT", 60) > 570 ? ["functions.${name}.env.HANDLER_TIMEOUT must be at most 570s, because the ack deadline is 30 s longer."] : [],
+  ]]
+
+  problems = length(local.key_problems) > 0 ? local.key_problems : flatten([
+    [for key in ["project", "region"] : "${key} is required for a deployment." if !can(local.file[key])],
+    length(local.names) == 0 ? ["The file has no functions and no subscribers. Add at least one."] : [],
+    [
+      for name in local.names : "The name ${name} must have 3 to 20 lower-case letters, digits and hyphens, begin with a letter and not end with a hyphen."
+      if !can(regex("^[a-z][a-z0-9-]{1,18}[a-z0-9]$", name))
+    ],
+    [for name in local.names : "The name ${name} is reserved. Choose another." if can(regex("^(republisher|sweep|desk|desk-.*|goog.*)$", name))],
+    [for name in concat(local.names, keys(local.topics)) : "YAML read a name as ${name}. Put on, off, yes and no in quotes." if contains(["true", "false"], name)],
+    [for name in keys(local.subscribers) : "${name} is both a function and a subscriber. Rename one of them." if can(local.functions[name])],
+    [for name in keys(local.subscribers) : "subscribers.${name} has the name of a subscription that the stack creates. Choose another." if contains(local.derived_subscriptions, name)],
+    [for name, subscriber in local.subscribers : "subscribers.${name}.topic is required." if subscriber.topic == ""],
+    [for name in keys(local.topics) : "The topic ${name} must be ${local.topic.expected}." if !can(regex("^${local.topic_id}$", name))],
+    [for name in keys(local.topics) : "The topic name ${name} is reserved. Choose another." if contains(local.derived_topics, name) || startswith(name, "goog")],
+    local.republisher.createApp && local.republisher.service != "default" ? ["republisher.service must be default with createApp, because an app's first service has that name."] : [],
+    [
+      for key in ["service", "createApp"] : "republisher.${key} is for App Engine, but republisher.image selects Cloud Run. Remove one of them."
+      if local.republisher.image != null && can(local.file.republisher[key])
+    ],
+    local.function_problems,
+  ])
+}

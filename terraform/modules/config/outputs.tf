@@ -1,0 +1,20 @@
+output "config" {
+  description = "The file with its defaults. `topics` has every topic that the file names, and `seconds` of a function has the durations of its `env`."
+  value = {
+    project        = try(local.file.project, "")
+    region         = try(local.file.region, "")
+    serviceAccount = try(local.file.serviceAccount, null)
+    desk           = try(local.file.desk, false)
+    topics         = local.topics
+    functions      = local.functions
+    subscribers    = local.subscribers
+    republisher    = local.republisher
+    database       = merge({ name = "pubsub-guarantees", existing = false, prefix = "pubsub-guarantees" }, try(local.file.database, {}))
+    alerts         = { enabled = try(local.file.alerts, true) != false, channels = try(local.file.alerts.channels, []) }
+  }
+
+  precondition {
+    condition     = length(local.problems) == 0
+    error_message = "pubsub-guarantees.yaml is not valid:\n${join("\n", [for problem in local.problems : "  ${problem}"])}"
+  }
+}

@@ -1,0 +1,4 @@
+variable "config" {
+  description = "The decoded pubsub-guarantees.yaml."
+  type        = any
+}

@@ -1,0 +1,87 @@
+# Your own code: its subscribers, its account and that account's grants.
+
+locals {
+  app_email = one(compact(concat([local.config.serviceAccount], google_service_account.app[*].email)))
+  app       = "serviceAccount:${local.app_email}"
+
+  app_delays = length(local.delaying_subscribers) > 0
+}
+
+resource "google_service_account" "app" {
+  count = local.config.serviceAccount == null ? 1 : 0
+
+  project      = local.project
+  account_id   = "guarantees-app"
+  display_name = "Runs your publishers and subscribers"
+
+  depends_on = [module.project, google_project_service.services]
+}
+
+module "subscribers" {
+  source   = "../subscriber"
+  for_each = local.subscribers
+
+  project_id      = local.project
+  project_number  = var.project_number
+  labels          = var.labels
+  kms_key         = var.kms_key
+  storage_regions = var.storage_regions
+  name            = each.key
+  topic           = each.value.topic
+  service_account = local.app_email
+
+  depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]
+}
+
+resource "google_pubsub_topic_iam_member" "app" {
+  for_each = toset(keys(local.config.topics))
+
+  project = local.project
+  topic   = each.value
+  role    = "roles/pubsub.publisher"
+  member  = local.app
+
+  depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]
+}
+
+# Firestore has no IAM policy of its own, so a condition limits the grant to the database.
+resource "google_project_iam_member" "firestore" {
+  project = local.project
+  role    = "roles/datastore.user"
+  member  = local.app
+
+  condition {
+    title      = "guarantees-app-database"
+    expression = "resource.name == \"projects/${local.project}/databases/${module.store.firestore.database}\""
+  }
+
+  depends_on = [module.project, google_project_service.services]
+}
+
+resource "google_cloud_tasks_queue_iam_member" "enqueuer" {
+  for_each = local.app_delays ? module.queues[0].ids : {}
+
+  project  = local.project
+  location = local.region
+  name     = basename(each.value)
+  role     = "roles/cloudtasks.enqueuer"
+  member   = local.app
+}
+
+# Creating a task for App Engine requires permission to read the app.
+resource "google_project_iam_member" "app_engine" {
+  count = local.app_delays && local.on_app_engine ? 1 : 0
+
+  project = local.project
+  role    = module.republisher[0].target.app_engine_role
+  member  = local.app
+}
+
+# Creating a task with a token requires permission to act as the token's account.
+resource "google_service_account_iam_member" "caller" {
+  count = local.app_delays && local.on_cloud_run ? 1 : 0
+
+  service_account_id = module.republisher[0].target.caller.id
+  role               = "roles/iam.serviceAccountUser"
+  member             = local.app
+}

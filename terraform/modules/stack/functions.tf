@@ -1,0 +1,99 @@
+# The ready-made functions. `env` becomes typed inputs of the guarantee module, which checks that the values fit together.
+# An input that is null takes that module's default.
+
+locals {
+  outboxes = [for name, function in local.functions : name if function.kind == "saga" || lookup(function.env, "OUTBOX", "off") == "on"]
+}
+
+module "wake_queue" {
+  source = "../wake-queue"
+  count  = length(local.ordering_functions) > 0 ? 1 : 0
+
+  project_id = local.project
+  location   = local.region
+
+  depends_on = [module.project]
+}
+
+module "functions" {
+  source   = "../guarantee"
+  for_each = local.functions
+
+  project_id            = local.project
+  project_number        = var.project_number
+  region                = local.region
+  labels                = var.labels
+  kms_key               = var.kms_key
+  storage_regions       = var.storage_regions
+  worker_pool           = var.worker_pool
+  build_service_account = module.project[0].build_account
+  bundle                = { bucket = module.project[0].bucket.name, zip = "${local.packages}/functions.zip" }
+
+  name         = each.key
+  function     = each.value.kind
+  source_topic = each.value.from
+  target_topic = each.value.to
+  return_topic = local.config.desk
+  firestore    = module.store.firestore
+  wake_queue   = contains(local.ordering_functions, each.key) ? module.wake_queue[0].id : null
+  saga         = each.value.kind == "saga" ? { module = "sagas-${each.key}.js", topics = each.value.steps } : null
+  delay = contains(keys(local.delaying_functions), each.key) ? {
+    queues      = module.queues[0].ids
+    republisher = module.republisher[0].target
+    ledger      = lookup(each.value.env, "DELAY_LEDGER", null)
+    payloads    = lookup(each.value.env, "DELAY_PAYLOADS", "on") == "on"
+  } : null
+  outbox = contains(local.outboxes, each.key) ? {
+    # Your code may put a message for any declared topic into the outbox.
+    topics = lookup(each.value.env, "OUTBOX", "off") == "on" ? keys(local.config.topics) : []
+    shards = lookup(each.value.env, "OUTBOX_SHARDS", null)
+  } : null
+
+  limits = {
+    handler_timeout_seconds  = lookup(each.value.seconds, "HANDLER_TIMEOUT", null)
+    function_timeout_seconds = try(each.value.seconds.HANDLER_TIMEOUT + 10, null)
+    ack_deadline_seconds     = try(each.value.seconds.HANDLER_TIMEOUT + 30, null)
+    dedup_lease_seconds      = lookup(each.value.seconds, "DEDUP_LEASE", null)
+    dedup_retention_seconds  = lookup(each.value.seconds, "DEDUP_RETENTION", null)
+    order_lease_seconds      = lookup(each.value.seconds, "ORDER_LEASE", null)
+  }
+  dedup = {
+    on_conflict          = lookup(each.value.env, "DEDUP_ON_CONFLICT", null)
+    on_store_unavailable = lookup(each.value.env, "DEDUP_ON_STORE_UNAVAILABLE", null)
+  }
+  order = {
+    start               = lookup(each.value.env, "ORDER_START", null)
+    max_attempts        = lookup(each.value.env, "ORDER_MAX_ATTEMPTS", null)
+    on_poison           = lookup(each.value.env, "ORDER_ON_POISON", null)
+    on_gap              = lookup(each.value.env, "ORDER_ON_GAP", null)
+    gap_timeout_seconds = lookup(each.value.seconds, "ORDER_GAP_TIMEOUT", null)
+    on_unknown_stale    = lookup(each.value.env, "ORDER_ON_UNKNOWN_STALE", null)
+    scope               = lookup(each.value.env, "ORDER_SCOPE", null)
+  }
+  windows = {
+    enforce                  = lookup(each.value.env, "CHECK_WINDOWS", "on") == "enforce"
+    publisher_repeats_within = lookup(each.value.env, "PUBLISHER_REPEATS_WITHIN", null)
+    delay_spread             = lookup(each.value.env, "DELAY_SPREAD", null)
+    republisher_outage       = lookup(each.value.env, "REPUBLISHER_OUTAGE", null)
+    outbox_retention         = lookup(each.value.env, "OUTBOX_RETENTION", null)
+  }
+  check_windows     = lookup(each.value.env, "CHECK_WINDOWS", "on") != "off"
+  strict_attributes = lookup(each.value.env, "STRICT_ATTRIBUTES", "off") == "on"
+  log_level         = lookup(each.value.env, "LOG_LEVEL", "info")
+  counter_scope     = lookup(each.value.env, "COUNTER_SCOPE", null)
+  service           = { max_bytes_in_flight = lookup(each.value.env, "MAX_BYTES_IN_FLIGHT", null) }
+  environment       = { for name, value in each.value.env : name => value if name == "NODE_OPTIONS" || startswith(name, "OTEL_") }
+
+  depends_on = [module.project, google_pubsub_topic.topics]
+}
+
+module "sweeps" {
+  source = "../sweep"
+  # A dedup function without an outbox has nothing to sweep.
+  for_each = { for name, function in local.functions : name => function if function.kind != "dedup" || contains(local.outboxes, name) }
+
+  project_id               = local.project
+  region                   = local.region
+  function                 = module.functions[each.key].function
+  attempt_deadline_seconds = max(180, module.functions[each.key].function.handler_timeout_seconds + 30)
+}

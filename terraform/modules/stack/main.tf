@@ -1,0 +1,141 @@
+# Everything that pubsub-guarantees.yaml declares or implies. `dev` derives the same topology in emulator/src/config, and
+# checks/src/stack/parity.check.ts compares the two.
+
+module "config" {
+  source = "../config"
+
+  config = var.config
+}
+
+locals {
+  config      = module.config.config
+  project     = local.config.project
+  region      = local.config.region
+  functions   = local.config.functions
+  subscribers = local.config.subscribers
+  packages    = coalesce(var.packages, "${path.module}/../..")
+
+  delaying_functions   = { for name, function in local.functions : name => function if contains(["delay", "pipeline", "saga"], function.kind) }
+  ordering_functions   = [for name, function in local.functions : name if contains(["fifo", "pipeline"], function.kind)]
+  delaying_subscribers = [for name, subscriber in local.subscribers : name if subscriber.later]
+
+  delays        = length(local.delaying_functions) + length(local.delaying_subscribers) > 0
+  on_cloud_run  = local.delays && local.config.republisher.image != null
+  on_app_engine = local.delays && !local.on_cloud_run
+  builds        = length(local.functions) > 0 || local.config.desk || local.on_app_engine
+
+  services = toset(concat(
+    [for api in ["cloudresourcemanager", "firestore", "iam", "pubsub"] : "${api}.googleapis.com"],
+    local.config.alerts.enabled ? ["logging.googleapis.com", "monitoring.googleapis.com"] : [],
+    local.on_cloud_run ? ["cloudtasks.googleapis.com", "run.googleapis.com"] : [],
+    local.on_app_engine ? ["appengine.googleapis.com"] : [],
+  ))
+}
+
+# Changing one of these values can strand messages without destroying a resource. `deploy` compares them with the state.
+resource "terraform_data" "topology" {
+  input = {
+    project     = local.project
+    region      = local.region
+    database    = local.config.database.name
+    prefix      = local.config.database.prefix
+    republisher = local.on_cloud_run ? "Cloud Run" : local.on_app_engine ? "App Engine service ${local.config.republisher.service}" : null
+    functions   = { for name, function in local.functions : name => { kind = function.kind, from = function.from } }
+    subscribers = local.subscribers
+  }
+}
+
+module "project" {
+  source = "../project"
+  count  = local.builds ? 1 : 0
+
+  project_id = local.project
+  location   = local.region
+  labels     = var.labels
+  services   = local.services
+}
+
+# With nothing to build, the stack needs the APIs but no bucket or build account.
+resource "google_project_service" "services" {
+  for_each = local.builds ? [] : local.services
+
+  project            = local.project
+  service            = each.value
+  disable_on_destroy = false
+}
+
+# Always present: any subscriber can take part in a saga.
+module "store" {
+  source = "../store-firestore"
+
+  project_id        = local.project
+  location          = local.region
+  database          = local.config.database.name
+  create_database   = !local.config.database.existing
+  collection_prefix = local.config.database.prefix
+  kms_key           = var.kms_key
+
+  depends_on = [module.project, google_project_service.services]
+}
+
+resource "google_pubsub_topic" "topics" {
+  for_each = toset([for name, topic in local.config.topics : name if !topic.existing])
+
+  project      = local.project
+  name         = each.value
+  labels       = var.labels
+  kms_key_name = var.kms_key
+
+  dynamic "message_storage_policy" {
+    for_each = length(var.storage_regions) == 0 ? [] : [var.storage_regions]
+
+    content {
+      allowed_persistence_regions = message_storage_policy.value
+    }
+  }
+
+  # Deleting a topic detaches all its subscriptions, including those that this stack does not manage.
+  lifecycle {
+    prevent_destroy = true
+  }
+
+  depends_on = [module.project, google_project_service.services]
+}
+
+module "queues" {
+  source = "../delay-queues"
+  count  = local.delays ? 1 : 0
+
+  project_id = local.project
+  location   = local.region
+
+  depends_on = [module.project, google_project_service.services]
+}
+
+module "republisher" {
+  source = "../republisher"
+  count  = local.delays ? 1 : 0
+
+  project_id      = local.project
+  project_number  = var.project_number
+  labels          = var.labels
+  kms_key         = var.kms_key
+  storage_regions = var.storage_regions
+  queues          = module.queues[0].ids
+  firestore       = module.store.firestore
+  allowed_topics = concat(
+    [for function in local.delaying_functions : function.kind == "delay" ? function.to : function.from],
+    [for name in local.delaying_subscribers : module.subscribers[name].names.return_topic],
+  )
+  cloud_run = local.on_cloud_run ? { region = local.region, image = local.config.republisher.image } : null
+  app_engine = local.on_app_engine ? {
+    bucket             = module.project[0].bucket.name
+    zip                = "${local.packages}/republisher.zip"
+    service            = local.config.republisher.service
+    create_application = local.config.republisher.createApp
+    # App Engine names these two regions without their number.
+    location = replace(local.region, "/^(europe-west|us-central)1$/", "$1")
+  } : null
+
+  depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]
+}

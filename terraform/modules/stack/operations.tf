@@ -1,0 +1,57 @@
+# Desk, the operator console, and the alerts.
+
+locals {
+  description = jsonencode({
+    version       = 1
+    project       = local.project
+    projectNumber = var.project_number
+    republisher   = one(module.republisher[*].description)
+    functions = [
+      for name, function in module.functions :
+      merge(function.description, { sweep = contains(keys(module.sweeps), name) ? module.sweeps[name].description : null })
+    ]
+  })
+
+  # Modules whose dead letters Desk can relaunch.
+  services_with_dead_letters = merge(module.functions, { for republisher in module.republisher : "republisher" => republisher })
+}
+
+module "desk" {
+  source = "../desk"
+  count  = local.config.desk ? 1 : 0
+
+  project_id            = local.project
+  project_number        = var.project_number
+  region                = local.region
+  labels                = var.labels
+  worker_pool           = var.worker_pool
+  build_service_account = module.project[0].build_account
+  bundle                = { bucket = module.project[0].bucket.name, zip = "${local.packages}/functions.zip" }
+  description           = local.description
+  firestore             = module.store.firestore
+  dead_letter_topics    = { for name, service in local.services_with_dead_letters : name => service.dead_letter_topic.name }
+  topics                = flatten([for function in module.functions : tolist(function.topics)])
+
+  depends_on = [module.project, google_pubsub_topic.topics]
+}
+
+module "monitoring" {
+  source = "../monitoring"
+  count  = local.config.alerts.enabled ? 1 : 0
+
+  project_id                = local.project
+  labels                    = var.labels
+  notification_channels     = local.config.alerts.channels
+  functions                 = { for name, function in module.functions : name => { subscription = function.subscription.name } }
+  subscribers               = { for name, subscriber in module.subscribers : name => subscriber.names }
+  dead_letter_subscriptions = { for name, service in local.services_with_dead_letters : name => service.dead_letter_subscription.name }
+  queues                    = merge(module.queues[*].ids...)
+  republisher               = one(module.republisher[*].service)
+  desk                      = one(module.desk[*].worker)
+  sweeps                    = concat([for sweep in module.sweeps : sweep.job.name], module.desk[*].sweep)
+  streams                   = local.ordering_functions
+  outboxes                  = local.outboxes
+  sagas                     = [for name, function in local.functions : name if function.kind == "saga"]
+
+  depends_on = [module.project, google_project_service.services]
+}

@@ -1,0 +1,122 @@
+# The subscriptions that your own code pulls from: NAME on the shared topic, and NAME-return on a private topic. A message
+# that this subscriber delays comes back through the private topic, so other subscribers don't receive it again.
+
+locals {
+  pubsub_agent = "serviceAccount:service-${var.project_number}@gcp-sa-pubsub.iam.gserviceaccount.com"
+  app          = "serviceAccount:${var.service_account}"
+
+  subscriptions = {
+    main   = { name = var.name, topic = var.topic }
+    return = { name = google_pubsub_topic.return.name, topic = google_pubsub_topic.return.name }
+  }
+}
+
+resource "google_pubsub_topic" "return" {
+  project      = var.project_id
+  name         = "${var.name}-return"
+  labels       = var.labels
+  kms_key_name = var.kms_key
+
+  dynamic "message_storage_policy" {
+    for_each = length(var.storage_regions) == 0 ? [] : [var.storage_regions]
+
+    content {
+      allowed_persistence_regions = message_storage_policy.value
+    }
+  }
+}
+
+resource "google_pubsub_subscription" "pull" {
+  for_each = local.subscriptions
+
+  project                    = var.project_id
+  name                       = each.value.name
+  topic                      = "projects/${var.project_id}/topics/${each.value.topic}"
+  labels                     = var.labels
+  ack_deadline_seconds       = 90
+  message_retention_duration = "604800s"
+
+  dead_letter_policy {
+    dead_letter_topic     = google_pubsub_topic.dead_letters.id
+    max_delivery_attempts = 20
+  }
+
+  retry_policy {
+    minimum_backoff = "10s"
+    maximum_backoff = "600s"
+  }
+
+  expiration_policy {
+    ttl = ""
+  }
+
+  lifecycle {
+    prevent_destroy = true
+  }
+}
+
+resource "google_pubsub_topic" "dead_letters" {
+  project      = var.project_id
+  name         = "${var.name}-dead-letters"
+  labels       = var.labels
+  kms_key_name = var.kms_key
+
+  dynamic "message_storage_policy" {
+    for_each = length(var.storage_regions) == 0 ? [] : [var.storage_regions]
+
+    content {
+      allowed_persistence_regions = message_storage_policy.value
+    }
+  }
+}
+
+# Pub/Sub discards messages that are published to a topic without a subscription.
+resource "google_pubsub_subscription" "dead_letters" {
+  project                    = var.project_id
+  name                       = google_pubsub_topic.dead_letters.name
+  topic                      = google_pubsub_topic.dead_letters.id
+  labels                     = var.labels
+  ack_deadline_seconds       = 60
+  message_retention_duration = "2678400s"
+
+  expiration_policy {
+    ttl = ""
+  }
+
+  lifecycle {
+    prevent_destroy = true
+  }
+}
+
+resource "google_pubsub_subscription_iam_member" "app" {
+  for_each = local.subscriptions
+
+  project      = var.project_id
+  subscription = google_pubsub_subscription.pull[each.key].name
+  role         = "roles/pubsub.subscriber"
+  member       = local.app
+}
+
+resource "google_pubsub_topic_iam_member" "app" {
+  project = var.project_id
+  topic   = google_pubsub_topic.dead_letters.name
+  role    = "roles/pubsub.publisher"
+  member  = local.app
+}
+
+# Pub/Sub needs these two grants to dead-letter a message after its last attempt.
+resource "google_pubsub_subscription_iam_member" "pubsub_agent" {
+  for_each = local.subscriptions
+
+  project      = var.project_id
+  subscription = google_pubsub_subscription.pull[each.key].name
+  role         = "roles/pubsub.subscriber"
+  member       = local.pubsub_agent
+}
+
+resource "google_pubsub_topic_iam_member" "pubsub_agent" {
+  project = var.project_id
+  topic   = google_pubsub_topic.dead_letters.name
+  role    = "roles/pubsub.publisher"
+  member  = local.pubsub_agent
+}
