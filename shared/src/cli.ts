@@ -1,7 +1,7 @@
-/** The `pubsub-guarantees` program. An error is one line on standard error. */
+/** The `pubsub-guarantees` program. Errors go to standard error. */
 import { loadCommands } from './cli/commands.ts';
 import { type Invocation, parseCommandLine } from './cli/parser.ts';
-import { CommandLineError, outputOf, shown } from './cli/usage.ts';
+import { CommandError, CommandLineError, outputOf, shown } from './cli/usage.ts';
 import { codeOf, textOf } from './core/errors.ts';
 
 async function run({ command, request, json }: Invocation): Promise<void> {
@@ -26,6 +26,10 @@ try {
   if (typeof parsed === 'string') console.log(parsed);
   else await run(parsed);
 } catch (error) {
+  if (error instanceof CommandError) {
+    console.error(`error: ${error.message.split(/\r?\n/).map(shown).join('\n')}`);
+    process.exit(1);
+  }
   const text = shown(textOf(error).split('\n')[0] ?? '');
   const isUsage = error instanceof CommandLineError;
   console.error(`error: ${text}${isUsage ? '' : ` (${codeOf(error)})`}`);

@@ -3,13 +3,22 @@ import { CLAIMS_COMMANDS } from './claims-command.ts';
 import type { CommandTable } from './command.ts';
 import { COST_COMMAND } from './cost-command.ts';
 import { ERASE_COMMAND } from './erase-command.ts';
+import { INDEXES_COMMAND } from './indexes-command.ts';
 import { JOBS_COMMANDS } from './jobs-command.ts';
 import { OUTBOX_COMMANDS } from './outbox-command.ts';
+import { DEPLOY_COMMAND, DEV_COMMAND, INIT_COMMAND, PACKAGE_COMMAND } from './project-commands.ts';
 import { SAGAS_COMMANDS } from './sagas-command.ts';
 import { STREAMS_COMMANDS } from './streams-command.ts';
+import { PUBLISH_COMMAND, TAIL_COMMAND } from './topic-commands.ts';
 import { UPGRADE_COMMAND } from './upgrade-command.ts';
 
 export const COMMANDS: CommandTable = [
+  INIT_COMMAND,
+  DEV_COMMAND,
+  PUBLISH_COMMAND,
+  TAIL_COMMAND,
+  DEPLOY_COMMAND,
+  PACKAGE_COMMAND,
   { name: 'desk', summary: 'Use Desk, the operator console: dead letters, bulk changes and the audit log.' },
   { name: 'streams', summary: 'Inspect and unblock the ordered streams of a consumer.' },
   ...STREAMS_COMMANDS,
@@ -22,6 +31,7 @@ export const COMMANDS: CommandTable = [
   { name: 'claims', summary: 'Maintain the deduplication table in Postgres.' },
   ...CLAIMS_COMMANDS,
   ERASE_COMMAND,
+  INDEXES_COMMAND,
   COST_COMMAND,
   UPGRADE_COMMAND,
 ];

@@ -19,8 +19,7 @@ export function groupHelp(table: CommandTable, group: readonly string[]): string
     `Usage: ${[PROGRAM, ...group].join(' ')} <command> [options]`,
     list(entries.map(({ name, summary }) => [name, summary])),
     first && exampleOf(first),
-    'Add --help to a command to see its options and an example.\n' +
-      'Commands use local emulators if FIRESTORE_EMULATOR_HOST or PUBSUB_EMULATOR_HOST is set.\n' +
+    'Add --help to a command for its options. Commands use an emulator if its *_EMULATOR_HOST is set.\n' +
       'Exit codes: 0 success, 1 failed or unhealthy, 2 usage error, 3 Desk plan drafted but not applied.',
   );
 }

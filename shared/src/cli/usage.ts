@@ -1,6 +1,11 @@
 /** Usage errors, and the output format that all commands share. */
 import { escapeControls } from '../core/shown-value.ts';
 
+/** A failure whose message is written for the user and printed whole, without a code. Exit code 1. */
+export class CommandError extends Error {
+  override name = 'CommandError';
+}
+
 /** One line, and exit code 2. */
 export class CommandLineError extends Error {
   constructor(message: string) {

@@ -1,6 +1,7 @@
 /** Do the stores answer, are they set up as the protocols need them, and do they still have what was written? */
 import { toMilliseconds } from '../../../core/duration.ts';
 import { hashOf } from '../../../core/hash.ts';
+import { COLLECTIONS, TTL_FIELD } from '../../../firestore/indexes.ts';
 import type { ListedStream } from '../../../order/stream-store.ts';
 import { findUnmigrated } from '../../../core/unmigrated.ts';
 import type { DescribedFunction } from '../../core/description.ts';
@@ -8,21 +9,7 @@ import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
 import { type Checks, fail, type Judgement, locationOf, ok, warn, withSteps } from './check.ts';
 
-/** By the suffix of a collection: the fields that are queried. A test holds the module `store-firestore` against it. */
-const INDEXED = {
-  claims: [],
-  'order-streams': ['readyAt', 'waitingSince', 'blocked.at'],
-  'order-held': ['number'],
-  'outbox-rows': ['pendingAt', 'place', 'failedAt'],
-  'outbox-streams': ['blockedAt'],
-  payload: ['expiresAt'],
-  'payload-chunks': ['expiresAt', 'unfinishedAt'],
-  sagas: ['wake', 'byState'],
-  schedules: ['sweep', 'byKey', 'byDueTime'],
-} as const;
-const DESCENDING = ['failedAt', 'blockedAt'];
-type Suffix = keyof typeof INDEXED;
-const WITHOUT_TTL: readonly Suffix[] = ['order-streams', 'order-held', 'outbox-streams'];
+type Suffix = keyof typeof COLLECTIONS;
 
 /** How many streams of a function are looked at. Their IDs are hashes, so the first ones are a fair sample. */
 const SAMPLE = 20;
@@ -92,8 +79,7 @@ export const STORES: Checks = {
     for (const suffix of collectionsOf(described)) {
       const { collection, field } = await fieldsOf(described, deployment, suffix);
       // A field without a setting has that of its collection, and a collection without one indexes everything.
-      const isIndexed = (name: string): boolean => {
-        const order = DESCENDING.includes(name) ? 'DESCENDING' : 'ASCENDING';
+      const isIndexed = (name: string, order = 'ASCENDING'): boolean => {
         const setting = field(name) ?? field('*');
         return (
           setting === undefined ||
@@ -103,7 +89,9 @@ export const STORES: Checks = {
           )
         );
       };
-      const missing = INDEXED[suffix].filter((name) => !isIndexed(name));
+      const missing = Object.entries<readonly string[]>(COLLECTIONS[suffix].indexed)
+        .filter(([name, orders]) => !orders.every((order) => isIndexed(name, order)))
+        .map(([name]) => name);
       if (missing.length > 0)
         yield fail(
           `${collection} has no ready index on ${missing.join(', ')}: its queries fail.`,
@@ -116,9 +104,9 @@ export const STORES: Checks = {
   },
 
   async *'firestore.ttl'(described, deployment) {
-    for (const suffix of collectionsOf(described).filter((each) => !WITHOUT_TTL.includes(each))) {
+    for (const suffix of collectionsOf(described).filter((each) => COLLECTIONS[each].hasTtl)) {
       const { collection, field } = await fieldsOf(described, deployment, suffix);
-      yield field('expiresAt')?.ttlConfig?.state === 'ACTIVE'
+      yield field(TTL_FIELD)?.ttlConfig?.state === 'ACTIVE'
         ? ok(`${collection} has an active TTL policy.`)
         : warn(`${collection} has no active TTL policy: it grows without end.`, APPLY_STORE);
     }

@@ -1,0 +1,15 @@
+/**
+ * The implementation of `pubsub-guarantees dev`, `deploy` and `package`. The library declares their options and calls
+ * these functions, which resolve to an exit code. Each command loads only its own code.
+ */
+import type * as deploy from './deploy/index.ts';
+import type * as dev from './dev.ts';
+import type * as packaging from './package/index.ts';
+
+export const runDev: typeof dev.runDev = async (options) => (await import('./dev.ts')).runDev(options);
+
+export const runDeploy: typeof deploy.runDeploy = async (options) =>
+  (await import('./deploy/index.ts')).runDeploy(options);
+
+export const runPackage: typeof packaging.runPackage = async (options) =>
+  (await import('./package/index.ts')).runPackage(options);

@@ -1,0 +1,25 @@
+/** The `indexes` command. */
+import { firestoreNames } from '../environment/index.ts';
+import { indexDefinitions } from '../firestore/indexes.ts';
+import { type Command, command } from './command.ts';
+import * as p from './parameters.ts';
+
+export const INDEXES_COMMAND: Command = command({
+  name: 'indexes',
+  summary: "Print the firestore.indexes.json for the toolkit's collections.",
+  details:
+    'For projects that use only the library; "deploy" creates these index exemptions and TTL policies itself. ' +
+    'Merge the output into your own file, then run "firebase deploy --only firestore:indexes".',
+  example: '--prefix shop',
+  parameters: {
+    prefix: p.string('the start of the collection names (default: $COLLECTION_PREFIX, or pubsub-guarantees)'),
+  },
+  read: ({ prefix }, environment) =>
+    prefix === undefined
+      ? firestoreNames(environment).collectionPrefix
+      : p.checkCollection('--prefix', prefix),
+  async run(prefix) {
+    const object = indexDefinitions(prefix);
+    return { object, lines: JSON.stringify(object, null, 2).split('\n') };
+  },
+});

@@ -1,0 +1,71 @@
+/** `init`: writes the files of a first project. */
+// oxlint-disable-next-line no-restricted-imports -- this command exists to write files
+import { existsSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join, relative, sep } from 'node:path';
+import { CommandError, type Printed } from './usage.ts';
+
+const SCHEMA = 'pubsub-guarantees.schema.json';
+
+const CONFIG = `# project: my-project # "deploy" needs a project and a region
+# region: europe-west1
+subscribers:
+  billing: { topic: orders, once: true, inOrder: true, later: true }
+`;
+
+const SUBSCRIBER = `import { guarantees } from 'pubsub-guarantees/app';
+
+const app = guarantees();
+
+app.subscribe('billing', async (message) => {
+  // Return to acknowledge the message, or throw to retry it.
+  console.log(\`billing got: \${message.text()}\`);
+});
+`;
+
+export function runInit(folder: string): Printed {
+  // Node runs .mts and .mjs files as ES modules whatever the project's package.json says.
+  const subscriber = process.features.typescript ? 'subscriber.mts' : 'subscriber.mjs';
+  const files = {
+    'pubsub-guarantees.yaml': `# yaml-language-server: $schema=${findSchema(folder)}\n${CONFIG}`,
+    [subscriber]: SUBSCRIBER,
+  };
+  const report = Object.entries(files).map(([name, text]) =>
+    createFile(join(folder, name), text) ? `Created ${name}` : `Kept ${name}, which already exists`,
+  );
+  const lines = [
+    ...report,
+    '',
+    'Start the emulators and the subscriber:',
+    `  npx pubsub-guarantees dev -- node ${subscriber}`,
+    'Then publish from a second terminal:',
+    '  npx pubsub-guarantees publish orders hello --dedup-id order-1',
+  ];
+  return { object: {}, lines };
+}
+
+/** Returns false if the file exists. */
+function createFile(path: string, text: string): boolean {
+  try {
+    writeFileSync(path, text, { flag: 'wx' });
+    return true;
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code === 'EEXIST') return false;
+    throw new CommandError(`Cannot write ${path} (${code}). Run "init" in a folder that you can write to.`, {
+      cause,
+    });
+  }
+}
+
+/** Avoids the package's real path, which contains its version under pnpm. A git install has the emulator inside. */
+function findSchema(folder: string): string {
+  const places = ['pubsub-guarantees-emulator', 'pubsub-guarantees/emulator'];
+  const found = (createRequire(join(folder, 'package.json')).resolve.paths('pubsub-guarantees') ?? [])
+    .flatMap((modules) => places.map((place) => join(modules, place, SCHEMA)))
+    .find((path) => existsSync(path));
+  if (found === undefined) return `./node_modules/${places[0]}/${SCHEMA}`;
+  return relative(folder, found)
+    .replaceAll(sep, '/')
+    .replace(/^(?!\.)/, './');
+}

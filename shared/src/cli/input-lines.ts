@@ -1,0 +1,50 @@
+/** Splits a stream into lines without decoding it, and holds at most one line and one chunk in memory. */
+import { CommandError } from './usage.ts';
+
+const [LF, CR] = [0x0a, 0x0d];
+const UTF8_MARK = 'efbbbf';
+
+/** `number` counts from 1 and includes empty lines. */
+export type Line = Readonly<{ number: number; bytes: Buffer }>;
+
+/** Yields the non-empty lines that each chunk completes. Lines end with LF or CRLF. Throws CommandError. */
+export async function* readLines(
+  input: AsyncIterable<Buffer>,
+  maxBytes: number,
+): AsyncGenerator<readonly Line[]> {
+  let number = 1;
+  let pieces: Buffer[] = [];
+  let length = 0;
+  const endLine = (): readonly Line[] => {
+    const whole = Buffer.concat(pieces);
+    const line = whole.at(-1) === CR ? whole.subarray(0, -1) : whole;
+    const bytes = number === 1 ? stripByteOrderMark(line) : line;
+    [pieces, length] = [[], 0];
+    number += 1;
+    return bytes.length === 0 ? [] : [{ number: number - 1, bytes }];
+  };
+  for await (const chunk of input) {
+    const lines: Line[] = [];
+    for (let start = 0; start < chunk.length; ) {
+      const end = chunk.indexOf(LF, start);
+      const piece = chunk.subarray(start, end < 0 ? chunk.length : end);
+      length += piece.length;
+      if (length > maxBytes) {
+        yield lines;
+        throw new CommandError(`Line ${number} is longer than the limit of ${maxBytes} bytes.`);
+      }
+      pieces.push(piece);
+      if (end < 0) break;
+      lines.push(...endLine());
+      start = end + 1;
+    }
+    yield lines;
+  }
+  yield endLine();
+}
+
+function stripByteOrderMark(line: Buffer): Buffer {
+  const start = line.toString('hex', 0, 3);
+  if (/^(?:fffe|feff)/.test(start)) throw new CommandError('The input is UTF-16. Save it as UTF-8.');
+  return start === UTF8_MARK ? line.subarray(3) : line;
+}

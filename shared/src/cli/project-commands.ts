@@ -1,0 +1,90 @@
+/** The commands that create, run and deploy a project with a pubsub-guarantees.yaml. */
+import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
+import { type Command, command } from './command.ts';
+import * as p from './parameters.ts';
+import { parseCommandLine } from './parser.ts';
+
+const CONFIG = p.custom('the config file (default: pubsub-guarantees.yaml)', (path) => path, 'FILE');
+
+const runInEmulator = (name: 'runDev' | 'runDeploy' | 'runPackage') => async (options: object) =>
+  (await import('./emulator-package.ts')).callEmulatorPackage(name, options);
+
+/** Runs `desk doctor` on a guarantees.json and returns its exit code. */
+async function runDoctor(descriptionFile: string): Promise<number> {
+  const { DESK_COMMANDS } = await import('./firestore-desk.ts');
+  const parsed = parseCommandLine(
+    DESK_COMMANDS,
+    ['desk', 'doctor', `--config=${descriptionFile}`],
+    process.env,
+  );
+  return typeof parsed === 'string' ? 1 : Number(await parsed.command.run(parsed.request));
+}
+
+export const INIT_COMMAND: Command = command({
+  name: 'init',
+  summary: 'Create pubsub-guarantees.yaml and a small subscriber in this folder.',
+  details: 'Existing files are never overwritten.',
+  example: '',
+  parameters: {},
+  read: () => undefined,
+  run: async () => (await import('./init.ts')).runInit(process.cwd()),
+});
+
+export const DEV_COMMAND: Command = command({
+  name: 'dev',
+  summary: 'Run the project on local emulators, with your own program after "--".',
+  details:
+    'Starts Pub/Sub, Firestore, Cloud Tasks, the declared functions, the republisher and Desk. ' +
+    'Their environment variables are also written to .pubsub-guarantees/dev.env.',
+  example: '-- node subscriber.mts',
+  operands: ['command'],
+  parameters: {
+    command: p.repeated(p.string('a program to run against the emulators; put "--" before it')),
+    config: CONFIG,
+    portBase: p.integer('the first port to listen on, or 0 for free ports (default: 8700)', 0, 65_535),
+  },
+  read: p.defined,
+  run: runInEmulator('runDev'),
+});
+
+export const DEPLOY_COMMAND: Command = command({
+  name: 'deploy',
+  summary: 'Deploy the project to Google Cloud.',
+  details: 'Shows the plan, stops if the plan could lose messages, and asks before it changes anything.',
+  example: '--dry-run',
+  parameters: {
+    with: withDefault(choice('the tool to deploy with', ['terraform', 'gcloud']), 'terraform'),
+    dryRun: flag('show the plan without changing anything'),
+    yes: flag('apply the plan without asking'),
+    retire: p.repeated(
+      p.custom(
+        'accept the reported loss for a function or subscriber that you have drained',
+        (name) => name,
+        'NAME',
+      ),
+    ),
+    checkPlan: p.custom(
+      'only check the output of "terraform show -json" for lost messages',
+      (path) => path,
+      'FILE',
+    ),
+    config: CONFIG,
+  },
+  read: (input) => ({ ...p.defined(input), doctor: runDoctor }),
+  run: runInEmulator('runDeploy'),
+});
+
+export const PACKAGE_COMMAND: Command = command({
+  name: 'package',
+  summary: 'Write the zip files and Terraform modules for your own pipeline.',
+  example: '--out infra',
+  parameters: {
+    out: required(p.custom('the folder to write to', (path) => path, 'DIR')),
+    sagas: p.custom('a module with saga definitions to include', (path) => path, 'FILE'),
+    postgres: flag('include the Postgres driver'),
+    mongodb: flag('include the MongoDB driver'),
+    config: CONFIG,
+  },
+  read: p.defined,
+  run: runInEmulator('runPackage'),
+});

@@ -1,0 +1,80 @@
+/** Runs `publish`. */
+import { textOf } from '../core/errors.ts';
+import { statusOf } from '../core/faults.ts';
+import { LIMITS } from '../core/message.ts';
+import { type MessageParts, outgoing } from '../publish/compose-message.ts';
+import { type Line, readLines } from './input-lines.ts';
+import { defined } from './parameters.ts';
+import { NOT_FOUND, openTarget, type TopicRequest } from './pubsub-target.ts';
+import { CommandError, type Printed } from './usage.ts';
+
+/** The most messages that are in flight, which is also Pub/Sub's limit for one request. */
+const BATCH_MESSAGES = 1_000;
+
+type Publish = (parts: MessageParts) => Promise<string>;
+
+export async function runPublish(
+  request: TopicRequest & Readonly<{ parts: MessageParts }>,
+): Promise<Printed> {
+  const { parts } = request;
+  const { client, topic, label, notFound } = await openTarget(request);
+  const { pubsubPublisher } = await import('../publish/pubsub.ts');
+  const publisher = pubsubPublisher(client, { batchMessages: BATCH_MESSAGES });
+  const publish: Publish = async (message) => {
+    try {
+      return await publisher.publish(outgoing(topic, message));
+    } catch (error) {
+      const isMissing = error instanceof Error && statusOf(error.cause) === NOT_FOUND;
+      throw new CommandError(isMissing ? notFound : textOf(error), { cause: error });
+    }
+  };
+  const published =
+    parts.data !== undefined || parts.cancel
+      ? `message ${await publish(parts)}`
+      : countOf(await publishInput(publish, parts));
+  return { object: {}, lines: [`Published ${published} to ${label}.`], hasOpenClient: true };
+}
+
+const countOf = (messages: number): string => `${messages} ${messages === 1 ? 'message' : 'messages'}`;
+
+/** Returns the number of messages. It stops at the first batch with a failure, and the error says how far it got. */
+async function publishInput(publish: Publish, parts: MessageParts): Promise<number> {
+  if (process.stdin.isTTY) process.stderr.write('Type one message per line. Press Ctrl-D to finish.\n');
+  const input = readLines(process.stdin, LIMITS.messageBytes);
+  const { dedupId, scheduleKey, sequence } = { ...parts.attributes, ...defined(parts) };
+  const namesOneMessage = (dedupId ?? scheduleKey) !== undefined || typeof sequence === 'string';
+  let count = 0;
+  try {
+    for await (const lines of namesOneMessage ? singleLine(input) : input) {
+      for (let at = 0; at < lines.length; at += BATCH_MESSAGES) {
+        const batch = lines.slice(at, at + BATCH_MESSAGES);
+        const results = await Promise.allSettled(
+          batch.map(async ({ bytes }, index) =>
+            publish({ ...parts, data: bytes, sequence: parts.sequence && parts.sequence + count + index }),
+          ),
+        );
+        count += results.filter(({ status }) => status === 'fulfilled').length;
+        for (const [index, result] of results.entries())
+          if (result.status === 'rejected')
+            throw new CommandError(`Line ${batch[index]?.number}: ${textOf(result.reason)}`);
+      }
+    }
+  } catch (cause) {
+    throw new CommandError(`${textOf(cause)}\nStopped after publishing ${countOf(count)}.`, { cause });
+  }
+  if (count === 0) throw new CommandError('Nothing to publish. Pass DATA, or pipe in one message per line.');
+  return count;
+}
+
+/** Several lines under one key would replace each other or be dropped as duplicates. */
+async function* singleLine(input: AsyncIterable<readonly Line[]>): AsyncGenerator<readonly Line[]> {
+  let all: readonly Line[] = [];
+  for await (const lines of input) {
+    all = [...all, ...lines];
+    if (all.length > 1)
+      throw new CommandError(
+        'The input has several lines, but a dedupId, scheduleKey or fixed sequence names one message. Publish each separately.',
+      );
+  }
+  yield all;
+}

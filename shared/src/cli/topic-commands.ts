@@ -1,0 +1,86 @@
+/** The `publish` and `tail` commands. */
+import type { Duration } from '../core/duration.ts';
+import type { Attributes } from '../core/message.ts';
+import { flag, required } from '../desk/core/parameters.ts';
+import { fullName } from '../environment/index.ts';
+import { type MessageParts, outgoing } from '../publish/compose-message.ts';
+import { type Command, command } from './command.ts';
+import * as p from './parameters.ts';
+
+const TOPIC = required(
+  p.custom("the topic's ID or full name", (topic, label) => {
+    fullName('-', 'topics', label, topic);
+    return topic;
+  }),
+);
+
+/** It has no environment variable, so that a command never reaches a real project by accident. */
+const PROJECT = p.custom(
+  'use this Google Cloud project instead of the running "dev" stack',
+  (id, label) => (/^[^\s/]+$/.test(id) ? id : p.reject(label, id, 'a project ID')),
+  'ID',
+);
+
+function parseDelay(text: string, label: string): Duration | number | undefined {
+  return /^\d+$/.test(text) ? Number(text) : p.duration('').parse(label, text);
+}
+
+function parseAttributes(pairs: readonly string[]): Attributes {
+  const attributes = new Map<string, string>();
+  for (const pair of pairs) {
+    const at = pair.indexOf('=');
+    if (at < 1) p.reject('--attribute', pair, 'KEY=VALUE');
+    const key = pair.slice(0, at);
+    if (attributes.has(key)) throw new Error(`The attribute "${key}" is given twice.`);
+    attributes.set(key, pair.slice(at + 1));
+  }
+  return Object.fromEntries(attributes);
+}
+
+export const PUBLISH_COMMAND: Command = command({
+  name: 'publish',
+  summary: 'Publish a message, or one for each line of standard input.',
+  details:
+    'Without DATA, each non-empty line of standard input is a message, and --sequence counts up from line to line.',
+  example: 'orders hello --dedup-id order-1 --delay 5m',
+  operands: ['topic', 'data'],
+  parameters: {
+    topic: TOPIC,
+    data: p.string("the message's text"),
+    dedupId: p.string('your idempotency key: a repeat with the same key is dropped'),
+    delay: p.custom('deliver after this time, such as 90s, 5m or 3d', parseDelay, 'DURATION'),
+    deliverAt: p.custom('deliver at this time, such as 2030-01-31T08:00:00Z', (time) => time, 'TIME'),
+    scheduleKey: p.string('your key for a pending delivery: a later message replaces it'),
+    cancel: flag('cancel the pending delivery of --schedule-key'),
+    sequence: { ...p.SEQUENCE_NUMBER, help: 'the position in an ordered stream, from 1' },
+    sequenceKey: p.string('the stream, such as a customer ID'),
+    attribute: p.repeated(p.custom('another attribute', (pair) => pair, 'KEY=VALUE')),
+    project: PROJECT,
+  },
+  read({ topic, project, attribute, cancel, ...options }) {
+    const parts: MessageParts = {
+      ...options,
+      cancel: cancel || undefined,
+      attributes: parseAttributes(attribute),
+    };
+    if (parts.sequence !== undefined && parts.sequenceKey === undefined && !parts.attributes?.['sequenceKey'])
+      throw new Error('--sequence needs --sequence-key, which names the stream.');
+    // Rejects invalid attributes before any input is read.
+    outgoing(topic, { ...parts, data: parts.data ?? '-' });
+    return { topic, project, parts };
+  },
+  run: async (request) => (await import('./pubsub-publish.ts')).runPublish(request),
+});
+
+export const TAIL_COMMAND: Command = command({
+  name: 'tail',
+  summary: "Print a topic's messages as they arrive.",
+  details:
+    'Reads through a temporary subscription, so your subscribers still get every message. ' +
+    'The subscription is deleted on exit. If the process is killed, it expires after one day.',
+  example: 'orders',
+  operands: ['topic'],
+  parameters: { topic: TOPIC, json: flag('print each message as one JSON object'), project: PROJECT },
+  read: (input) => input,
+  run: async (request) => (await import('./pubsub-tail.ts')).runTail(request),
+});
