@@ -9,18 +9,26 @@ import module from 'node:module';
 const OLDEST = 22;
 /** Otherwise V8 keeps far more memory for messages that stream through than the servers hold. */
 const YOUNG = '--max-semi-space-size=16';
+const NOT_BUILT =
+  'This package was installed from git without its build script, as happens with --ignore-scripts.\n' +
+  'Remove the package and install it again with scripts allowed, or install the tarballs, which need no script.';
 const source = new URL('../src/cli.ts', import.meta.url);
 const built = new URL('../dist/cli.js', import.meta.url);
 
 const [major = 0] = process.versions.node.split('.').map(Number);
+const isInstalled = import.meta.url.includes('/node_modules/');
 const runs = [...(process.features.typescript ? [source] : []), built].find((file) => existsSync(file));
 
+function explain() {
+  const node = `Node ${process.versions.node}`;
+  if (major < OLDEST) return `${node} is too old; accepted: ${OLDEST} or later`;
+  return isInstalled
+    ? NOT_BUILT
+    : `nothing is built, and ${node} does not run TypeScript; accepted: a build, or Node 24`;
+}
+
 if (major < OLDEST || runs === undefined) {
-  const why =
-    major < OLDEST
-      ? `Node ${process.versions.node} is too old; accepted: ${OLDEST} or later`
-      : `nothing is built, and Node ${process.versions.node} does not run TypeScript; accepted: a build, or Node 24`;
-  process.stderr.write(`error: ${why}\n`);
+  process.stderr.write(`error: ${explain()}\n`);
   process.exitCode = 1;
 } else {
   // V8 takes the setting only at its start. On Windows, and before Node 22.15, it does not get it.

@@ -2,14 +2,17 @@
  * Where the files are that this package runs or copies but does not import. A clone has them as sources in the other
  * workspaces. An installed package has them in `dist/bundled`, which packaging/src/npm/bundled.ts writes.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { dirname, join, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { brotliDecompressSync } from 'node:zlib';
 
-const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
+const REPOSITORY = resolve(fileURLToPath(new URL('../../', import.meta.url)));
 const BUNDLED = fileURLToPath(new URL('../dist/bundled/', import.meta.url));
-const IS_CLONE = existsSync(join(REPOSITORY, 'packaging/src/deployables.ts'));
+const BUILDER = join(REPOSITORY, 'packaging/src/package.ts');
+const IS_CLONE = existsSync(BUILDER);
+const LIBRARY_COMMAND = 'bin/pubsub-guarantees.js';
 
 /** The source of each program, relative to the repository. */
 export const PROGRAM_SOURCES = {
@@ -18,6 +21,8 @@ export const PROGRAM_SOURCES = {
   /** Serves one function. functions-framework loads it: see `functionsFramework`. */
   singleFunction: 'functions/src/main.ts',
   republisher: 'appengine/src/main.ts',
+  /** A module that exports `checkFunction`. */
+  configCheck: 'functions/src/config-check.ts',
   /** A module that exports `localDesk`. */
   desk: 'desk/src/index.ts',
   /** A module whose default export is the list of example sagas. */
@@ -31,6 +36,9 @@ export const COPIED = {
   /** The topology of `npm start`. */
   toolkitConfig: 'emulator/src/stack/toolkit.yaml',
 } as const;
+
+/** The JSON Schema of pubsub-guarantees.yaml. It is in the package's root folder, where editors find it. */
+export const CONFIG_SCHEMA = fileURLToPath(new URL('../pubsub-guarantees.schema.json', import.meta.url));
 
 /** Node needs these flags to run a program. */
 export const PROGRAM_FLAGS: readonly string[] = IS_CLONE ? ['--conditions=source'] : [];
@@ -49,13 +57,34 @@ export function functionsFramework(): string {
   return join(dirname(resolveOrExplain(name, '--isolate')), 'main.js');
 }
 
-/** The path of the library's command. Throws if the library is not installed. */
-export function libraryCommand(): string {
-  const command = 'bin/pubsub-guarantees.js';
+/** The folder of the library package. Throws if it is not installed. */
+export function libraryFolder(): string {
   // A clone and a git install have both packages side by side.
-  const sibling = join(REPOSITORY, 'shared', command);
-  if (existsSync(sibling)) return sibling;
-  return join(dirname(resolveOrExplain('pubsub-guarantees', 'Postgres')), '../..', command);
+  const sibling = join(REPOSITORY, 'shared');
+  if (existsSync(join(sibling, LIBRARY_COMMAND))) return sibling;
+  return join(dirname(resolveOrExplain('pubsub-guarantees', 'This option')), '../..');
+}
+
+export const libraryCommand = (): string => join(libraryFolder(), LIBRARY_COMMAND);
+
+export type DeployableName = 'functions' | 'republisher' | 'desk';
+type Deployables = Readonly<Record<DeployableName, Readonly<Record<string, string>>>>;
+
+/** The deployables for every combination of flags. Brotli stores their common parts once. */
+export const PREBUILT_DEPLOYABLES = 'deployables.json.br';
+
+/** Returns the files of each deployable. `flags` is a subset of `--postgres`, `--mongodb`, in that order. */
+export async function loadDeployables(flags: readonly string[]): Promise<Deployables> {
+  if (IS_CLONE) {
+    const { buildDeployables } = (await import(pathToFileURL(BUILDER).href)) as Readonly<{
+      buildDeployables: (root: string, flags: readonly string[]) => Promise<Deployables>;
+    }>;
+    return await buildDeployables(REPOSITORY, flags);
+  }
+  const json = brotliDecompressSync(readFileSync(join(BUNDLED, PREBUILT_DEPLOYABLES))).toString();
+  const found = (JSON.parse(json) as Record<string, Deployables>)[flags.join(' ')];
+  if (found === undefined) throw new Error(`This package has no deployables for "${flags.join(' ')}".`);
+  return found;
 }
 
 function resolveOrExplain(name: string, feature: string): string {

@@ -19,18 +19,19 @@ export type Bundle = Readonly<{
 }>;
 
 /**
- * `entry`, and what `without` leaves out, are relative to `root`, an absolute path. Rejects with esbuild's own errors.
+ * `entry`, and what `without` leaves out, are relative to `root`, an absolute path. One entry point becomes `main.js`.
+ * Named entry points share their chunks, which are written beside them. Rejects with esbuild's own errors.
  */
 export async function bundle(
   root: string,
   workspaces: Workspaces,
-  entry: string,
+  entry: string | Readonly<Record<string, string>>,
   without: readonly LeftOut[] = [],
 ): Promise<Bundle> {
   const outdir = `${root}/out`;
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: { main: entry },
+    entryPoints: typeof entry === 'string' ? { main: entry } : entry,
     outdir,
     write: false,
     metafile: true,
@@ -40,7 +41,7 @@ export async function bundle(
     platform: 'node',
     // The oldest runtime that is deployed to.
     target: 'node22',
-    chunkNames: 'chunks/[name]-[hash]',
+    chunkNames: `${typeof entry === 'string' ? 'chunks/' : ''}[name]-[hash]`,
     legalComments: 'none',
     charset: 'utf8',
     logLevel: 'silent',
@@ -69,7 +70,7 @@ function leavingOut(root: string, without: readonly LeftOut[]): Plugin {
     setup(esbuild) {
       for (const { file, option } of without) {
         const path = `${root}/${file}`;
-        const text = `this package was made without it; accepted: one of npm run package -- ${option}`;
+        const text = `This function was packaged without that database's client. Package it again with ${option}.`;
         const contents = `import { ConfigError } from 'pubsub-guarantees/internal';
 throw new ConfigError('CLIENT_MISSING', ${JSON.stringify(text)});`;
         esbuild.onLoad({ filter: /./ }, (asked) =>
@@ -80,20 +81,15 @@ throw new ConfigError('CLIENT_MISSING', ${JSON.stringify(text)});`;
   };
 }
 
-/** Resolves our own packages to their sources. `external`: others stay outside of the bundle. */
-export function workspaceSources(
-  root: string,
-  workspaces: Workspaces,
-  { external } = { external: true },
-): Plugin {
+/** Resolves our own packages to their sources. Other packages stay outside the bundle. */
+function workspaceSources(root: string, workspaces: Workspaces): Plugin {
   return {
     name: 'workspace-sources',
     setup(esbuild) {
       esbuild.onResolve({ filter: /^[^./]/ }, ({ path, kind }) => {
         if (kind === 'entry-point') return undefined;
         const source = sourceOf(workspaces, root, path);
-        if (source !== undefined) return { path: source };
-        return external ? { path, external } : undefined;
+        return source === undefined ? { path, external: true } : { path: source };
       });
     },
   };

@@ -5,12 +5,13 @@
  * `--sagas FILE` packs the definitions of FILE into the functions, as `sagas.js`, for the function `saga`. `--postgres` packs the
  * client of Postgres, for `DEDUP_STORE=postgres` and for the desk's `DATABASE_URL`; `--mongodb` packs that of MongoDB for the latter.
  */
-import { relative, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { describeZip } from '../../emulator/src/project/package/artifacts.ts';
+import type { Files } from '../../emulator/src/project/package/files.ts';
+import { DEFINITIONS_FILE, packDefinitions } from '../../emulator/src/project/package/saga-definitions.ts';
 import { DEPLOYABLES, DESK } from './deployables.ts';
-import { deployedFiles, type Files, writePackage } from './package.ts';
-import { DEFINITIONS_FILE, packDefinitions } from './saga-definitions.ts';
-import { readWorkspaces } from './workspaces.ts';
+import { deployedFiles, writePackage } from './package.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const all = process.argv.slice(2);
@@ -29,7 +30,7 @@ if (given.length > 0 && (option !== '--sagas' || file === undefined || rest.leng
 async function definitions(path: string): Promise<Files> {
   const whole = resolve(process.env['INIT_CWD'] ?? '.', path);
   try {
-    return new Map([[DEFINITIONS_FILE, await packDefinitions(root, await readWorkspaces(root), whole)]]);
+    return new Map([[DEFINITIONS_FILE, await packDefinitions(whole)]]);
   } catch (error) {
     console.error(`error: --sagas ${path}: ${error instanceof Error ? error.message : String(error)}`);
     return process.exit(1);
@@ -41,6 +42,5 @@ const sagas = file === undefined ? new Map<string, Uint8Array>() : await definit
 for (const deployable of [...DEPLOYABLES, DESK]) {
   const own = await deployedFiles(root, deployable, chosen);
   const files = deployable.name === 'functions' ? new Map([...own, ...sagas]) : own;
-  const { zip, sha256, bytes } = await writePackage(files, deployable.name, `${root}/build`);
-  console.log(`${sha256}  ${relative(process.cwd(), zip)}  ${Math.ceil(bytes / 1_024)} KB`);
+  console.log(describeZip(await writePackage(files, deployable.name, `${root}/build`)));
 }

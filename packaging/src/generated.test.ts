@@ -84,5 +84,5 @@ test('the client of a database is in a package where it was asked for, and nothi
   assert.match(manifest(chosen), /"pg": "8\.\d+\.\d+"/);
   assert.match(manifest(chosen), /"mongodb": "7\..*"overrides": \{\s+"mongodb"/s);
   assert.match(code(chosen), /take_claim\(/);
-  assert.match(code(plain), /made without it; accepted: one of npm run package -- --postgres/);
+  assert.match(code(plain), /Package it again with --postgres/);
 });

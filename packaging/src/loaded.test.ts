@@ -6,10 +6,9 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { DEPLOYABLES } from './deployables.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { DEFINITIONS_FILE, packDefinitions } from './saga-definitions.ts';
+import { DEFINITIONS_FILE, packDefinitions } from '../../emulator/src/project/package/saga-definitions.ts';
 import { type Started, started } from './started.ts';
 import { type Servers, push, startServers } from './local-servers.ts';
-import { readWorkspaces } from './workspaces.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const RECORDED = new URL('./recorded-packages.ts', import.meta.url).href;
@@ -117,7 +116,7 @@ test('fifo loads no Redis and no Cloud Tasks', async (t) => {
 test('saga runs the definitions that are packed beside it, and loads no Redis', async (t) => {
   const sagas = join(out, 'functions', DEFINITIONS_FILE);
   const file = join(ROOT, 'examples/src/sagas/definitions.ts');
-  await writeFile(sagas, await packDefinitions(ROOT, await readWorkspaces(ROOT), file));
+  await writeFile(sagas, await packDefinitions(file));
   const running = await run('saga', { TARGET_TOPIC: '', SAGA_TOPIC: 'incoming', SAGA_MODULE: sagas });
   t.after(running.close);
   const order = JSON.stringify({ id: 'o1', total: 1, to: 'here', dish: 'rice' });

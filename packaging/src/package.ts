@@ -2,31 +2,31 @@
  * A deployable as its files: the bundle, a manifest with exact versions, and the lock file that goes with it, so that
  * `npm ci --omit=dev` installs what the tests ran with. The same sources give the same bytes.
  *
- * Writing replaces what was there before. A crash in between leaves a folder or an archive that is not whole; the
- * next run replaces both.
+ * The code that `pubsub-guarantees package` shares with this workspace is in the emulator package. It is imported by
+ * path, because a clone's command runs without the `source` condition.
  */
-import { createHash } from 'node:crypto';
-import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { archive } from './archive.ts';
+import { readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { buildArtifacts, type Packaged } from '../../emulator/src/project/package/artifacts.ts';
+import type { Files } from '../../emulator/src/project/package/files.ts';
+import { writeFiles } from '../../emulator/src/project/package/output-folder.ts';
 import { bundle } from './bundle.ts';
-import type { Deployable } from './deployables.ts';
-import { type Lock, lockedVersion, type PrunedLock, prunedLock } from './pruned-lock.ts';
-import { sbom } from './sbom.ts';
+import { type Deployable, DEPLOYABLES, DESK } from './deployables.ts';
+import { type Lock, lockedVersion, prunedLock } from './pruned-lock.ts';
 import { readJson, readWorkspaces, type Workspace } from './workspaces.ts';
 
-/** By path in the deployed folder. */
-export type Files = ReadonlyMap<string, Uint8Array>;
+export type { Packaged };
 
-export type Packaged = Readonly<{
-  folder: string;
-  zip: string;
-  /** What it is made of, as CycloneDX. */
-  sbom: string;
-  /** Of the zip, in hexadecimal. */
-  sha256: string;
-  bytes: number;
-}>;
+/** The files of every deployable as text, by deployable and path. emulator/src/assets.ts loads this function by path. */
+export async function buildDeployables(root: string, chosen: readonly string[]): Promise<object> {
+  const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+  const built = [...DEPLOYABLES, DESK].map(async (deployable) => {
+    const files = [...(await deployedFiles(root, deployable, chosen))];
+    const texts = files.map(([path, content]) => [path, decoder.decode(content)] as const);
+    return [deployable.name, Object.fromEntries(texts)] as const;
+  });
+  return Object.fromEntries(await Promise.all(built));
+}
 
 /**
  * Of the repository at `root`, an absolute path. `chosen`: options of the deployable, whose files it leaves out without them.
@@ -90,36 +90,10 @@ await import('./main.js');
 
 /** Writes `NAME/`, `NAME.zip` and `NAME.cdx.json` into `out`. */
 export async function writePackage(files: Files, name: string, out: string): Promise<Packaged> {
-  const folder = join(out, name);
-  await rm(folder, { recursive: true, force: true });
-  // Whatever the umask is: builders read under another account.
-  for (const directory of directoriesOf(files)) {
-    await mkdir(join(folder, directory), { recursive: true });
-    await chmod(join(folder, directory), 0o755);
-  }
-  for (const [path, content] of files) {
-    await writeFile(join(folder, path), content);
-    await chmod(join(folder, path), 0o644);
-  }
-  const zip = join(out, `${name}.zip`);
-  const bytes = archive(files);
-  await writeFile(`${zip}.new`, bytes);
-  await rename(`${zip}.new`, zip);
-  const sha256 = createHash('sha256').update(bytes).digest('hex');
-  const lock = JSON.parse(Buffer.from(files.get('package-lock.json') ?? '').toString()) as PrunedLock;
-  const made = join(out, `${name}.cdx.json`);
-  await writeFile(made, json(sbom(lock, sha256)));
-  return { folder, zip, sbom: made, sha256, bytes: bytes.length };
-}
-
-/** The outer ones first. */
-function directoriesOf(files: Files): readonly string[] {
-  const directories = new Set(['.']);
-  for (const path of files.keys()) {
-    const parts = dirname(path).split('/');
-    parts.forEach((_, index) => directories.add(parts.slice(0, index + 1).join('/')));
-  }
-  return [...directories].toSorted();
+  const artifacts = buildArtifacts(files, name, out);
+  await rm(artifacts.packaged.folder, { recursive: true, force: true });
+  writeFiles(out, artifacts.files);
+  return artifacts.packaged;
 }
 
 function described(

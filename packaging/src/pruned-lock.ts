@@ -4,6 +4,7 @@
  *
  * Packages keep their places under node_modules, so that each of them still finds the same others.
  */
+import { lockedPath } from '../../emulator/src/project/package/locked-path.ts';
 
 export type Entry = Readonly<{
   version?: string;
@@ -19,7 +20,7 @@ export type Lock = Readonly<{ lockfileVersion: number; packages: Readonly<Record
 /** The generated package, as its own entry of the lock says it. */
 export type Root = Readonly<{ name: string; version: string }> & Readonly<Record<string, unknown>>;
 
-export type PrunedLock = Root &
+type PrunedLock = Root &
   Readonly<{ lockfileVersion: 3; requires: true; packages: Readonly<Record<string, object>> }>;
 
 /** Fields that say why a package is in the lock it was taken from, and where it was downloaded. */
@@ -94,17 +95,4 @@ function wants(entry: Entry): readonly Readonly<{ name: string; isOptional: bool
     })),
     ...Object.keys(optionalDependencies).map((name) => ({ name, isOptional: true })),
   ];
-}
-
-/** As Node looks for it: in the package's own node_modules, then in those around it. */
-export function lockedPath(
-  packages: Readonly<Record<string, object>>,
-  from: string,
-  name: string,
-): string | undefined {
-  for (let place = from; ; place = place.slice(0, Math.max(place.lastIndexOf('/node_modules/'), 0))) {
-    const path = `${place === '' ? '' : `${place}/`}node_modules/${name}`;
-    if (path in packages) return path;
-    if (place === '') return undefined;
-  }
 }

@@ -7,6 +7,9 @@ import { existsSync } from 'node:fs';
 import module from 'node:module';
 
 const OLDEST = 22;
+const NOT_BUILT =
+  'This package was installed from git without its build script, as happens with --ignore-scripts.\n' +
+  'Remove the package and install it again with scripts allowed, or install the tarballs, which need no script.';
 const source = new URL('../src/cli.ts', import.meta.url);
 const built = new URL('../dist/cli.js', import.meta.url);
 
@@ -15,12 +18,16 @@ const isInstalled = import.meta.url.includes('/node_modules/');
 const isSource = process.features.typescript && !isInstalled;
 const runs = [...(isSource ? [source] : []), built].find((file) => existsSync(file));
 
+function explain() {
+  const node = `Node ${process.versions.node}`;
+  if (major < OLDEST) return `${node} is too old; accepted: ${OLDEST} or later`;
+  return isInstalled
+    ? NOT_BUILT
+    : `nothing is built, and ${node} does not run TypeScript; accepted: a build, or Node 24`;
+}
+
 if (major < OLDEST || runs === undefined) {
-  const why =
-    major < OLDEST
-      ? `Node ${process.versions.node} is too old; accepted: ${OLDEST} or later`
-      : `nothing is built, and Node ${process.versions.node} does not run TypeScript; accepted: a build, or Node 24`;
-  process.stderr.write(`error: ${why}\n`);
+  process.stderr.write(`error: ${explain()}\n`);
   process.exitCode = 1;
 } else {
   // Most of a command's time is the loading of Google's clients. Node 22.8 and later keep what they compile.

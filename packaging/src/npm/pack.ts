@@ -10,6 +10,8 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { readJson } from '../workspaces.ts';
+import { writeBundled } from './bundled.ts';
+import { assertImportsDeclared } from './declared-imports.ts';
 import { type Manifest, publishedManifest } from './published.ts';
 
 /** Folders of the repository. */
@@ -19,12 +21,16 @@ export type Tarball = Readonly<{ manifest: Manifest; path: string; bytes: number
 
 const run = promisify(execFile);
 
-/** Of the repository at `root`, into `out`, both absolute paths. Rejects where a package has no build. */
+/** Of the repository at `root`, into `out`, both absolute paths. Rejects if a package has no build or an undeclared import. */
 export async function packTarballs(root: string, out: string): Promise<readonly Tarball[]> {
-  return await Promise.all(PUBLISHED.map((folder) => packed(root, folder, out)));
+  return await Promise.all(PUBLISHED.map((folder) => packTarball(root, folder, out)));
 }
 
-async function packed(root: string, workspace: string, out: string): Promise<Tarball> {
+export async function packTarball(
+  root: string,
+  workspace: (typeof PUBLISHED)[number],
+  out: string,
+): Promise<Tarball> {
   const from = join(root, workspace);
   const manifest = publishedManifest((await readJson(join(from, 'package.json'))) as Manifest);
   if (!existsSync(join(from, 'dist/index.js')))
@@ -32,13 +38,15 @@ async function packed(root: string, workspace: string, out: string): Promise<Tar
   const staged = join(out, manifest.name);
   await rm(staged, { recursive: true, force: true });
   // npm applies the exclusions when it packs. The asynchronous `cp` takes several times the CPU time.
-  const included = (manifest['files'] as readonly string[]).filter((path) => !path.startsWith('!'));
+  const included = (manifest.files ?? []).filter((path) => !path.startsWith('!'));
   const filter = (path: string): boolean => statSync(path).isDirectory() || !isStale(root, workspace, path);
   for (const path of [...included, 'README.md'])
     cpSync(join(from, path), join(staged, path), { recursive: true, filter });
   cpSync(join(root, 'LICENSE'), join(staged, 'LICENSE'));
   await writeFile(join(staged, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
+  if (workspace === 'emulator') await writeBundled(root, staged);
   const { filename, size, files } = await npmPack(staged, out);
+  await assertImportsDeclared(staged, manifest, files);
   return { manifest, path: join(out, filename), bytes: size, files: files.length };
 }
 
@@ -51,13 +59,13 @@ function isStale(root: string, workspace: string, path: string): boolean {
   return !existsSync(join(root, owner, 'src', output.replace(/\.(?:js|js\.map|d\.ts)$/, '.ts')));
 }
 
-type Listed = Readonly<{ filename: string; size: number; files: readonly Readonly<{ path: string }>[] }>;
+type Listed<File> = Readonly<{ filename: string; size: number; files: readonly File[] }>;
 
-async function npmPack(cwd: string, out: string): Promise<Listed> {
+async function npmPack(cwd: string, out: string): Promise<Listed<string>> {
   const all = ['pack', '--json', '--ignore-scripts', '--pack-destination', out];
   const { stdout } = await run('npm', all, { cwd, maxBuffer: 64 * 1_048_576 });
   // A list, and from npm 12 on an object by name.
-  const [listed] = Object.values(JSON.parse(stdout) as Record<string, Listed>);
+  const [listed] = Object.values(JSON.parse(stdout) as Record<string, Listed<{ path: string }>>);
   if (listed === undefined) throw new Error(`npm pack said nothing of ${cwd}`);
-  return listed;
+  return { ...listed, files: listed.files.map(({ path }) => path) };
 }

@@ -3,7 +3,19 @@
  * release is made of. Pure: the same text gives the same result.
  */
 
-export type Manifest = Readonly<{ name: string; version: string }> & Readonly<Record<string, unknown>>;
+type Strings = Readonly<Record<string, string>>;
+
+export type Manifest = Readonly<{
+  name: string;
+  version: string;
+  bin?: Strings;
+  files?: readonly string[];
+  exports?: Readonly<Record<string, Strings>>;
+  dependencies?: Strings;
+  peerDependencies?: Strings;
+  peerDependenciesMeta?: Readonly<Record<string, object>>;
+  [field: string]: unknown;
+}>;
 
 /** What only this repository needs. */
 const OWN: ReadonlySet<string> = new Set(['private', 'scripts', 'devDependencies']);
@@ -14,7 +26,7 @@ const OWN: ReadonlySet<string> = new Set(['private', 'scripts', 'devDependencies
  */
 export function publishedManifest(manifest: Manifest): Manifest {
   const kept = Object.entries(manifest).filter(([key]) => !OWN.has(key));
-  const entryPoints = Object.entries((manifest['exports'] ?? {}) as Record<string, Record<string, string>>);
+  const entryPoints = Object.entries(manifest.exports ?? {});
   const exports = entryPoints.map(([path, conditions]) => {
     const { source: _, ...others } = conditions;
     return [path, others] as const;

@@ -20,7 +20,7 @@ import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { packTarballs } from './pack.ts';
+import { packTarball } from './pack.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const RELEASES = join(ROOT, 'proofs/releases');
@@ -39,8 +39,7 @@ after(() => rmSync(project, { recursive: true, force: true }));
 await installLibrary();
 
 async function installLibrary(): Promise<void> {
-  const tarballs = await packTarballs(ROOT, join(project, 'tarballs'));
-  const library = tarballs.find(({ manifest }) => manifest.name === 'pubsub-guarantees')!;
+  const library = await packTarball(ROOT, 'shared', join(project, 'tarballs'));
   const installed = join(project, 'node_modules/pubsub-guarantees');
   mkdirSync(installed, { recursive: true });
   await run('tar', ['-xzf', library.path, '-C', installed, '--strip-components=1']);

@@ -6,7 +6,6 @@
  * growing pauses while the delivery has time; a task's name makes the repeat harmless.
  */
 import { CloudTasksClient } from '@google-cloud/tasks';
-import { credentials } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
@@ -157,10 +156,23 @@ export function cloudTasksClient(
     ...project,
     apiEndpoint: host,
     port,
-    sslCreds: credentials.createInsecure(),
+    ...plaintextChannel(),
   });
   localClients.add(client);
   return client;
+}
+
+type ClientOptions = NonNullable<ConstructorParameters<typeof CloudTasksClient>[0]>;
+type Gax = Readonly<{ grpc: { credentials: { createInsecure(): NonNullable<ClientOptions['sslCreds']> } } }>;
+
+/**
+ * grpc-js rejects credentials from another copy of itself, and a project can have several. So they come from the copy
+ * that the Tasks client uses. Constructing a client opens no connection. The field is private, so package.json pins
+ * the client's version.
+ */
+function plaintextChannel(): ClientOptions {
+  const { grpc } = Reflect.get(new CloudTasksClient(), '_gaxGrpc') as Gax;
+  return { sslCreds: grpc.credentials.createInsecure() };
 }
 
 /**

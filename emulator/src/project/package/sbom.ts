@@ -3,7 +3,13 @@
  * lock file, with the hash that npm checks when it installs it. The same package gives the same bytes: no time, and a
  * serial number that is made of the archive's hash.
  */
-import { lockedPath, type PrunedLock } from './pruned-lock.ts';
+import { lockedPath } from './locked-path.ts';
+
+export type SbomLock = Readonly<{
+  name: string;
+  version: string;
+  packages: Readonly<Record<string, object>>;
+}>;
 
 type Locked = Readonly<{
   version?: string;
@@ -15,7 +21,7 @@ type Locked = Readonly<{
 }>;
 
 /** `sha256`: of the archive, in hexadecimal. */
-export function sbom(lock: PrunedLock, sha256: string): object {
+export function sbom(lock: SbomLock, sha256: string): object {
   const packages = Object.entries(lock.packages as Readonly<Record<string, Locked>>);
   const nameOf = (path: string): string => path.slice(path.lastIndexOf('node_modules/') + 13);
   const refOf = (path: string): string => `${purl(nameOf(path), lock.packages[path] as Locked)}#${path}`;

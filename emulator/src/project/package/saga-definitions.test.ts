@@ -3,12 +3,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { packDefinitions } from './saga-definitions.ts';
-import { readWorkspaces } from './workspaces.ts';
-
-const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
-const workspaces = await readWorkspaces(ROOT);
 
 const SAGAS = `
 import { defineSaga } from 'pubsub-guarantees/sagas';
@@ -30,8 +26,8 @@ async function project(t: TestContext, text: string): Promise<string> {
 test('definitions of another project are packed whole, with the library, and the same wherever they stand', async (t) => {
   const text = `${SAGAS}export default [trip];\n`;
   const [here, there] = [await project(t, text), await project(t, text)];
-  const packed = await packDefinitions(ROOT, workspaces, here);
-  assert.deepEqual(packed, await packDefinitions(ROOT, workspaces, there));
+  const packed = await packDefinitions(here);
+  assert.deepEqual(packed, await packDefinitions(there));
 
   // Beside nothing: what it needs is inside.
   const scratch = await mkdtemp(join(tmpdir(), 'packed-'));
@@ -47,6 +43,6 @@ test('definitions of another project are packed whole, with the library, and the
 
 test('a file without a default export, and one that is not there, are refused', async (t) => {
   const file = await project(t, SAGAS);
-  await assert.rejects(packDefinitions(ROOT, workspaces, file), /has no default export; accepted: /);
-  await assert.rejects(packDefinitions(ROOT, workspaces, '/nowhere/sagas.ts'), /Could not resolve/);
+  await assert.rejects(packDefinitions(file), /has no default export; accepted: /);
+  await assert.rejects(packDefinitions('/nowhere/sagas.ts'), /Could not resolve/);
 });

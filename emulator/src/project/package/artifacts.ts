@@ -1,0 +1,39 @@
+/** A deployable's artifacts: a folder, a zip and a bill of materials. The same files give the same bytes. */
+import { join, relative } from 'node:path';
+import { archive } from './archive.ts';
+import { encodeJson, type Files, inFolder, sha256Of } from './files.ts';
+import { sbom, type SbomLock } from './sbom.ts';
+
+export type Packaged = Readonly<{
+  folder: string;
+  zip: string;
+  /** The path of the CycloneDX file. */
+  sbom: string;
+  /** The zip's hash, in hexadecimal. */
+  sha256: string;
+  bytes: number;
+}>;
+
+/** Returns `NAME/`, `NAME.zip` and `NAME.cdx.json`, and their paths once they are written to `out`. */
+export function buildArtifacts(
+  contents: Files,
+  name: string,
+  out: string,
+): Readonly<{ files: Files; packaged: Packaged }> {
+  const zip = archive(contents);
+  const sha256 = sha256Of(zip);
+  const lock = JSON.parse(new TextDecoder().decode(contents.get('package-lock.json'))) as SbomLock;
+  const folder = join(out, name);
+  return {
+    files: new Map([
+      ...inFolder(name, contents),
+      [`${name}.zip`, zip],
+      [`${name}.cdx.json`, encodeJson(sbom(lock, sha256))],
+    ]),
+    packaged: { folder, zip: `${folder}.zip`, sbom: `${folder}.cdx.json`, sha256, bytes: zip.length },
+  };
+}
+
+/** One line in the format of `sha256sum`, followed by the size. */
+export const describeZip = ({ sha256, zip, bytes }: Packaged): string =>
+  `${sha256}  ${relative(process.cwd(), zip)}  ${Math.ceil(bytes / 1_024)} KB`;

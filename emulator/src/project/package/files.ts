@@ -1,0 +1,30 @@
+/** Sets of files in memory. */
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** Contents by relative path, with forward slashes. */
+export type Files = ReadonlyMap<string, Uint8Array>;
+
+/** Module tests, and whatever Terraform leaves in a folder where it has run. */
+const NOT_SHIPPED = /^\.|^tests$|\.tfstate/;
+
+/** Reads a folder of Terraform modules or scripts. */
+export function readFolder(folder: string): Files {
+  const entries = readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !NOT_SHIPPED.test(name));
+  return new Map(
+    entries.flatMap((entry): [string, Uint8Array][] => {
+      const path = join(folder, entry.name);
+      return entry.isDirectory()
+        ? [...inFolder(entry.name, readFolder(path))]
+        : [[entry.name, readFileSync(path)]];
+    }),
+  );
+}
+
+export const inFolder = (folder: string, files: Files): Files =>
+  new Map([...files].map(([path, content]) => [`${folder}/${path}`, content]));
+
+export const sha256Of = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex');
+
+export const encodeJson = (value: object): Uint8Array => Buffer.from(`${JSON.stringify(value, null, 2)}\n`);

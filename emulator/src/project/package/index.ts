@@ -1,0 +1,105 @@
+/** `pubsub-guarantees package`: writes the deployables, the Terraform modules and the gcloud script to a folder. */
+import { existsSync, statSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { assetPath, type DeployableName, loadDeployables } from '../../assets.ts';
+import { type Config, CONFIG_FILE, loadConfig } from '../../config/index.ts';
+import { buildArtifacts, describeZip, type Packaged } from './artifacts.ts';
+import { type Files, inFolder, readFolder } from './files.ts';
+import { updateFolder } from './output-folder.ts';
+import { DEFINITIONS_FILE, packDefinitions } from './saga-definitions.ts';
+
+type DeploymentOptions = Readonly<{
+  /** An absolute path. */
+  out: string;
+  /** The absolute paths of saga modules, by their file name in functions.zip. */
+  sagas?: Readonly<Record<string, string>>;
+  /** Whether to include that database's client. */
+  postgres?: boolean;
+  mongodb?: boolean;
+}>;
+
+export type Deployment = Readonly<{
+  deployables: Readonly<Record<DeployableName, Packaged>>;
+  /** The folder of the Terraform modules. */
+  modules: string;
+  /** The path of gcloud.sh. */
+  script: string;
+}>;
+
+/** Writes nothing if a saga module does not compile or a file of the user's is in the way. */
+export async function writeDeployment(options: DeploymentOptions): Promise<Deployment> {
+  const { out, sagas = {}, postgres = false, mongodb = false } = options;
+  if (statSync(out, { throwIfNoEntry: false })?.isDirectory() === false)
+    throw new Error(`${out} is a file. Choose a folder.`);
+  const definitions = await packSagas(sagas);
+  const texts = await loadDeployables([
+    ...(postgres ? ['--postgres'] : []),
+    ...(mongodb ? ['--mongodb'] : []),
+  ]);
+  const build = (name: DeployableName, extra: Files = new Map()): ReturnType<typeof buildArtifacts> => {
+    const own = Object.entries(texts[name]).map(([path, text]) => [path, Buffer.from(text)] as const);
+    return buildArtifacts(new Map([...own, ...extra]), name, out);
+  };
+  const [functions, republisher, desk] = [
+    build('functions', definitions),
+    build('republisher'),
+    build('desk'),
+  ];
+  updateFolder(
+    out,
+    new Map([
+      ...functions.files,
+      ...republisher.files,
+      ...desk.files,
+      ...inFolder('modules', readFolder(assetPath('terraformModules'))),
+      ...inFolder('deploy', readFolder(assetPath('deployScripts'))),
+    ]),
+  );
+  return {
+    deployables: { functions: functions.packaged, republisher: republisher.packaged, desk: desk.packaged },
+    modules: join(out, 'modules'),
+    script: join(out, 'deploy/gcloud.sh'),
+  };
+}
+
+async function packSagas(sagas: Readonly<Record<string, string>>): Promise<Files> {
+  const files = new Map<string, Uint8Array>();
+  for (const [name, source] of Object.entries(sagas)) {
+    if (!existsSync(source)) throw new Error(`The saga module ${source} does not exist.`);
+    files.set(name, await packDefinitions(source));
+  }
+  return files;
+}
+
+/** Returns the modules of the config's saga functions, under the names that their `SAGA_MODULE` has when deployed. */
+export const sagaFiles = ({ path, functions }: Config): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(functions).flatMap(([name, declared]) =>
+      declared.kind === 'saga' ? [[`sagas-${name}.js`, resolve(dirname(path), declared.module)]] : [],
+    ),
+  );
+
+type PackageOptions = Readonly<{
+  config?: string;
+  out: string;
+  sagas?: string;
+  postgres: boolean;
+  mongodb: boolean;
+}>;
+
+/** The config file is optional: the other Terraform modules and the script work without it. */
+export async function runPackage({ config, out, sagas, postgres, mongodb }: PackageOptions): Promise<number> {
+  const hasConfig = config !== undefined || existsSync(CONFIG_FILE);
+  const { deployables, modules, script } = await writeDeployment({
+    out: resolve(out),
+    sagas: {
+      ...(hasConfig && sagaFiles(loadConfig(config))),
+      ...(sagas !== undefined && { [DEFINITIONS_FILE]: resolve(sagas) }),
+    },
+    postgres,
+    mongodb,
+  });
+  for (const packaged of Object.values(deployables)) console.log(describeZip(packaged));
+  console.log(`Terraform modules: ${relative('.', modules)}\ngcloud script: ${relative('.', script)}`);
+  return 0;
+}

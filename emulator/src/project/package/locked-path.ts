@@ -1,0 +1,12 @@
+/** Returns the key in a lock file's `packages` that Node resolves `name` to when the package at `from` imports it. */
+export function lockedPath(
+  packages: Readonly<Record<string, object>>,
+  from: string,
+  name: string,
+): string | undefined {
+  for (let place = from; ; place = place.slice(0, Math.max(place.lastIndexOf('/node_modules/'), 0))) {
+    const path = `${place === '' ? '' : `${place}/`}node_modules/${name}`;
+    if (path in packages) return path;
+    if (place === '') return undefined;
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Writes generated files into a folder that may also hold the user's files. A record in the folder has the hash of
+ * each generated file, so a later run replaces or deletes only files that it wrote and that nobody has edited.
+ */
+import {
+  chmodSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join, sep } from 'node:path';
+import { encodeJson, type Files, sha256Of } from './files.ts';
+
+const RECORD = '.pubsub-guarantees-files.json';
+const MAX_LISTED = 10;
+
+/** `out` is absolute. Throws before it changes anything if a file of the user's is in the way. */
+export function updateFolder(out: string, files: Files): void {
+  const recorded = readRecord(out);
+  const hashes = new Map([...files].map(([path, content]) => [path, sha256Of(content)]));
+  const conflicts = [...hashes].flatMap(([path, hash]) => {
+    const found = inspect(join(out, path));
+    return found === 'absent' || found === hash || found === recorded.get(path) ? [] : [path];
+  });
+  if (conflicts.length > 0) throw new Error(describeConflicts(out, conflicts));
+
+  writeFiles(out, files);
+  for (const [path, hash] of recorded) {
+    const file = join(out, path);
+    if (!files.has(path) && file.startsWith(join(out, sep)) && inspect(file) === hash) remove(file);
+  }
+  writeFiles(out, new Map([[RECORD, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]));
+}
+
+/** Overwrites each file atomically. The modes ignore the umask, because Google's builders read as another account. */
+export function writeFiles(out: string, files: Files): void {
+  for (const [path, content] of files) {
+    const file = join(out, path);
+    createFolder(dirname(file));
+    const temporary = `${file}.${process.pid}.tmp`;
+    writeFileSync(temporary, content);
+    chmodSync(temporary, path.endsWith('.sh') ? 0o755 : 0o644);
+    renameSync(temporary, file);
+  }
+}
+
+function createFolder(folder: string): void {
+  if (lstatSync(folder, { throwIfNoEntry: false }) !== undefined) return;
+  createFolder(dirname(folder));
+  mkdirSync(folder, { recursive: true });
+  chmodSync(folder, 0o755);
+}
+
+/** Deletes a file, and the folders that become empty. */
+function remove(file: string): void {
+  rmSync(file);
+  for (let folder = dirname(file); readdirSync(folder).length === 0; folder = dirname(folder))
+    rmdirSync(folder);
+}
+
+/** Returns a file's hash, `absent`, or `other` for a folder, a link or a path that leads through a file. */
+function inspect(file: string): string {
+  try {
+    return lstatSync(file).isFile() ? sha256Of(readFileSync(file)) : 'other';
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') return 'absent';
+    if (code === 'ENOTDIR') return 'other';
+    throw error;
+  }
+}
+
+/** A missing or damaged record counts as empty, which protects every file. */
+function readRecord(out: string): ReadonlyMap<string, unknown> {
+  try {
+    return new Map(Object.entries(JSON.parse(readFileSync(join(out, RECORD), 'utf8')) as object));
+  } catch {
+    return new Map();
+  }
+}
+
+function describeConflicts(out: string, paths: readonly string[]): string {
+  const more = paths.length - MAX_LISTED;
+  return [
+    `Nothing was written to ${out}, because these paths hold files that were edited or that this command did not write:`,
+    ...paths.slice(0, MAX_LISTED).map((path) => `  ${path}`),
+    ...(more > 0 ? [`  and ${more} more`] : []),
+    'Move or delete them, or choose another folder.',
+  ].join('\n');
+}
+
+const byPath = ([a]: readonly [string, string], [b]: readonly [string, string]): number => (a < b ? -1 : 1);

@@ -1,0 +1,57 @@
+/**
+ * Bundles a user's sagas into one file for the function `saga`. The file contains everything that the definitions
+ * import, including the library, because the function's own copy is inside its bundle.
+ *
+ * The same sources give the same bytes wherever they are: without whitespace there are no comments with paths.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Plugin } from 'esbuild';
+import { libraryFolder } from '../../assets.ts';
+
+/** The default of `SAGA_MODULE`. */
+export const DEFINITIONS_FILE = 'sagas.js';
+
+/** `file` is absolute. Rejects with esbuild's own errors, and if the file has no default export. */
+export async function packDefinitions(file: string): Promise<Uint8Array> {
+  const { build } = await import('esbuild');
+  const { outputFiles, metafile } = await build({
+    entryPoints: [file],
+    outdir: 'out',
+    write: false,
+    metafile: true,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    // The oldest runtime that is deployed to.
+    target: 'node22',
+    minifyWhitespace: true,
+    legalComments: 'none',
+    charset: 'utf8',
+    logLevel: 'silent',
+    plugins: [librarySources()],
+  });
+  const [output] = outputFiles;
+  const exported = Object.values(metafile.outputs).flatMap(({ exports }) => exports);
+  if (output === undefined || !exported.includes('default'))
+    throw new Error(`${file} has no default export; accepted: a file that exports the list of its sagas`);
+  return output.contents;
+}
+
+type Exports = Readonly<Record<string, Readonly<{ default: string }>>>;
+
+/** Resolves the library to its sources, which a clone and an installed package both have. */
+function librarySources(): Plugin {
+  const folder = libraryFolder();
+  const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { exports: Exports };
+  return {
+    name: 'library-sources',
+    setup(esbuild) {
+      esbuild.onResolve({ filter: /^pubsub-guarantees($|\/)/ }, ({ path }) => {
+        const built = exports[path.replace('pubsub-guarantees', '.')]?.default;
+        if (built === undefined) return { errors: [{ text: `The library has no entry point "${path}".` }] };
+        return { path: join(folder, built.replace(/^\.\/dist\/(.*)\.js$/, 'src/$1.ts')) };
+      });
+    },
+  };
+}

@@ -1,0 +1,46 @@
+/** Builds `dist/bundled` of the emulator package: everything that emulator/src/assets.ts finds as sources in a clone. */
+import { readFileSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { brotliCompressSync, constants } from 'node:zlib';
+import { COPIED, PREBUILT_DEPLOYABLES, PROGRAM_SOURCES } from '../../../emulator/src/assets.ts';
+import { type Files, inFolder, readFolder } from '../../../emulator/src/project/package/files.ts';
+import { writeFiles } from '../../../emulator/src/project/package/output-folder.ts';
+import { bundle } from '../bundle.ts';
+import { DESK } from '../deployables.ts';
+import { buildDeployables } from '../package.ts';
+import { readWorkspaces } from '../workspaces.ts';
+
+const VARIANTS = [[], ['--postgres'], ['--mongodb'], ['--postgres', '--mongodb']];
+
+/** Replaces `dist/bundled` in `emulator`, a folder that holds the emulator package. */
+export async function writeBundled(root: string, emulator: string): Promise<void> {
+  const programs = await bundle(root, await readWorkspaces(root), PROGRAM_SOURCES);
+  // Desk finds its files in the parent of its code's folder, as it does when it is deployed.
+  const copied = [
+    ...Object.values(COPIED).map((path) => [path, path] as const),
+    ...Object.entries(DESK.assets ?? {}),
+  ];
+  const files = new Map([
+    ...inFolder('programs', programs.files),
+    ...copied.flatMap(([to, from]) => [...readCopy(join(root, from), to)]),
+    [PREBUILT_DEPLOYABLES, await compressDeployables(root)],
+  ]);
+  const out = join(emulator, 'dist/bundled');
+  rmSync(out, { recursive: true, force: true });
+  writeFiles(out, files);
+}
+
+const readCopy = (from: string, to: string): Files =>
+  statSync(from).isDirectory() ? inFolder(to, readFolder(from)) : new Map([[to, readFileSync(from)]]);
+
+async function compressDeployables(root: string): Promise<Uint8Array> {
+  const variants = VARIANTS.map(
+    async (flags) => [flags.join(' '), await buildDeployables(root, flags)] as const,
+  );
+  // The window spans all variants, so each one after the first costs only its differences.
+  const params = {
+    [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
+    [constants.BROTLI_PARAM_QUALITY]: 9,
+  };
+  return brotliCompressSync(JSON.stringify(Object.fromEntries(await Promise.all(variants))), { params });
+}

@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { assertImportsDeclared } from './declared-imports.ts';
+
+test('static and dynamic imports must be dependencies or peers', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'declared-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const code = "import 'node:fs'; import './b.js'; import '@a/b/c'; export const load = () => import('pg');";
+  writeFileSync(join(folder, 'a.js'), code);
+  const bare = { name: 'mine', version: '1.0.0' };
+  await assert.rejects(assertImportsDeclared(folder, { ...bare, devDependencies: { pg: '*' } }, ['a.js']), {
+    message: /does not declare:\n {2}a\.js imports @a\/b\/c\n {2}a\.js imports pg$/,
+  });
+  const declared = { ...bare, dependencies: { '@a/b': '*' }, peerDependencies: { pg: '*' } };
+  await assertImportsDeclared(folder, declared, ['a.js', 'README.md']);
+});

@@ -1,0 +1,35 @@
+/** In the monorepo every package can import every other's dependencies. An installed package can import only its own. */
+import { isBuiltin } from 'node:module';
+import { build } from 'esbuild';
+import { packageOf } from '../workspaces.ts';
+import type { Manifest } from './published.ts';
+
+/** Rejects if one of the JavaScript `files`, relative to `folder`, imports a package that the manifest does not declare. */
+export async function assertImportsDeclared(
+  folder: string,
+  manifest: Manifest,
+  files: readonly string[],
+): Promise<void> {
+  const declared = new Set(Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }));
+  const { metafile } = await build({
+    absWorkingDir: folder,
+    entryPoints: files.filter((file) => file.endsWith('.js')).map((file) => `./${file}`),
+    outdir: 'unused',
+    write: false,
+    metafile: true,
+    bundle: true,
+    external: ['*'],
+    format: 'esm',
+    platform: 'node',
+    logLevel: 'silent',
+  });
+  const undeclared = Object.entries(metafile.inputs).flatMap(([file, { imports }]) =>
+    imports
+      .filter(({ path }) => !/^[.<]/.test(path) && !isBuiltin(path) && !declared.has(packageOf(path)))
+      .map(({ path }) => `\n  ${file} imports ${path}`),
+  );
+  if (undeclared.length > 0)
+    throw new Error(
+      `${manifest.name} has imports that its package.json does not declare:${undeclared.join('')}`,
+    );
+}

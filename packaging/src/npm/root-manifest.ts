@@ -1,0 +1,60 @@
+/**
+ * A git install gets the repository's root package, so the root manifest describes the library and the emulator package
+ * as one. `npm run manifest` runs this file, which copies those fields from the two workspaces.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import type { Manifest } from './published.ts';
+
+type Strings = Readonly<Record<string, string>>;
+
+const ROOT = join(import.meta.dirname, '../../..');
+
+export const readManifest = (folder: string): Manifest =>
+  JSON.parse(readFileSync(join(ROOT, folder, 'package.json'), 'utf8')) as Manifest;
+
+/** Throws if the packages ask for different versions of a dependency. */
+export function deriveRootFields(library: Manifest, emulator: Manifest): Manifest {
+  for (const [name, version] of Object.entries(emulator.dependencies ?? {})) {
+    const other = library.dependencies?.[name] ?? version;
+    if (other !== version)
+      throw new Error(
+        `The library needs ${name} ${other}, but the emulator needs ${version}. Use one version.`,
+      );
+  }
+  // The library must share the user's clients, so they stay peers although the emulator depends on them.
+  const dependencies = Object.entries({ ...emulator.dependencies, ...library.dependencies }).filter(
+    ([name]) => library.peerDependencies?.[name] === undefined,
+  );
+  const exports = Object.entries(library.exports ?? {}).map(
+    ([name, paths]) => [name, prefixValues('./shared', paths)] as const,
+  );
+  return {
+    name: library.name,
+    version: library.version,
+    engines: library['engines'],
+    bin: { ...prefixValues('shared', library.bin), ...prefixValues('emulator', emulator.bin) },
+    files: [...filesOf('shared', library), ...filesOf('emulator', emulator)],
+    exports: Object.fromEntries(exports),
+    dependencies: sortKeys(Object.fromEntries(dependencies)),
+    peerDependencies: sortKeys({ ...emulator.peerDependencies, ...library.peerDependencies }),
+    peerDependenciesMeta: sortKeys({ ...emulator.peerDependenciesMeta, ...library.peerDependenciesMeta }),
+  };
+}
+
+const prefixValues = (folder: string, paths: Strings = {}): Strings =>
+  Object.fromEntries(Object.entries(paths).map(([key, path]) => [key, `${folder}/${posix.normalize(path)}`]));
+
+const filesOf = (folder: string, { files = [] }: Manifest): readonly string[] =>
+  ['package.json', ...files].map((pattern) => pattern.replace(/^!?/, `$&${folder}/`));
+
+const sortKeys = <T>(record: Readonly<Record<string, T>>): Record<string, T> =>
+  Object.fromEntries(Object.entries(record).toSorted(([a], [b]) => a.localeCompare(b, 'en')));
+
+if (import.meta.main) {
+  const manifest = {
+    ...readManifest('.'),
+    ...deriveRootFields(readManifest('shared'), readManifest('emulator')),
+  };
+  writeFileSync(join(ROOT, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
+}
