@@ -5,6 +5,7 @@
  * every planned index must have been asked for: each is paid for with every write.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { after, beforeEach, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -75,7 +76,7 @@ const planned: readonly JsonObject[] = (await readPlan('complete')).resources
 const nameOf = (values: JsonObject): string => `${text(values['collection'])}.${text(values['field'])}`;
 
 /** As a firestore.indexes.json. */
-const definitionsOf = (fields: readonly JsonObject[]): object => ({
+const definitionsOf = (fields: readonly JsonObject[]): { fieldOverrides: object[] } => ({
   fieldOverrides: fields.map((values) => ({
     collectionGroup: text(values['collection']),
     fieldPath: text(values['field']),
@@ -270,6 +271,21 @@ test('every collection of the library that was queried has its other fields with
     collections.filter((name) => !named.includes(name)),
     // The first release's collections: the upgrade reads them by ID and adds no document to them.
     [suffixed('outbox'), suffixed('order-keys')],
+  );
+});
+
+test('the command "indexes" prints the planned indexes and TTL policies', () => {
+  const bin = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
+  const output = execFileSync(process.execPath, [bin, 'indexes', '--prefix', 'shop'], { encoding: 'utf8' });
+  const printed = JSON.parse(output) as { indexes: object[]; fieldOverrides: object[] };
+  const renamed = planned.map((values) => ({
+    ...values,
+    collection: text(values['collection']).replace('pubsub-guarantees', 'shop'),
+  }));
+  assert.deepEqual(printed.indexes, []);
+  assert.deepEqual(
+    new Set(printed.fieldOverrides.map((field) => ({ ttl: false, ...field }))),
+    new Set(definitionsOf(renamed).fieldOverrides),
   );
 });
 

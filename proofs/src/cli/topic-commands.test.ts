@@ -1,0 +1,125 @@
+/** `publish` and `tail` as processes, against the local stack. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { startStack, until } from 'pubsub-guarantees-emulator';
+
+const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
+
+/** A project folder with a running stack that has the topic `orders`. Commands run in a subfolder. */
+async function startProject(t: TestContext) {
+  const stack = await startStack();
+  const folder = mkdtempSync(join(tmpdir(), 'project-'));
+  t.after(async () => {
+    await stack.close();
+    rmSync(folder, { recursive: true });
+  });
+  const { pubsub, control, project } = stack.addresses;
+  const devEnv = join(folder, '.pubsub-guarantees/dev.env');
+  for (const name of ['.pubsub-guarantees', 'src']) mkdirSync(join(folder, name));
+  writeFileSync(join(folder, 'pubsub-guarantees.yaml'), '');
+  writeFileSync(devEnv, `PUBSUB_EMULATOR_HOST=${pubsub}\nGOOGLE_CLOUD_PROJECT=${project}\n`);
+  const api = `${control}/v1/projects/${project}`;
+  assert.ok((await fetch(`${api}/topics/orders`, { method: 'PUT', body: '{}' })).ok);
+
+  function start(args: readonly string[], input = '') {
+    const env = { METADATA_SERVER_DETECTION: 'none', GOOGLE_CLOUD_PROJECT: 'another-project' };
+    const child = spawn(process.execPath, [BIN, ...args], { cwd: join(folder, 'src'), env });
+    t.after(() => child.kill('SIGKILL'));
+    const output = { out: '', err: '' };
+    child.stdout.setEncoding('utf8').on('data', (text: string) => (output.out += text));
+    child.stderr.setEncoding('utf8').on('data', (text: string) => (output.err += text));
+    child.stdin.end(input);
+    const ended = once(child, 'close').then(([code]) => ({ code: code as number | null, ...output }));
+    return { child, output, ended };
+  }
+  return {
+    stack,
+    devEnv,
+    run: (line: string, input?: string) => start(line.split(' '), input).ended,
+    async tail(...options: string[]) {
+      const tail = start(['tail', 'orders', ...options]);
+      await until(() => tail.output.err !== '', 'tail has subscribed');
+      assert.match(tail.output.err, /^Printing new messages of orders on the local stack/);
+      return tail;
+    },
+    async countSubscriptions(): Promise<number> {
+      const { subscriptions = [] } = (await (await fetch(`${api}/subscriptions`)).json()) as {
+        subscriptions?: object[];
+      };
+      return subscriptions.length;
+    },
+    async advance(by: string): Promise<void> {
+      assert.ok(
+        (await fetch(`${control}/clock/advance`, { method: 'POST', body: JSON.stringify({ by }) })).ok,
+      );
+    },
+  };
+}
+
+test('tail prints what publish sends, and leaves no subscription behind', async (t) => {
+  const project = await startProject(t);
+  const [json, plain, piped, killed] = await Promise.all([
+    project.tail('--json'),
+    project.tail(),
+    project.tail(),
+    project.tail(),
+  ]);
+  piped.child.stdout.destroy();
+  killed.child.kill('SIGKILL');
+
+  const single = await project.run(
+    'publish orders a\u001b[2J\u202eb --delay 1500ms --dedup-id d --attribute k=v=\u009b',
+  );
+  assert.match(single.out, /^Published message \d+ to orders on the local stack/, single.err);
+  await until(() => plain.output.out.endsWith('\n'), 'the message is printed');
+  assert.match(plain.output.out, /^\S+Z {2}a\\u001b\[2J\\u202eb {2}dedupId=d {2}delay=2 {2}k=v=\\u009b\n$/);
+  plain.child.kill('SIGINT');
+  assert.deepEqual([(await plain.ended).code, (await piped.ended).code], [0, 0]);
+  assert.equal(await project.countSubscriptions(), 2);
+
+  await project.advance('3d');
+  assert.equal(await project.countSubscriptions(), 1, 'only the subscription of the killed process expires');
+
+  const numbers = Array.from({ length: 1_500 }, (_, index) => String(index + 7));
+  const many = await project.run('publish orders --sequence 7 --sequence-key s', numbers.join('\r\n\n'));
+  assert.match(many.out, /^Published 1500 messages/, many.err);
+  const printed = (): readonly string[] => json.output.out.split('\n').slice(1, -1);
+  await until(
+    () => printed().length >= numbers.length,
+    () => `all lines are printed: ${json.output.err}`,
+  );
+  const messages = printed().map(
+    (line) => JSON.parse(line) as { data: string; attributes: { sequence: string } },
+  );
+  assert.deepEqual(
+    messages.map(({ data, attributes }) => `${data} ${attributes.sequence}`).toSorted(),
+    numbers.map((number) => `${number} ${number}`).toSorted(),
+  );
+  json.child.kill('SIGTERM');
+  assert.equal((await json.ended).code, 0);
+  assert.equal(await project.countSubscriptions(), 0);
+});
+
+test('publish and tail say what to do about an unknown topic, a stopped stack and no stack', async (t) => {
+  const project = await startProject(t);
+  const fails = async (line: string, message: RegExp, input?: string): Promise<void> => {
+    const { code, out, err } = await project.run(line, input);
+    assert.match(err, message);
+    assert.deepEqual([code, out], [1, '']);
+  };
+  await Promise.all([
+    fails('publish ordres x', /^error: There is no topic ordres .* pubsub-guarantees\.yaml/),
+    fails('tail ordres', /^error: There is no topic ordres /),
+    fails('publish orders --dedup-id d', /several lines.*\nStopped after publishing 0 messages/, 'a\nb\n'),
+  ]);
+  await project.stack.close();
+  await fails('publish orders x', /has stopped and left .*dev\.env behind\. Start it with/);
+  rmSync(project.devEnv);
+  await fails('publish orders x', /^error: No local stack is running .* pass --project/);
+});

@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { readCommandLine } from '../fixtures/command-line.ts';
+import { findEmulatorPackage } from './emulator-package.ts';
+import { runInit } from './init.ts';
+
+function createFolder(t: TestContext, files: Readonly<Record<string, string>> = {}): string {
+  const folder = mkdtempSync(join(tmpdir(), 'project-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  return folder;
+}
+
+test('dev leaves everything after "--" to the program', () => {
+  assert.deepEqual(
+    readCommandLine(['dev', '--port-base', '0', '--', 'node', '--help', '--', '--config'], {}),
+    {
+      command: ['node', '--help', '--', '--config'],
+      portBase: 0,
+      json: false,
+    },
+  );
+});
+
+test('init writes only the files that are missing', (t) => {
+  const folder = createFolder(t, { 'pubsub-guarantees.yaml': 'mine' });
+  assert.deepEqual(runInit(folder).lines.slice(0, 2), [
+    'Kept pubsub-guarantees.yaml, which already exists',
+    'Created subscriber.mts',
+  ]);
+  assert.equal(readFileSync(join(folder, 'pubsub-guarantees.yaml'), 'utf8'), 'mine');
+});
+
+test('init does not write through a link', (t) => {
+  const folder = createFolder(t);
+  symlinkSync('elsewhere', join(folder, 'subscriber.mts'));
+  assert.match(runInit(folder).lines[1]!, /^Kept subscriber/);
+  assert.throws(() => readFileSync(join(folder, 'elsewhere')), { code: 'ENOENT' });
+});
+
+test('init points editors to the schema of a tarball, git or workspace install', (t) => {
+  for (const [installed, project, expected] of [
+    ['pubsub-guarantees-emulator', '.', '.'],
+    ['pubsub-guarantees/emulator', '.', '.'],
+    ['pubsub-guarantees-emulator', 'apps/shop', '../..'],
+  ] as const) {
+    const schema = `node_modules/${installed}/pubsub-guarantees.schema.json`;
+    const folder = join(createFolder(t, { [schema]: '{}', [`${project}/package.json`]: '{}' }), project);
+    runInit(folder);
+    const [comment] = readFileSync(join(folder, 'pubsub-guarantees.yaml'), 'utf8').split('\n');
+    assert.equal(comment, `# yaml-language-server: $schema=${expected}/${schema}`);
+  }
+});
+
+const LIBRARY = { 'node_modules/pubsub-guarantees/package.json': '{"version":"1.2.0"}' };
+const INSTALLED = 'node_modules/pubsub-guarantees-emulator';
+const emulatorAt = (folder: string, version: string, file = 'src/project/index.ts') => ({
+  [`${folder}/package.json`]: JSON.stringify({ name: 'pubsub-guarantees-emulator', version }),
+  [`${folder}/${file}`]: '',
+});
+const find = (folder: string): string =>
+  findEmulatorPackage(join(folder, 'node_modules/pubsub-guarantees'), folder);
+
+test('the emulator package is found among the dependencies, and an unrelated "emulator" is ignored', (t) => {
+  const unrelated = { 'node_modules/emulator/package.json': '{"name":"emulator","version":"1.2.0"}' };
+  const folder = createFolder(t, { ...LIBRARY, ...unrelated, ...emulatorAt(INSTALLED, '1.2.0') });
+  assert.equal(find(folder), join(folder, INSTALLED));
+});
+
+test('a missing or mismatched emulator package gets the command that installs the right one', (t) => {
+  for (const [files, problem] of [
+    [{}, 'is not installed'],
+    [emulatorAt(INSTALLED, '1.1.0'), 'is at version 1.1.0, but the library is at 1.2.0'],
+    [emulatorAt(INSTALLED, '1.2.0', 'src/cli.ts'), 'is an older build'],
+  ] as const)
+    assert.throws(() => find(createFolder(t, { ...LIBRARY, ...files })), {
+      name: 'CommandError',
+      message: new RegExp(
+        `${problem}.*\\n {2}npm install --save-dev ./pubsub-guarantees-emulator-1.2.0.tgz$`,
+      ),
+    });
+});
