@@ -3,8 +3,9 @@
  *
  *     ENVIRONMENTS='{"dedup":{…},"fifo":{…}}' node host.ts --target=dedup --port=8705 --target=fifo --port=8707
  *
- * Each function has its own variables, clients and port, and its lines of the log begin with its name. The ports open
- * in the order given, so all functions are ready when the last port is.
+ * `--target` is a function's name. Its kind is its FUNCTION_TARGET, or the name if that variable is not set. Each function
+ * has its own variables, clients and port, and its log lines begin with its name. The ports open in the order given, so
+ * all functions are ready when the last port is.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -22,7 +23,8 @@ let stopping: Stopping | undefined;
 
 for (const [index, target] of targets.entries()) {
   try {
-    const listener = await serve({ ...process.env, ...environments[target] }, target, {
+    const own = environments[target];
+    const listener = await serve({ ...process.env, ...own }, own?.['FUNCTION_TARGET'] ?? target, {
       write: (line) => console.log(`[${target}] ${line}`),
       stopping: (log) => (stopping ??= stopOnSignal(log)),
     });

@@ -23,7 +23,7 @@ export function localOperator(ports: DeskPorts): Hono {
   return app.post('/desk/dead-letters', async ({ req: request }) => {
     const ready = await desk();
     const options = {
-      consumer: 'unknown',
+      consumer: request.query('consumer') || 'unknown',
       handlerTimeout: '60s',
       clock: ready.clock,
       log: ready.log,

@@ -6,11 +6,11 @@ import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { libraryCommand } from '../assets.ts';
 import { postgresBinaries, startPostgres } from './postgres-server.ts';
 
 export type JobsDatabase = Readonly<{ url: string; version: string; close(): Promise<void> }>;
 
-const COMMAND = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const GUARD = fileURLToPath(new URL(`./guard${extname(fileURLToPath(import.meta.url))}`, import.meta.url));
 const MIGRATION_MS = 120_000;
 
@@ -49,7 +49,7 @@ export async function startDatabase(option: string, jobs: boolean): Promise<Jobs
 export function migrated(tables: 'jobs' | 'claims', url: string, schema: string = tables): Promise<void> {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, DATABASE_URL: url };
-    const args = [COMMAND, tables, 'migrate', '--schema', schema];
+    const args = [libraryCommand(), tables, 'migrate', '--schema', schema];
     execFile(process.execPath, args, { env, timeout: MIGRATION_MS }, (error, _out, err) => {
       const reason = err.trim().replace(/^error: /, '');
       if (error === null) resolve();

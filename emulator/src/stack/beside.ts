@@ -25,6 +25,8 @@ export function beside(
   onEnd: (code: number, problem?: string) => void,
 ): Beside {
   const started = spawn(file, args, { stdio: 'inherit', env: { ...process.env, ...environment } });
+  // A second Ctrl-C exits this process without waiting for the command.
+  process.once('exit', () => started.kill('SIGKILL'));
   const gone = new Promise<number>((resolve) => {
     const ended = (code: number, problem?: string): void => {
       resolve(code);

@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { extname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { PROGRAM_FLAGS } from '../assets.ts';
 
 export type ChildOptions = Readonly<{
   name: string;
@@ -47,7 +48,7 @@ export const PROGRAM_PRELOAD = fileURLToPath(
  * V8 sizes the young generation by the machine's memory. On a laptop it would grow far beyond that of a deployed
  * instance, and each collection of it would hold the deliveries up for some 20 ms where 16 MB take 5.
  */
-const FLAGS = ['--conditions=source', '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
+const FLAGS = [...PROGRAM_FLAGS, '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
 const LIMITS: Required<ChildOptions>['limits'] = { silenceMs: 60_000, totalMs: 600_000 };
 const CLOCK: Required<ChildOptions>['clock'] = { now: () => performance.now(), pause: (ms) => wait(ms) };
 const LOOK_EVERY_MS = 25;

@@ -1,164 +1,121 @@
-/**
- * The environment and command of each process: what a deployed instance would be given, with the local addresses.
- */
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+/** The command and environment of each process: the variables of a deployed instance, with local addresses. */
+import { functionsFramework, programPath } from '../assets.ts';
+import type { DerivedFunction, Topology } from '../config/index.ts';
 import { type Child, child } from './child.ts';
-import {
-  DEAD_LETTERS,
-  type FunctionName,
-  FUNCTIONS,
-  inputOf,
-  LOCATION,
-  PACKAGES,
-  PROJECT,
-  type ProgramPorts,
-  QUEUE,
-  subscriptionName,
-  topicName,
-  urlOf,
-  WAKE_QUEUE,
-} from './topology.ts';
+import { isTold } from './log-line.ts';
+import { type FunctionUrls, type LocalTopology, urlOfFunction } from './topology.ts';
 
-/** The URL may hold a password. */
-export type ClaimsInPostgres = Readonly<{ url: string; schema: string }>;
+type Variables = Record<string, string>;
+type Republisher = NonNullable<Topology['republisher']>;
 
 export type ChildSettings = Readonly<{
-  ports: ProgramPorts;
+  topology: LocalTopology;
+  urls: Readonly<{ functions: FunctionUrls; republisher: string }>;
   /** Of the servers and the control API. */
   addresses: Readonly<Record<'pubsub' | 'firestore' | 'tasks' | 'control', string>>;
-  /** Redis for the claims; absent: Firestore. */
-  redisUrl: string | undefined;
-  /** Postgres for the claims, likewise. */
-  postgres: ClaimsInPostgres | undefined;
-  /** The file with the sagas that the function `saga` runs. */
-  sagas: string;
-  /** Distinguishes this run of the stack from others: letters, digits and hyphens. */
-  runName: string;
   log: (line: string) => void;
-  /** Whether the functions also write a line for each delivery. */
+  /** Whether duplicates, stale messages and held messages are logged. */
   outcomes: boolean;
 }>;
 
+const FUNCTION_PREFIX = /^\[functions\] (?=\[[a-z0-9-]+\] )/;
+
+const portOf = (url: string): number => Number(new URL(url).port);
+
 /** One function on functions-framework, as a deployed instance runs it. */
-export function functionChild(name: FunctionName, settings: ChildSettings): Child {
-  const { ports, addresses, log } = settings;
-  const framework = createRequire(join(PACKAGES.functions, 'package.json')).resolve(
-    '@google-cloud/functions-framework',
-  );
+export function functionChild(each: DerivedFunction, settings: ChildSettings): Child {
+  const port = portOf(urlOfFunction(each.name, settings.urls.functions));
   return child({
-    name,
-    port: ports[name],
-    log,
+    name: each.name,
+    port,
+    log: filteredLog(settings),
     args: [
-      join(dirname(framework), 'main.js'),
-      `--target=${name}`,
-      `--source=${PACKAGES.functions}`,
-      `--port=${ports[name]}`,
+      functionsFramework(),
+      `--target=${each.kind}`,
+      `--source=${programPath('singleFunction')}`,
+      `--port=${port}`,
       '--signature-type=http',
     ],
-    env: { ...common(addresses), NODE_ENV: 'production', ...environmentOf(name, settings) },
+    env: { ...processVariables(settings), ...functionVariables(each, settings) },
   });
 }
 
-/** All functions in one process (functions/src/host.ts). */
+/** All functions in one process (functions/src/host.ts). The topology must have a function. */
 export function hostChild(settings: ChildSettings): Child {
-  const { ports, addresses, log } = settings;
-  const environments = Object.fromEntries(FUNCTIONS.map((name) => [name, environmentOf(name, settings)]));
+  const { functions } = settings.topology;
+  const ports = functions.map(({ name }) => portOf(urlOfFunction(name, settings.urls.functions)));
+  const environments = functions.map((each) => [each.name, functionVariables(each, settings)]);
+  const log = filteredLog(settings);
   return child({
     name: 'functions',
-    port: ports[FUNCTIONS.at(-1) ?? FUNCTIONS[0]],
-    // A function's line has that function's name already.
-    log: (line) => log(line.replace(/^\[functions\] (?=\[[a-z-]+\] )/, '')),
+    port: ports.at(-1) ?? 0,
+    log: (line) => log(line.replace(FUNCTION_PREFIX, '')),
     args: [
-      join(PACKAGES.functions, 'src/host.ts'),
-      ...FUNCTIONS.flatMap((name) => [`--target=${name}`, `--port=${ports[name]}`]),
+      programPath('functionHost'),
+      ...functions.flatMap(({ name }, index) => [`--target=${name}`, `--port=${ports[index]}`]),
     ],
-    env: { ...common(addresses), NODE_ENV: 'production', ENVIRONMENTS: JSON.stringify(environments) },
+    env: {
+      ...processVariables(settings),
+      ...emulatorVariables(settings),
+      ENVIRONMENTS: JSON.stringify(Object.fromEntries(environments)),
+    },
   });
 }
 
-function environmentOf(name: FunctionName, settings: ChildSettings): Record<string, string> {
-  const { ports, redisUrl, postgres, runName, sagas, outcomes } = settings;
-  return {
-    FUNCTION_TARGET: name,
-    SOURCE_SUBSCRIPTION: subscriptionName(`${inputOf(name)}-sub`),
-    ...(name === 'saga'
-      ? { SAGA_TOPIC: topicName(inputOf(name)), SAGA_MODULE: sagas }
-      : { SOURCE_TOPIC: topicName(inputOf(name)), TARGET_TOPIC: topicName(`${name}-out`) }),
-    ...(outcomes && { LOG_LEVEL: 'debug' }),
-    // Short leases: what a killed process held is free again soon. A stream's is the shortest that `pipeline` takes:
-    // half of it is kept for the handler, and the rest is enough for stores that take ten times as long as usual.
-    DEDUP_LEASE: '5s',
-    ORDER_LEASE: '10s',
-    ...(ORDERED.includes(name) && {
-      WAKE_QUEUE,
-      WAKE_URL: urlOf(ports[name]),
-      WAKE_SERVICE_ACCOUNT: `${name}@${PROJECT}.iam.gserviceaccount.com`,
-      OUTBOX: 'on',
-    }),
-    ...(redisUrl !== undefined &&
-      CLAIMING.includes(name) && {
-        DEDUP_STORE: 'redis',
-        REDIS_URL: redisUrl,
-        // It outlives the stack, whose topics and messages are new each time: what was seen before is not ours.
-        REDIS_PREFIX: `${runName}:`,
-      }),
-    ...(postgres !== undefined &&
-      CLAIMING.includes(name) && {
-        DEDUP_STORE: 'postgres',
-        POSTGRES_URL: postgres.url,
-        POSTGRES_SCHEMA: postgres.schema,
-      }),
-  };
-}
-
-export function republisherChild(settings: ChildSettings): Child {
-  const { ports, log } = settings;
+export function republisherChild(republisher: Republisher, settings: ChildSettings): Child {
   return child({
     name: 'republisher',
-    port: ports.republisher,
-    log,
-    args: [join(PACKAGES.appengine, 'src/main.ts')],
-    env: variablesOf('republisher', settings),
+    port: portOf(settings.urls.republisher),
+    log: settings.log,
+    args: [programPath('republisher')],
+    env: republisherVariables(republisher, settings),
   });
 }
 
-/** All variables that the stack gives a program. */
-export function variablesOf(
-  name: FunctionName | 'republisher',
-  settings: ChildSettings,
-): Record<string, string> {
-  const { ports, addresses } = settings;
-  if (name !== 'republisher') return { ...common(addresses), ...environmentOf(name, settings) };
-  return {
-    ...common(addresses),
-    PORT: String(ports.republisher),
-    // What App Engine sets, so that its headers are trusted as they are there. Not GAE_INSTANCE, nor K_SERVICE for the
-    // functions: what has one is a deployed instance, which refuses the addresses of emulators.
-    GAE_ENV: 'standard',
-    GAE_SERVICE: 'default',
-    GAE_APPLICATION: PROJECT,
-    ALLOWED_TOPICS: ['delay-out', 'pipeline-in', 'saga'].map(topicName).join(','),
+/** Outcomes are debug lines, so the processes log at that level and `filteredLog` drops the other debug lines. */
+const processVariables = ({ outcomes }: ChildSettings): Variables => ({
+  NODE_ENV: 'production',
+  ...(outcomes && { LOG_LEVEL: 'debug' }),
+});
+
+function filteredLog({ topology, log }: ChildSettings): ChildSettings['log'] {
+  const verbose = topology.functions.filter(({ variables }) => variables['LOG_LEVEL'] === 'debug');
+  return (line) => {
+    if (isTold(line) || verbose.some(({ name }) => line.startsWith(`[${name}] `))) log(line);
   };
 }
 
-/** Those that deliver in order: they wake streams, and publish what is left in the outbox. */
-const ORDERED: readonly FunctionName[] = ['fifo', 'pipeline'];
-/** Those that keep claims. */
-const CLAIMING: readonly FunctionName[] = ['dedup', 'pipeline'];
-
-function common(addresses: ChildSettings['addresses']): Record<string, string> {
+export function functionVariables(each: DerivedFunction, settings: ChildSettings): Variables {
+  const { name, kind, module, variables } = each;
   return {
-    GOOGLE_CLOUD_PROJECT: PROJECT,
-    PUBSUB_EMULATOR_HOST: addresses.pubsub,
-    FIRESTORE_EMULATOR_HOST: addresses.firestore,
-    CLOUD_TASKS_EMULATOR_HOST: addresses.tasks,
-    LOCAL_STACK_CONTROL: addresses.control,
-    // Otherwise Google's clients first look for a metadata server that a laptop does not have.
-    METADATA_SERVER_DETECTION: 'none',
-    DEAD_LETTER_TOPIC: topicName(DEAD_LETTERS),
-    DELAY_QUEUE: QUEUE,
-    TASKS_LOCATION: LOCATION,
+    ...variables,
+    FUNCTION_TARGET: kind,
+    ...(module !== undefined && { SAGA_MODULE: module }),
+    ...('WAKE_QUEUE' in variables && {
+      WAKE_URL: urlOfFunction(name, settings.urls.functions),
+      WAKE_SERVICE_ACCOUNT: `${name}@${settings.topology.project}.iam.gserviceaccount.com`,
+    }),
+    ...emulatorVariables(settings),
   };
 }
+
+export const republisherVariables = (republisher: Republisher, settings: ChildSettings): Variables => ({
+  ...republisher.variables,
+  PORT: String(portOf(settings.urls.republisher)),
+  // App Engine sets these, and its headers are then trusted. GAE_INSTANCE and K_SERVICE stay unset: a process with
+  // either variable counts as deployed, and rejects the addresses of emulators.
+  GAE_ENV: 'standard',
+  GAE_SERVICE: republisher.service,
+  GAE_APPLICATION: settings.topology.project,
+  ...emulatorVariables(settings),
+});
+
+const emulatorVariables = ({ topology, addresses }: ChildSettings): Variables => ({
+  GOOGLE_CLOUD_PROJECT: topology.project,
+  PUBSUB_EMULATOR_HOST: addresses.pubsub,
+  FIRESTORE_EMULATOR_HOST: addresses.firestore,
+  CLOUD_TASKS_EMULATOR_HOST: addresses.tasks,
+  LOCAL_STACK_CONTROL: addresses.control,
+  // Otherwise Google's clients first look for a metadata server that a laptop does not have.
+  METADATA_SERVER_DETECTION: 'none',
+});

@@ -14,8 +14,7 @@ import {
   type Service,
 } from './services.ts';
 import { assertCaller, type StackOptions } from './stack-options.ts';
-import type { ToolkitOptions } from './toolkit.ts';
-import { PORT_COUNT } from './topology.ts';
+import { TOOLKIT_PORT_COUNT, type ToolkitOptions } from './toolkit.ts';
 
 export type CommandLine = Readonly<{
   /** What to start: the servers alone, or the whole toolkit. */
@@ -154,7 +153,7 @@ function toolkitOptions(values: Values, environment: Environment): ToolkitOption
   if (store !== 'postgres') refuse(values, ['postgres-url'], 'is only for --store postgres');
   if (values.jobs) refuse(values, ['load', 'save'], 'is not possible with --jobs');
   return {
-    ...shared(values, environment, PORT_COUNT),
+    ...shared(values, environment, TOOLKIT_PORT_COUNT),
     store,
     outboxTrigger: values['outbox-trigger'],
     outcomes: true,

@@ -18,7 +18,7 @@ export type DeploymentPorts = Readonly<{
   looks: Looks;
   now(): number;
   sweeps: Sweeping;
-  republisher: Child;
+  republisher: Child | undefined;
   samples: Samples;
 }>;
 
@@ -31,7 +31,7 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
   const serve = async (wanted: boolean): Promise<void> => {
     if (wanted === isServing) return;
     isServing = wanted;
-    await (wanted ? republisher.start() : republisher.stop());
+    await (wanted ? republisher?.start() : republisher?.stop());
   };
   const switches = new Map<string, () => unknown>([
     ['sweep:pause', () => sweeps.setPaused(true)],

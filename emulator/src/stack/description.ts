@@ -1,34 +1,60 @@
-/** `guarantees.json` of the toolkit, as Terraform writes it for a deployment. The control API serves it under that name. */
-import { type ChildSettings, variablesOf } from './children.ts';
-import { ACK_DEADLINE_SECONDS } from './provision.ts';
+/** `guarantees.json` of the local stack, in the form that Terraform writes for a deployment. The control API serves it. */
+import type { DerivedFunction } from '../config/index.ts';
+import { type ChildSettings, functionVariables, republisherVariables } from './children.ts';
 import { SWEEP_EVERY_MS } from './sweeping.ts';
-import { FORWARDING, inputOf, LOCATION, PROJECT, returnOf, SWEPT, urlOf } from './topology.ts';
+import { type LocalSubscription, urlOfFunction } from './topology.ts';
 
-const PLACE = `projects/${PROJECT}/locations/${LOCATION}`;
-
-export function describeToolkit(settings: ChildSettings & Readonly<{ keepDeadLetters: boolean }>) {
-  const { ports, addresses } = settings;
+export function describeToolkit(settings: ChildSettings) {
+  const { project, republisher, functions } = settings.topology;
   return {
     version: 1,
-    project: PROJECT,
-    localStack: addresses.control,
-    republisher: {
-      service: `apps/${PROJECT}/services/default`,
-      environment: variablesOf('republisher', settings),
-    },
-    functions: ([...FORWARDING, 'saga'] as const).map((kind) => {
-      const { REDIS_URL: _redis, POSTGRES_URL: _postgres, ...environment } = variablesOf(kind, settings);
-      const sweep = { every: `${SWEEP_EVERY_MS / 1_000}s`, job: `${PLACE}/jobs/${kind}` };
-      return {
-        kind,
-        environment,
-        sourceTopic: inputOf(kind),
-        ...(settings.keepDeadLetters && { returnTopic: returnOf(kind) }),
-        url: urlOf(ports[kind]),
-        service: `${PLACE}/services/${kind}`,
-        subscription: { ackDeadline: `${ACK_DEADLINE_SECONDS}s` },
-        ...(SWEPT.some((name) => name === kind) && { sweep }),
-      };
+    project,
+    localStack: settings.addresses.control,
+    ...(republisher && {
+      republisher: {
+        service: `apps/${project}/services/${republisher.service}`,
+        environment: republisherVariables(republisher, settings),
+      },
     }),
+    functions: functions.map((each) => describeFunction(each, settings)),
   };
 }
+
+function describeFunction(each: DerivedFunction, settings: ChildSettings) {
+  const { project, region, subscriptions } = settings.topology;
+  const { name, kind, returnTopic, deadLetterTopic } = each;
+  const location = `projects/${project}/locations/${region}`;
+  const { REDIS_URL: _redis, POSTGRES_URL: _postgres, ...environment } = functionVariables(each, settings);
+  const push = subscriptions.find((subscription) => subscription.name === each.subscription);
+  return {
+    kind,
+    environment,
+    sourceTopic: each.from,
+    ...(returnTopic !== undefined && { returnTopic }),
+    ...(push?.deadLetter && {
+      deadLetterSubscription: subscriptions.find(({ topic }) => topic === deadLetterTopic)?.name,
+    }),
+    url: urlOfFunction(name, settings.urls.functions),
+    service: `${location}/services/${name}`,
+    ...(push && { subscription: describeSubscription(push) }),
+    ...(each.swept && { sweep: { every: `${SWEEP_EVERY_MS / 1_000}s`, job: `${location}/jobs/${name}` } }),
+  };
+}
+
+const describeSubscription = ({
+  ackDeadlineSeconds,
+  retentionSeconds,
+  retry,
+  deadLetter,
+}: LocalSubscription) => ({
+  ackDeadline: `${ackDeadlineSeconds}s`,
+  retention: `${retentionSeconds}s`,
+  ...(retry && {
+    minimumBackoff: durationOf(retry.minimumBackoffSeconds),
+    maximumBackoff: durationOf(retry.maximumBackoffSeconds),
+  }),
+  ...(deadLetter && { maxDeliveryAttempts: deadLetter.maxDeliveryAttempts }),
+});
+
+const durationOf = (seconds: number): string =>
+  Number.isInteger(seconds) ? `${seconds}s` : `${Math.round(seconds * 1_000)}ms`;

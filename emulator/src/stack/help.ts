@@ -3,7 +3,7 @@ import { environmentOf, exportLines } from './environment.ts';
 import { DEFAULT_PORT_BASE } from './services.ts';
 import type { StackAddresses } from './stack-types.ts';
 import type { ToolkitAddresses } from './toolkit.ts';
-import { DEAD_LETTERS, FORWARDING } from './topology.ts';
+import { DEAD_LETTERS } from './toolkit-topology.ts';
 
 const COMMON = `
   --port-base N          first of the ports in a row (default ${DEFAULT_PORT_BASE}; 0: any that are free)
@@ -59,11 +59,14 @@ export function summary(addresses: StackAddresses | ToolkitAddresses): string {
   ].join('\n');
 }
 
-const programsOf = ({ functions, republisher }: ToolkitAddresses): readonly string[] => [
-  ...FORWARDING.map(
-    (name) => `  ${name.padEnd(9)} ${name}-in → ${functions[name]} → ${name}-out (${name}-out-sub)`,
+const programsOf = ({
+  functions: { saga, ...forwarding },
+  republisher,
+}: ToolkitAddresses): readonly string[] => [
+  ...Object.entries(forwarding).map(
+    ([name, url]) => `  ${name.padEnd(9)} ${name}-in → ${url} → ${name}-out (${name}-out-sub)`,
   ),
-  `  ${'saga'.padEnd(9)} saga → ${functions.saga} → the topics of its steps`,
+  `  ${'saga'.padEnd(9)} saga → ${saga} → the topics of its steps`,
   `  what can never be delivered: ${DEAD_LETTERS} (${DEAD_LETTERS}-sub)`,
   `  republisher ${republisher}`,
 ];

@@ -16,7 +16,7 @@ export type LogLine = Readonly<{
   text: string;
 }>;
 
-const PREFIX = /^\[([a-z-]{1,20})\] ?/;
+const PREFIX = /^\[([a-z][a-z0-9-]{0,62})\] ?/;
 const DEBUG = '{"severity":"DEBUG"';
 const OUTCOMES: Readonly<Record<string, string>> = {
   duplicate: 'a duplicate: acknowledged without a run',
@@ -61,10 +61,10 @@ export function readLogLine(line: string): LogLine {
 }
 
 /** As the terminal shows it: the time in UTC, the program, how bad it is where it is, the text. */
-export function terminalLine(line: string, nowMs: number): string {
+export function terminalLine(line: string, nowMs: number, sourceWidth = 11): string {
   const { source, severity, text } = readLogLine(line);
   const bad = severity === 'info' ? '' : `${severity.toUpperCase()}  `;
-  return `${new Date(nowMs).toISOString().slice(0, 19)}Z  ${source.padEnd(11)} ${bad}${text}`;
+  return `${new Date(nowMs).toISOString().slice(0, 19)}Z  ${source.padEnd(sourceWidth)} ${bad}${text}`;
 }
 
 const wordOf = (value: unknown): string =>

@@ -1,62 +1,57 @@
-/**
- * What the toolkit runs beside the servers: the functions and the republisher as processes, the topology that connects
- * them, and the sweep. They end with the stack.
- */
-import { randomUUID } from 'node:crypto';
+/** Starts everything that a topology needs beside the servers: its resources, functions, republisher and sweeps. */
 import type { Child } from './child.ts';
 import { type ChildSettings, functionChild, hostChild, republisherChild } from './children.ts';
 import type { Closers } from './closers.ts';
 import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
 import type { Extended, Sight } from './extension.ts';
-import { provision, type ProvisionPorts } from './provision.ts';
-import type { Stack } from './stack-types.ts';
-import { startSweeping, type Swept } from './sweeping.ts';
-import { type FunctionName, FUNCTIONS, inputOf, subscriptionName } from './topology.ts';
+import { provision } from './provision.ts';
+import { startSweeping } from './sweeping.ts';
+import { subscriptionName, urlOfFunction } from './topology.ts';
 import { startSampling } from './traffic-samples.ts';
 
-export type FunctionUrls = Readonly<Record<FunctionName, string>>;
-
-export type Programs = Readonly<{
-  functions: Readonly<{
-    /**
-     * SIGKILL to these, or to all of them, as if their instances had crashed. Resolves when they are gone. Without
-     * `isolate` they share a process, so they die and start together.
-     */
-    kill(...names: readonly FunctionName[]): Promise<void>;
-    /** Starts these, or all of them, again where they were. Resolves when they are ready. */
-    start(...names: readonly FunctionName[]): Promise<void>;
-  }>;
-  extended: Extended;
+export type FunctionControl<Name extends string = string> = Readonly<{
+  /**
+   * SIGKILL to these, or to all of them, as if their instances had crashed. Resolves when they are gone. Without
+   * `isolate` they share a process, so they die and start together.
+   */
+  kill(...names: readonly Name[]): Promise<void>;
+  /** Starts these, or all of them, again where they were. Resolves when they are ready. */
+  start(...names: readonly Name[]): Promise<void>;
 }>;
 
-export type ProgramSettings = Omit<ChildSettings, 'runName'> &
-  Pick<ProvisionPorts, 'pushRetryPolicy' | 'keepDeadLetters'> &
-  Readonly<{ addresses: Stack['addresses']; isolate: boolean; swept: Swept | undefined }>;
+export type Programs = Readonly<{ functions: FunctionControl; extended: Extended }>;
 
-/** Resolves when all of them listen and the topology is there. */
+export type ProgramSettings = ChildSettings &
+  Readonly<{
+    isolate: boolean;
+    /** The functions whose sweeps are called. Undefined: all that have a sweep. */
+    swept: readonly string[] | undefined;
+  }>;
+
+/** Resolves when all programs listen and all resources exist. */
 export async function startPrograms(
   settings: ProgramSettings,
-  urls: FunctionUrls,
   closers: Closers,
   { looks, now }: Sight,
 ): Promise<Programs> {
-  const { log } = settings;
-  const connect = (): Promise<void> => provision({ ...settings, functions: urls });
-  const childSettings = { ...settings, runName: `local-${randomUUID()}` };
-  const host = settings.isolate ? undefined : hostChild(childSettings);
-  const functions = new Map(FUNCTIONS.map((name) => [name, host ?? functionChild(name, childSettings)]));
-  const these = (names: readonly FunctionName[]): readonly Child[] => [
-    ...new Set((names.length === 0 ? FUNCTIONS : names).flatMap((name) => functions.get(name) ?? [])),
+  const { topology, urls, addresses, log } = settings;
+  const connect = (): Promise<void> => provision({ topology, addresses, functions: urls.functions });
+  const functions = functionChildren(settings);
+  const these = (names: readonly string[]): readonly Child[] => [
+    ...new Set(names.length === 0 ? functions.values() : names.flatMap((name) => functions.get(name) ?? [])),
   ];
-  const republisher = republisherChild(childSettings);
-  const children = [...these(FUNCTIONS), republisher];
+  const republisher = topology.republisher && republisherChild(topology.republisher, settings);
+  const children = [...these([]), ...(republisher ? [republisher] : [])];
   closers.add(async () => void (await Promise.all(children.map((child) => child.stop()))));
   await Promise.all([...children.map((child) => child.start()), connect()]);
-  const sweeps = startSweeping(urls, log, settings.swept);
+  const swept = settings.swept ?? topology.functions.filter((each) => each.swept).map(({ name }) => name);
+  const sweeps = startSweeping(
+    new Map(swept.map((name) => [name, urlOfFunction(name, urls.functions)])),
+    log,
+  );
   closers.add(() => sweeps.close());
-  const description = describeToolkit(childSettings);
-  const sources = description.functions.map(({ kind }) => subscriptionName(`${inputOf(kind)}-sub`));
+  const sources = topology.functions.map((each) => subscriptionName(topology.project, each.subscription));
   const samples = startSampling(looks.pubsub, sources, now);
   closers.add(samples.close);
   return {
@@ -65,7 +60,14 @@ export async function startPrograms(
       start: async (...names) => void (await Promise.all(these(names).map((child) => child.start()))),
     },
     extended: {
-      handle: deploymentApi({ description, looks, now, sweeps, republisher, samples }),
+      handle: deploymentApi({
+        description: describeToolkit(settings),
+        looks,
+        now,
+        sweeps,
+        republisher,
+        samples,
+      }),
       inFlight: () => sweeps.running(),
       // Messages of streams that were to be tried again on the way are tried before a test looks.
       afterMove: () => sweeps.once(),
@@ -74,4 +76,15 @@ export async function startPrograms(
       isIdle: async () => !(await Promise.all(children.map((child) => child.isIdle()))).includes(false),
     },
   };
+}
+
+/** Returns the process of each function, by name. */
+function functionChildren(settings: ProgramSettings): ReadonlyMap<string, Child> {
+  let host: Child | undefined;
+  return new Map(
+    settings.topology.functions.map((each) => [
+      each.name,
+      settings.isolate ? functionChild(each, settings) : (host ??= hostChild(settings)),
+    ]),
+  );
 }

@@ -2,9 +2,6 @@
  * Does what Cloud Scheduler does in production, only more often: calls the sweep of every function that has one.
  * One call of each at a time; a function that is down is tried again at the next turn.
  */
-import { type FunctionName, SWEPT } from './topology.ts';
-
-export type Swept = readonly (typeof SWEPT)[number][];
 
 export type Sweeping = Readonly<{
   /** Sweeps that are not answered yet. */
@@ -21,20 +18,17 @@ export type Sweeping = Readonly<{
 /** A round of sweeps asks some hundred queries: more often, an idle stack would keep a quarter of a processor busy. */
 export const SWEEP_EVERY_MS = 5_000;
 
-export function startSweeping(
-  functions: Readonly<Record<FunctionName, string>>,
-  log: (line: string) => void,
-  swept: Swept = SWEPT,
-): Sweeping {
+/** `functions`: the base URL of each function to sweep, by name. */
+export function startSweeping(functions: ReadonlyMap<string, string>, log: (line: string) => void): Sweeping {
   const stop = new AbortController();
   const running = new Set<string>();
   const last = new Map<string, ReturnType<Sweeping['last']>>();
   let isPaused = false;
-  const sweep = async (name: Swept[number]): Promise<void> => {
+  const sweep = async ([name, url]: readonly [string, string]): Promise<void> => {
     running.add(name);
     let hasFailed = true;
     try {
-      const response = await fetch(`${functions[name]}/sweep`, {
+      const response = await fetch(`${url}/sweep`, {
         method: 'POST',
         signal: stop.signal,
       });
@@ -50,7 +44,7 @@ export function startSweeping(
   };
   const once = async (): Promise<void> => {
     if (isPaused) return;
-    await Promise.all(swept.filter((name) => !running.has(name)).map(sweep));
+    await Promise.all([...functions].filter(([name]) => !running.has(name)).map(sweep));
   };
   // By real time: in a clock that is moved by a month a sweep every five seconds would be a million of them.
   const timer = setInterval(() => void once(), SWEEP_EVERY_MS);

@@ -1,0 +1,110 @@
+/** Runs any topology on a stack. The start ends with everything ready, or with nothing left running. */
+import { pathToFileURL } from 'node:url';
+import { programPath } from '../assets.ts';
+import { assertFree } from '../edge/grpc-server.ts';
+import type { Trigger } from '../firestore/index.ts';
+import { freePorts } from '../free-ports.ts';
+import { adoptState } from './adopt-state.ts';
+import type { ChildSettings } from './children.ts';
+import type { OpenDesk } from './desk.ts';
+import { openStack } from './open.ts';
+import { type FunctionControl, type Programs, startPrograms } from './programs.ts';
+import { LISTENERS } from './services.ts';
+import type { StackOptions } from './stack-options.ts';
+import type { Stack, StackAddresses } from './stack-types.ts';
+import type { FunctionUrls, LocalTopology } from './topology.ts';
+
+export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEngine' | 'seed'> &
+  Readonly<{
+    outcomes?: boolean;
+    isolate?: boolean;
+    swept?: readonly string[];
+    /** Returns further Firestore triggers, once the functions have their ports. */
+    functionTriggers?: (urls: FunctionUrls) => readonly Trigger[];
+    /** Stores that do not belong to the stack. With any of them, the state cannot be saved, loaded or reset. */
+    outside?: OutsideStores;
+  }>;
+
+type OutsideStores = Readonly<{
+  /** Completes the sentence "saving is not possible: …". */
+  unsavable: string;
+  addresses: Readonly<{ postgres?: string }>;
+  /** Variables for Desk. They can hold passwords. */
+  secrets: Readonly<Record<string, string>>;
+}>;
+
+export type RunningTopology = Omit<Stack, 'addresses'> &
+  Readonly<{
+    addresses: StackAddresses & Readonly<{ functions: FunctionUrls; republisher?: string }>;
+    functions: FunctionControl;
+  }>;
+
+export async function startTopology(
+  topology: LocalTopology,
+  options: TopologyOptions,
+): Promise<RunningTopology> {
+  const { outcomes = false, isolate = false, swept, functionTriggers, outside, ...stackOptions } = options;
+  const urls = await chooseUrls(topology, options.portBase);
+  const { database, prefix } = topology.app.firestore;
+  let programs: Programs | undefined;
+  let control = '';
+  const stack = await openStack(
+    {
+      ...stackOptions,
+      project: topology.project,
+      ...(topology.republisher && { appEngine: urls.republisher }),
+      triggers: [...(options.triggers ?? []), ...(functionTriggers?.(urls.functions) ?? [])],
+    },
+    {
+      addresses: {
+        functions: urls.functions,
+        ...(topology.republisher && { republisher: urls.republisher }),
+        ...outside?.addresses,
+      },
+      saved: { functions: urls.functions },
+      desk: loadDesk,
+      secrets: { FIRESTORE_DATABASE: database, COLLECTION_PREFIX: prefix, ...outside?.secrets },
+      adopt: (saved) => adoptState(saved, topology, urls.functions, control),
+      ...(outside && { unsavable: outside.unsavable }),
+      async start(addresses, closers, log, sight) {
+        control = addresses.control;
+        programs = await startPrograms(
+          { topology, urls, addresses, log, outcomes, isolate, swept },
+          closers,
+          sight,
+        );
+        return programs.extended;
+      },
+    },
+  );
+  if (programs === undefined) throw new Error('The programs of the stack were not started.');
+  return {
+    ...stack,
+    addresses: stack.addresses as RunningTopology['addresses'],
+    functions: programs.functions,
+  };
+}
+
+async function loadDesk(): Promise<OpenDesk> {
+  const loaded = (await import(pathToFileURL(programPath('desk')).href)) as Readonly<{ localDesk: OpenDesk }>;
+  return loaded.localDesk;
+}
+
+/** The programs take the ports after those of the servers. Without a base, they take any free ports. */
+async function chooseUrls(
+  { functions }: LocalTopology,
+  base: number | undefined,
+): Promise<ChildSettings['urls']> {
+  const length = 1 + functions.length;
+  const ports =
+    base === undefined
+      ? await freePorts(length)
+      : Array.from({ length }, (_, index) => base + LISTENERS.length + index);
+  // In order, so that the error names the lowest busy port.
+  if (base !== undefined) for (const port of ports) await assertFree(port);
+  const urlAt = (index: number): string => `http://127.0.0.1:${ports[index]}`;
+  return {
+    republisher: urlAt(0),
+    functions: Object.fromEntries(functions.map(({ name }, index) => [name, urlAt(index + 1)])),
+  };
+}

@@ -1,0 +1,92 @@
+/**
+ * Derives the topology of `npm start` from toolkit.yaml. Programs and saved states depend on its names and settings, which
+ * differ from a project's: one shared dead-letter topic, fast retries without a limit, and a subscription on each output.
+ */
+import { assetPath } from '../assets.ts';
+import { type DerivedFunction, deriveTopology, loadConfig, type Naming } from '../config/index.ts';
+import type { LocalSubscription, LocalTopology } from './topology.ts';
+
+export const DEAD_LETTERS = 'dead-letters';
+
+const subscriptionOn = (topic: string): string => `${topic}-sub`;
+
+const NAMING: Naming = {
+  delayQueue: 'delay-queue',
+  wakeQueue: 'wake-queue',
+  pushSubscription: (_, topic) => subscriptionOn(topic),
+  deadLetterTopic: () => DEAD_LETTERS,
+  deadLetterSubscription: subscriptionOn,
+};
+
+const FAST_RETRY = { minimumBackoffSeconds: 0.2, maximumBackoffSeconds: 5 };
+const RETENTION_SECONDS = 7 * 86_400;
+
+export type ToolkitProfile = Readonly<{
+  /** The absolute path of the saga definitions. */
+  sagas: string;
+  keepDeadLetters: boolean;
+  /**
+   * Google's emulator (0.8.20) never pushes a message again that failed for some seconds under a retry policy. Without
+   * a policy it retries every second.
+   */
+  hasRetryPolicy: boolean;
+  /** The variables that select the claim store of `dedup` and `pipeline`. */
+  claimStore: Readonly<Record<string, string>>;
+}>;
+
+export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
+  const { keepDeadLetters, hasRetryPolicy } = profile;
+  const config = loadConfig(assetPath('toolkitConfig'));
+  const derived = deriveTopology({ ...config, desk: keepDeadLetters }, NAMING);
+  const functions = derived.functions.map((each) => localFunction(each, profile));
+  const retry = hasRetryPolicy ? { retry: FAST_RETRY } : {};
+  const toDesk = {
+    ...pullSubscription(DEAD_LETTERS, false),
+    name: `${DEAD_LETTERS}-desk`,
+    ackDeadlineSeconds: 90,
+  };
+  const subscriptions = [
+    ...derived.subscriptions
+      .filter(({ pushTo }) => pushTo !== undefined)
+      .map(({ deadLetter: _policy, retry: _retry, ...push }) => ({
+        ...push,
+        name: subscriptionOn(push.topic),
+        ...retry,
+      })),
+    ...functions.flatMap(({ targets }) => targets).map((topic) => pullSubscription(topic, true)),
+    pullSubscription(DEAD_LETTERS, false),
+  ];
+  const { republisher } = derived;
+  return {
+    ...derived,
+    topics: derived.topics.filter(({ name }) => subscriptions.some(({ topic }) => topic === name)),
+    subscriptions,
+    deskSubscriptions: keepDeadLetters ? [{ ...toDesk, ...retry }] : [],
+    functions,
+    ...(republisher && { republisher: { ...republisher, variables: withoutLimits(republisher.variables) } }),
+  };
+}
+
+function localFunction(each: DerivedFunction, { sagas, claimStore }: ToolkitProfile): DerivedFunction {
+  const keepsClaims = each.kind === 'dedup' || each.kind === 'pipeline';
+  return {
+    ...each,
+    // `--sagas` can name any steps, so their topics are left to the user.
+    ...(each.kind === 'saga' && { module: sagas, targets: [] }),
+    variables: { ...withoutLimits(each.variables), ...(keepsClaims && claimStore) },
+  };
+}
+
+/** Removes the time and memory limits of a deployed instance. */
+function withoutLimits(variables: DerivedFunction['variables']): DerivedFunction['variables'] {
+  const { FUNCTION_TIMEOUT: _time, MAX_BYTES_IN_FLIGHT: _memory, ...rest } = variables;
+  return rest;
+}
+
+const pullSubscription = (topic: string, ordered: boolean): LocalSubscription => ({
+  name: subscriptionOn(topic),
+  topic,
+  ackDeadlineSeconds: 30,
+  retentionSeconds: RETENTION_SECONDS,
+  ordered,
+});
