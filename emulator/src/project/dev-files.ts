@@ -1,0 +1,81 @@
+/** The files of a running `dev` in the project's work folder. They are deleted when the process exits. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeWhole } from '../stack/environment.ts';
+
+export type DevFiles = Readonly<{
+  envFile: string;
+  /** The variables that keep Google's clients away from the user's real credentials. */
+  withoutCredentials: Readonly<Record<string, string>>;
+  /** Writes dev.env in the format of `node --env-file`. */
+  writeEnvironment(environment: Readonly<Record<string, string>>): void;
+}>;
+
+/** Throws if another `dev` is running in this folder. Replaces the files of a `dev` that was killed. */
+export function claimDevFiles(folder: string): DevFiles {
+  const lockFile = join(folder, 'dev.pid');
+  const envFile = join(folder, 'dev.env');
+  const credentialsFile = join(folder, 'no-credentials.json');
+  acquireLock(lockFile);
+  process.once('exit', () => {
+    for (const file of [envFile, credentialsFile, lockFile]) rmSync(file, { force: true });
+  });
+  rmSync(envFile, { force: true });
+  writeWhole(credentialsFile, JSON.stringify(unusableCredentials(folder)));
+  return {
+    envFile,
+    withoutCredentials: { GOOGLE_APPLICATION_CREDENTIALS: credentialsFile },
+    writeEnvironment: (environment) => writeWhole(envFile, Object.entries(environment).map(envLine)),
+  };
+}
+
+function acquireLock(file: string): void {
+  if (createExclusively(file)) return;
+  const owner = Number(readFileSync(file, 'utf8'));
+  if (!isRunning(owner)) {
+    rmSync(file, { force: true });
+    if (createExclusively(file)) return;
+  }
+  throw new Error(
+    `"dev" is already running in this folder (process ${owner}). Stop it first. If that process is not "dev", delete ${file}.`,
+  );
+}
+
+function createExclusively(file: string): boolean {
+  try {
+    writeFileSync(file, String(process.pid), { flag: 'wx' });
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
+    throw error;
+  }
+}
+
+function isRunning(pid: number): boolean {
+  // In a container, each run can get the same process ID.
+  if (!Number.isInteger(pid) || pid <= 0 || pid === process.pid) return false;
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
+  }
+}
+
+/**
+ * `dev` sets GOOGLE_CLOUD_PROJECT to a real project's ID, so a client without an emulator (Cloud Storage, for example)
+ * would reach that project with the user's login. With these credentials it fails before it sends anything, and its
+ * error names the missing token file. Clients of the emulators load credentials too, but never ask for a token.
+ */
+const unusableCredentials = (folder: string): object => ({
+  type: 'external_account',
+  audience: '//iam.googleapis.com/projects/0/locations/global/workloadIdentityPools/none/providers/none',
+  subject_token_type: 'urn:ietf:params:oauth:token-type:jwt',
+  token_url: 'https://sts.googleapis.com/v1/token',
+  credential_source: { file: join(folder, 'google-credentials-are-disabled-by-pubsub-guarantees-dev') },
+});
+
+/** Node has no escapes inside quotes, so the value needs a kind of quote that it does not contain. */
+function envLine([name, value]: readonly [string, string]): string {
+  const quote = ["'", '`', '"'].find((each) => !value.includes(each)) ?? '';
+  return `${name}=${/^[\w./:-]*$/.test(value) ? value : `${quote}${value}${quote}`}\n`;
+}

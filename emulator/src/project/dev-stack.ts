@@ -1,0 +1,83 @@
+/** Runs a project's topology on the local stack. Only addresses and Desk are added to the derived topology. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Config, type DerivedFunction, deriveTopology, type Topology } from '../config/index.ts';
+import { environmentOf } from '../stack/environment.ts';
+import type { StackOptions } from '../stack/stack-options.ts';
+import { type RunningTopology, startTopology } from '../stack/start-topology.ts';
+import type { DeskSubscription } from '../stack/topology.ts';
+import { packDefinitions } from './package/saga-definitions.ts';
+import { createWorkFolder } from './work-folder.ts';
+
+export type DevStack = RunningTopology &
+  Readonly<{
+    topology: Topology;
+    /** The variables for the user's code. */
+    environment: Readonly<Record<string, string>>;
+  }>;
+
+/** The collections that have a TTL policy in terraform/modules/store-firestore, without their prefix. */
+export const EXPIRING_COLLECTIONS: readonly string[] = [
+  'claims',
+  'dead-letters',
+  'outbox-rows',
+  'payload',
+  'payload-chunks',
+  'plans',
+  'saga-steps',
+  'saga-traces',
+  'sagas',
+  'schedules',
+];
+
+/** Desk always runs locally, so every function has a return topic. */
+export async function startDevStack(
+  config: Config,
+  options: Pick<StackOptions, 'portBase' | 'log'> = {},
+): Promise<DevStack> {
+  const topology = deriveTopology({ ...config, desk: true });
+  const ttl = EXPIRING_COLLECTIONS.map((suffix) => ({
+    collectionGroup: `${config.database.prefix}-${suffix}`,
+    field: 'expiresAt',
+  }));
+  const functions = await Promise.all(topology.functions.map((each) => withBundledSagas(each, config)));
+  const running = await startTopology(
+    { ...topology, functions, deskSubscriptions: deskSubscriptions(topology) },
+    { ...options, ttl, outcomes: true },
+  );
+  const environment = {
+    ...environmentOf(running.addresses),
+    PUBSUB_GUARANTEES: JSON.stringify(topology.app),
+  };
+  return { ...running, topology, environment };
+}
+
+/** Bundles the definitions as `deploy` does. Node cannot run every TypeScript file that the bundler accepts. */
+async function withBundledSagas(each: DerivedFunction, config: Config): Promise<DerivedFunction> {
+  if (each.module === undefined) return each;
+  const bundle = await packDefinitions(each.module).catch((error: Error) => {
+    throw new Error(`${config.locate(['functions', each.name, 'module'])}: ${error.message}`, {
+      cause: error,
+    });
+  });
+  const module = join(createWorkFolder(config), `sagas-${each.name}.mjs`);
+  await writeFile(module, bundle);
+  return { ...each, module };
+}
+
+/** The same subscriptions as in terraform/modules/desk. */
+function deskSubscriptions({ functions, subscribers, republisher }: Topology): DeskSubscription[] {
+  const owners = [
+    ...functions.map((each) => [each.name, each] as const),
+    ...Object.entries(subscribers),
+    ...(republisher ? [['republisher', republisher] as const] : []),
+  ];
+  return owners.map(([consumer, { deadLetterTopic }]) => ({
+    name: `${deadLetterTopic}-store`,
+    topic: deadLetterTopic,
+    consumer,
+    ackDeadlineSeconds: 90,
+    retentionSeconds: 31 * 86_400,
+    retry: { minimumBackoffSeconds: 10, maximumBackoffSeconds: 600 },
+  }));
+}

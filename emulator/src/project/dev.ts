@@ -1,0 +1,71 @@
+/** `pubsub-guarantees dev`: runs the project of a config file on the local stack, with the user's command beside it. */
+import { relative } from 'node:path';
+import { checkConfig, type Config, loadConfig } from '../config/index.ts';
+import { shellWord } from '../input/index.js';
+import { explainBusyPort, runInForeground, type Started } from '../stack/foreground.ts';
+import { readLogLine, terminalLine } from '../stack/log-line.ts';
+import { DEFAULT_PORT_BASE } from '../stack/services.ts';
+import { portCount } from '../stack/topology.ts';
+import { claimDevFiles } from './dev-files.ts';
+import { startDevStack } from './dev-stack.ts';
+import { devSummary } from './dev-summary.ts';
+import { createWorkFolder } from './work-folder.ts';
+
+export type DevOptions = Readonly<{
+  config?: string;
+  /** The first of the ports in a row, or 0 for any free ports. Default: 8700. */
+  portBase?: number;
+  command: readonly string[];
+}>;
+
+const MIN_PORT = 1_024;
+const MAX_PORT = 65_535;
+
+/** Resolves to the command's exit code, or to 0 after Ctrl-C without a command. The caller must then exit the process. */
+export async function runDev(options: DevOptions): Promise<number> {
+  try {
+    return await runInForeground(() => start(options), options.command);
+  } catch (error) {
+    throw explainBusyPort(error);
+  }
+}
+
+async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: DevOptions): Promise<Started> {
+  const config = loadConfig(path);
+  checkPortBase(portBase, config);
+  const files = claimDevFiles(createWorkFolder(config));
+  await checkConfig(config);
+
+  // A command has standard output to itself.
+  const print = command.length > 0 ? console.error : console.log;
+  const nameWidth = Math.max(...['republisher', ...Object.keys(config.functions)].map((name) => name.length));
+  let now: (() => number) | undefined;
+  const stack = await startDevStack(config, {
+    ...(portBase !== 0 && { portBase }),
+    log(line) {
+      // Routine lines of the start are left out. If the start fails, its error quotes the program's last lines.
+      if (now === undefined && readLogLine(line).severity === 'info') return;
+      print(terminalLine(line, now?.() ?? Date.now(), nameWidth));
+    },
+  });
+  now = stack.clock.now;
+
+  const environment = { ...stack.environment, ...files.withoutCredentials };
+  // Desk runs in this process, and Google's clients prefer inherited variables to their options.
+  Object.assign(process.env, environment);
+  files.writeEnvironment(environment);
+  print(devSummary(stack, command.length > 0 ? undefined : shellWord(relative('.', files.envFile))));
+  return {
+    environment,
+    shutdown: [stack.close],
+    onCommandExit: (code) => print(`The command exited with code ${code}, so the local stack stops.`),
+  };
+}
+
+function checkPortBase(portBase: number, config: Config): void {
+  const highest = MAX_PORT + 1 - portCount(Object.keys(config.functions).length);
+  if (portBase === 0 || (portBase >= MIN_PORT && portBase <= highest)) return;
+  throw new Error(
+    `--port-base is ${portBase}. Use a port from ${MIN_PORT} to ${highest}, or 0 for free ports.`,
+  );
+}
