@@ -7,6 +7,7 @@
 export { type Document, lineOfError, MAX_DOCUMENT_DEPTH } from './document.ts';
 export { checkJsonDepth, decodeJson } from './json.ts';
 export { jsonLines, parseJsonDocument } from './json-document.ts';
+export { nearest } from './nearest.ts';
 export { fitsShellWord, shellWord } from './shell-word.ts';
 export { decodeText, InputError, readBytes, readText, toUtf8 } from './text.ts';
 export { parseYamlOrJson } from './yaml-document.ts';
