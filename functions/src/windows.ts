@@ -80,7 +80,7 @@ export async function enforceWindows(
   throw bad('CHECK_WINDOWS', 'enforce', `only with windows that fit. ${texts.join('. ')}`);
 }
 
-function windowsOf(config: Config, subscription: SubscriptionWindows | undefined): Windows {
+export function windowsOf(config: Config, subscription: SubscriptionWindows | undefined): Windows {
   const { dedup, functionTimeout } = config;
   return {
     handlerTimeout: config.timeout,

@@ -1,3 +1,4 @@
+export { checkConfig } from './check.ts';
 export { CONFIG_FILE, type Config, type FunctionKind } from './config.ts';
 export { deriveTopology, type Naming } from './derive.ts';
 export { loadConfig } from './load.ts';

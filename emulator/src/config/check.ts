@@ -1,0 +1,54 @@
+/** The checks that need more than the file: the functions' own code, and the saga modules. */
+import { statSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
+import { programPath } from '../assets.ts';
+import type { Config, Problem, Variables } from './config.ts';
+import { deriveTopology } from './derive.ts';
+import type { Subscription } from './topology.ts';
+
+/** functions/src/config-check.ts, which this package cannot import. */
+type ConfigCheck = Readonly<{
+  checkFunction(
+    kind: string,
+    variables: Variables,
+    subscription: object,
+  ): readonly Readonly<{ variables: readonly string[]; text: string }>[];
+}>;
+
+/** Rejects, in the format of `loadConfig`, if a function would not start or has conflicting timeouts or retention periods. */
+export async function checkConfig(config: Config): Promise<void> {
+  const { functions, subscriptions } = deriveTopology(config);
+  if (functions.length === 0) return;
+  const { checkFunction } = (await import(pathToFileURL(programPath('configCheck')).href)) as ConfigCheck;
+  const problems: Problem[] = [];
+  for (const { name, kind, module, variables } of functions) {
+    if (module !== undefined && statSync(module, { throwIfNoEntry: false })?.isFile() !== true) {
+      problems.push({ keys: ['functions', name, 'module'], text: `${name}: there is no file ${module}` });
+    }
+    // The address of the wake-up queue's target is not known before the function runs.
+    const { WAKE_QUEUE: _queue, ...environment } = variables;
+    const subscription = subscriptions.find(({ pushTo }) => pushTo === name);
+    for (const problem of checkFunction(kind, environment, windowsOf(subscription))) {
+      const written = problem.variables.filter(
+        (variable) => config.functions[name]?.env[variable] !== undefined,
+      );
+      problems.push({
+        keys: ['functions', name, 'env', ...written.slice(0, 1)],
+        text: `${name}: ${problem.text}`,
+      });
+    }
+  }
+  if (problems.length > 0)
+    throw new Error(problems.map(({ keys, text }) => `${config.locate(keys)}: ${text}`).join('\n'));
+}
+
+function windowsOf(subscription: Subscription | undefined): object {
+  if (subscription?.retry === undefined) return {};
+  return {
+    ackDeadlineMs: subscription.ackDeadlineSeconds * 1_000,
+    messageRetentionMs: subscription.retentionSeconds * 1_000,
+    minimumBackoffMs: subscription.retry.minimumBackoffSeconds * 1_000,
+    maximumBackoffMs: subscription.retry.maximumBackoffSeconds * 1_000,
+    maxDeliveryAttempts: subscription.deadLetter?.maxDeliveryAttempts,
+  };
+}

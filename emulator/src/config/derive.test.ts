@@ -1,0 +1,71 @@
+/** terraform/checks compares the derived values with those of Terraform and gcloud. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { load } from './config-fixture.ts';
+import { deriveTopology } from './index.ts';
+
+const topology = deriveTopology(
+  load(`topics: { orders: { existing: true } }
+functions:
+  once: { kind: dedup, from: orders, to: unique, env: { HANDLER_TIMEOUT: 2m } }
+  relay: { kind: dedup, from: orders, to: unique, env: { OUTBOX: "on" } }
+  later: { kind: delay, from: orders, to: due }
+  order: { kind: fifo, from: orders, to: sorted }
+  all: { kind: pipeline, from: events, to: handled }
+  sagas: { kind: saga, from: saga, steps: [stock], module: ./sagas.ts }
+subscribers:
+  billing: { topic: orders, later: true }
+  mail: { topic: orders }
+database: { name: shop, prefix: pg }
+`),
+);
+
+test('every function that keeps work for later has a sweep', () => {
+  const swept = topology.functions.filter((each) => each.swept).map(({ name }) => name);
+  assert.deepEqual(swept, ['relay', 'later', 'order', 'all', 'sagas']);
+});
+
+test('the republisher may publish exactly where delayed messages return', () => {
+  assert.equal(topology.republisher?.variables['ALLOWED_TOPICS'], 'billing-return,due,events,saga');
+});
+
+test("the republisher, the functions and the user's code share one database", () => {
+  for (const each of [topology.republisher, ...topology.functions]) {
+    assert.deepEqual(
+      [each?.variables['FIRESTORE_DATABASE'], each?.variables['COLLECTION_PREFIX']],
+      ['shop', 'pg'],
+    );
+  }
+  assert.deepEqual(topology.app.firestore, { database: 'shop', prefix: 'pg' });
+});
+
+test('every dead-letter topic exists and has a subscription', () => {
+  const topics = topology.subscriptions.flatMap(({ deadLetter }) => deadLetter?.topic ?? []);
+  assert.equal(new Set(topics).size, 8);
+  for (const topic of [...topics, 'republisher-dead-letters']) {
+    assert.ok(
+      topology.topics.some(({ name }) => name === topic),
+      topic,
+    );
+    assert.ok(
+      topology.subscriptions.some((each) => each.topic === topic),
+      topic,
+    );
+  }
+});
+
+test("the platform's timeout and the ack deadline follow HANDLER_TIMEOUT", () => {
+  const { HANDLER_TIMEOUT, FUNCTION_TIMEOUT } = topology.functions[0]?.variables ?? {};
+  const subscription = topology.subscriptions.find(({ name }) => name === 'once-push');
+  assert.deepEqual(
+    [HANDLER_TIMEOUT, FUNCTION_TIMEOUT, subscription?.ackDeadlineSeconds],
+    ['120s', '130s', 150],
+  );
+});
+
+test('there is no queue and no republisher if nothing delays or orders', () => {
+  const { queues, republisher, app } = deriveTopology(
+    load('subscribers: { mail: { topic: orders, once: true } }'),
+  );
+  assert.deepEqual([queues, republisher, app.delay], [{}, undefined, undefined]);
+});

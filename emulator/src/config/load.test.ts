@@ -1,0 +1,179 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { assertProblems, FOLDER, load } from './config-fixture.ts';
+import { checkConfig } from './index.ts';
+
+const withEnv = (kind: string, ...variables: readonly string[]): string =>
+  `functions:\n  one:\n    kind: ${kind}\n    from: input\n    to: output\n    env:\n${variables.map((line) => `      ${line}\n`).join('')}`;
+
+test('reports mistakes of shape and of wiring together, in the order of their lines', () =>
+  assertProblems(
+    `regoin: europe-west1
+topics:
+  orders:
+functions:
+  first: { kind: dedupe, from: orders, to: unique }
+  second: { kind: fifo, from: orders, to: orders }
+  third: { kind: saga, from: saga, steps: [stock], to: stock }
+subscribers:
+  Billing: { topic: projects/p/topics/orders }
+  mail: { topic: orders, inorder: true, once:true, later: "true" }
+alerts: true
+`,
+    /^1: unknown key "regoin" in the file\. Did you mean "region"\?$/,
+    /^3: topics\.orders is empty\. .*\{\}/,
+    /^5: functions\.first\.kind is "dedupe"\. Did you mean "dedup"\?$/,
+    /^6: second closes a loop of topics: orders -> orders/,
+    /^7: functions\.third needs the key "module"$/,
+    /^7: functions\.third\.to .* a saga publishes to its steps$/,
+    /^9: "Billing" is not a valid name in subscribers/,
+    /^9: subscribers\.Billing\.topic .* Use a topic ID without projects/,
+    /^10: subscribers\.mail\.later is "true"\. Use true or false, without quotes$/,
+    /^10: unknown key "inorder" .* Did you mean "inOrder"\?$/,
+    /^10: unknown key "once:true" .* space after the colon$/,
+    /^11: alerts is true\. Use false, or/,
+  ));
+
+test('rejects a file that is empty, is not a map or is too large', async () => {
+  await assertProblems('# nothing\n', /the file is empty/);
+  await assertProblems('- orders\n', /^1: the file is a list\. Use a map/);
+  await assertProblems(`# ${'x'.repeat(300_000)}`, /larger than the limit/);
+});
+
+test('treats unusual keys as data', async () => {
+  await assertProblems('__proto__: { desk: true }\n', /^1: unknown key "__proto__"/);
+  await assertProblems('topics: { "\\ud800": {} }\n', /^1: .*Unicode/);
+  await assertProblems('topics: { "a%b/c~": {} }\n', /^1: "a%b\/c~" is not a valid name/);
+  assert.equal(
+    load('subscribers: { constructor: { topic: toString } }').subscribers['constructor']?.topic,
+    'toString',
+  );
+});
+
+test('rejects a loop through several functions, but not two routes to one topic', async () => {
+  const routes = `functions:
+  one: { kind: dedup, from: aaa, to: bbb }
+  two: { kind: delay, from: bbb, to: ccc }
+  three: { kind: fifo, from: aaa, to: ccc }
+`;
+  await checkConfig(load(routes));
+  await assertProblems(
+    `${routes}  four: { kind: saga, from: ccc, steps: [ddd, aaa], module: s.ts }`,
+    /^5: four closes a loop of topics: ccc -> aaa -> ccc\./,
+  );
+});
+
+test('rejects reserved names and names that collide with derived ones', () =>
+  assertProblems(
+    `topics:
+  mail-return: {}
+functions:
+  one: { kind: dedup, from: orders, to: republisher-dead-letters }
+  desk-worker: { kind: dedup, from: one-dead-letters, to: unique }
+subscribers:
+  mail: { topic: orders }
+  one: { topic: orders }
+  one-push: { topic: orders }
+  mail-dead-letters: { topic: orders }
+  google-ads: { topic: orders }
+`,
+    /^2: mail-return is the return topic of mail/,
+    /^4: republisher-dead-letters is the dead-letter topic of the republisher/,
+    /^5: the name desk-worker is reserved/,
+    /^5: one-dead-letters is the dead-letter topic of one/,
+    /^8: one is also the name of a function/,
+    /^9: the name one-push is taken by the subscription of one/,
+    /^10: the name mail-dead-letters is taken/,
+    /^11: Pub\/Sub reserves names that start with goog/,
+  ));
+
+test('rejects a second reader that would receive messages meant for the first', async () => {
+  await assertProblems(
+    'functions:\n  all: { kind: pipeline, from: orders, to: done }\nsubscribers:\n  mail: { topic: orders }',
+    /^2: all and mail both read orders: mail would receive every delayed message twice/,
+  );
+  const saga = '{ kind: saga, from: saga, steps: [stock], module: s.ts }';
+  await assertProblems(
+    `functions:\n  one: ${saga}\n  two: ${saga}`,
+    /^2: one and two both read/,
+    /^3: two and one both read/,
+  );
+});
+
+test('rejects contradictory settings of the republisher', async () => {
+  await assertProblems('republisher: { image: gcr.io/p/r, createApp: true }', /^1: image selects Cloud Run/);
+  await assertProblems('republisher: { service: tasks, createApp: true }', /^1: .* must be "default"/);
+});
+
+test('rejects variables that are derived, unknown, secret or for another kind', async () => {
+  await assertProblems(
+    withEnv(
+      'dedup',
+      'TARGET_TOPIC: other',
+      'LOG_LEVL: debug',
+      'MY_OWN_SETTING_OF_X: a',
+      'OTEL_TOKEN: a',
+      'DEDUP_STORE: redis',
+      'DEDUP_LEASE: 30',
+    ),
+    /^7: "TARGET_TOPIC" cannot be set .* derived from the keys from, to/,
+    /^8: unknown variable "LOG_LEVL" .* Did you mean "LOG_LEVEL"\?/,
+    /^9: unknown variable .* lists the variables/,
+    /^10: "OTEL_TOKEN" cannot be set .* secret/,
+    /^11: "DEDUP_STORE" cannot be set .* only supports Firestore/,
+    /^12: .*DEDUP_LEASE is 30\. .* with a unit/,
+  );
+  await assertProblems(
+    withEnv('delay', 'ORDER_LEASE: 1m'),
+    /^7: ORDER_LEASE of one does not apply to the kind delay/,
+  );
+});
+
+test('a missing sweep, a wrong list of allowed topics and a republisher on another database cannot be written', async () => {
+  await assertProblems(
+    `${withEnv('delay', 'ALLOWED_TOPICS: other', 'FIRESTORE_DATABASE: other', 'COLLECTION_PREFIX: other')}    sweep: false
+republisher:
+  allowedTopics: [other]
+  database: other
+  env: { FIRESTORE_DATABASE: other }
+`,
+    /^7: "ALLOWED_TOPICS" cannot be set/,
+    /^8: "FIRESTORE_DATABASE" cannot be set/,
+    /^9: "COLLECTION_PREFIX" cannot be set/,
+    /^10: unknown key "sweep"/,
+    /^12: unknown key "allowedTopics"/,
+    /^13: unknown key "database"/,
+    /^14: unknown key "env"/,
+  );
+});
+
+test('reports conflicting timeouts and retention periods at the variable that causes them', async () => {
+  const cases: readonly (readonly [string, readonly string[], RegExp])[] = [
+    ['dedup', ['DEDUP_RETENTION: 1d'], /^8: one: RETENTION_TOO_SHORT/],
+    ['dedup', ['CHECK_WINDOWS: "off"', 'DEDUP_RETENTION: 1d'], /^9: one: RETENTION_TOO_SHORT/],
+    ['pipeline', ['DELAY_SPREAD: 2d'], /^8: one: REPEAT_OUTLIVES_RECORDS/],
+    ['pipeline', ['REPUBLISHER_OUTAGE: 9d'], /^8: one: TASK_OUTLIVES_RECORDS/],
+    ['pipeline', ['ORDER_LEASE: 5s'], /^8: one: ORDER_LEASE is "5s"/],
+    ['delay', ['HANDLER_TIMEOUT: 5s'], /^8: one: HANDLER_TIMEOUT is "5s"/],
+    ['delay', ['HANDLER_TIMEOUT: 10m'], /^8: HANDLER_TIMEOUT .* at most 570s/],
+    ['dedup', ['DEDUP_LEASE: 4m'], /^8: DEDUP_LEASE .* at most 180s/],
+    ['fifo', ['ORDER_ON_GAP: skip', 'ORDER_GAP_TIMEOUT: 30s'], /^9: one: .* at most ORDER_GAP_TIMEOUT/],
+    ['fifo', ['ORDER_MAX_ATTEMPTS: 20'], /^8: .* from 1 to 19/],
+    ['fifo', ['OUTBOX_SHARDS: 4'], /^8: one: .* only with OUTBOX=on/],
+  ];
+  for (const [kind, variables, problem] of cases)
+    await assertProblems(withEnv(kind, 'LOG_LEVEL: debug', ...variables), problem);
+  await checkConfig(
+    load(withEnv('pipeline', 'HANDLER_TIMEOUT: 570s', 'DEDUP_LEASE: 3m', 'DEDUP_RETENTION: 7d')),
+  );
+});
+
+test("looks for a saga's module beside the config file", async () => {
+  const file =
+    'functions:\n  sagas:\n    kind: saga\n    from: saga\n    steps: [stock]\n    module: ./sagas.ts\n';
+  await assertProblems(file, /^6: sagas: there is no file .*sagas\.ts$/);
+  writeFileSync(join(FOLDER, 'sagas.ts'), '');
+  await checkConfig(load(file));
+});

@@ -1,0 +1,105 @@
+/**
+ * Finds YAML that Terraform's `yamldecode` reads differently from this package, or cannot read. Terraform mixes YAML 1.1
+ * with YAML 1.2, so the same file could otherwise run one topology locally and deploy another.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  isMap,
+  isPair,
+  isScalar,
+  isSeq,
+  LineCounter,
+  type Node,
+  parseAllDocuments,
+  type Scalar,
+  visit,
+} from 'yaml';
+
+export type LineProblem = Readonly<{ line: number; text: string }>;
+
+/** What is expected of a node. This only selects the advice. */
+type Role = 'key' | 'boolean' | 'text';
+const BOOLEAN_KEYS = new Set(['once', 'inOrder', 'later', 'existing', 'createApp', 'alerts', 'desk']);
+
+/** `source` is text that `parseYamlOrJson` has read as `value`. */
+export function portabilityProblems(source: string, value: unknown): LineProblem[] {
+  const lines = source.split(/\r\n?|\n/);
+  const lineCounter = new LineCounter();
+  const [document, second] = parseAllDocuments(lines.join('\n'), {
+    lineCounter,
+    merge: true,
+    uniqueKeys: false,
+  });
+  const isFlow = isMap(document?.contents) && document.contents.flow === true;
+  const problems = lines.flatMap((line, index) => {
+    const text = checkLine(line, isFlow);
+    return text === undefined ? [] : [{ line: index + 1, text }];
+  });
+  const report = (offset = 0, text?: string): void => {
+    if (text !== undefined) problems.push({ line: lineCounter.linePos(offset).line, text });
+  };
+  if (second !== undefined)
+    report(second.range[0], 'Terraform cannot read a second YAML document. Remove the --- line');
+  if (document === undefined) return problems;
+  visit(document, {
+    Node(role, node, ancestors) {
+      const pair = ancestors.at(-1);
+      const takesBoolean = role === 'value' && isPair(pair) && BOOLEAN_KEYS.has(String(pair.key));
+      report(node.range?.[0], checkNode(node, role === 'key' ? 'key' : takesBoolean ? 'boolean' : 'text'));
+    },
+  });
+  const comment = lines.findIndex((line) => /(?:^|[\s,{])\/[/*]/.test(line));
+  if (comment >= 0 && (document.errors.length > 0 || !isDeepStrictEqual(document.toJS(), value))) {
+    return [{ line: comment + 1, text: 'Terraform cannot read // or /* comments. Start a comment with #' }];
+  }
+  return problems;
+}
+
+function checkLine(line: string, isFlow: boolean): string | undefined {
+  // Terraform ends a line, and so a comment, at U+0085, U+2028 and U+2029.
+  const code = /(?!\t)[\p{Cc}\u2028\u2029\uFEFF\uFFFE\uFFFF]/u.exec(line)?.[0].charCodeAt(0);
+  if (code !== undefined)
+    return `the line has the invisible character U+${code.toString(16).toUpperCase().padStart(4, '0')}. Remove it`;
+  if (!isFlow && /^[ -]*\t/.test(line))
+    return 'Terraform cannot read a tab at the start of a line. Use spaces';
+  if (/"[^"]*(?<!\\)\\\//.test(line)) return 'Terraform cannot read the escape \\/. Remove the backslash';
+  return line.startsWith('%') ? 'Terraform cannot read every % directive. Remove this line' : undefined;
+}
+
+function checkNode(node: Node, role: Role): string | undefined {
+  if (node.tag !== undefined) return 'Terraform reads YAML tags such as !!str differently. Remove the tag';
+  if (/[^\w-]/.test(node.anchor ?? ''))
+    return `Terraform cannot read the anchor &${node.anchor}. Use only letters, digits, - and _`;
+  if (isScalar(node)) return checkScalar(node, role);
+  if (!isMap(node)) return undefined;
+  const merge = node.items.find(({ key }) => isScalar(key) && key.source === '<<');
+  if (merge === undefined) return undefined;
+  if (isSeq(merge.value)) return 'Terraform cannot merge a list of maps. Give << one map';
+  return merge === node.items[0]
+    ? undefined
+    : 'in Terraform, << overrides the keys before it. Make << the first key of this map';
+}
+
+function checkScalar({ type, source = '', value }: Scalar, role: Role): string | undefined {
+  if (type?.startsWith('BLOCK'))
+    return 'Terraform may convert text after | or >. Write it on one line, in quotes';
+  if (!source.isWellFormed() || source !== source.normalize())
+    return 'Terraform would change the Unicode form of this text. Retype its accented letters';
+  if (type !== 'PLAIN') return undefined;
+  const quote = `Write ${JSON.stringify(source.slice(0, 60))} in quotes`;
+  if (/^(?:y|n|yes|no|on|off)$/i.test(source)) {
+    const boolean = /^(?:y|on)/i.test(source);
+    return `Terraform reads ${source} as ${boolean}, but other YAML parsers read it as text. ${role === 'boolean' ? `Write ${boolean}` : quote}`;
+  }
+  if (/^[“”„‘’]/.test(source)) return 'YAML does not read curly quotes as quotes. Use straight quotes';
+  if (/^\d{4}-\d\d?-\d\d?(?:$|[Tt ])/.test(source)) return `Terraform reads this value as a date. ${quote}`;
+  if (source.includes('?')) return `Terraform cannot read a ? everywhere. ${quote}`;
+  if (role === 'key')
+    return typeof value === 'string' || source === '<<'
+      ? undefined
+      : `this key is not read as text. ${quote}`;
+  const isRespelt = typeof value === 'number' && !(/^-?[\d.]+$/.test(source) && String(value) === source);
+  return isRespelt
+    ? `this number would be passed on in another spelling. Use plain digits, or put it in quotes`
+    : undefined;
+}

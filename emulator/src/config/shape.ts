@@ -1,0 +1,123 @@
+/** Validates a config file against its JSON Schema, and words the errors for people. */
+import { createRequire } from 'node:module';
+import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema';
+import { CONFIG_SCHEMA } from '../assets.ts';
+import { nearest } from '../input/index.js';
+import type { Keys, Problem } from './config.ts';
+import { explainUnsettable } from './variables.ts';
+
+const schema = createRequire(import.meta.url)(CONFIG_SCHEMA) as Schema;
+
+/** These errors only announce that errors of a member follow. */
+const SUMMARIES = new Set([
+  '$ref',
+  'allOf',
+  'if',
+  'items',
+  'properties',
+  'patternProperties',
+  'propertyNames',
+  'false',
+]);
+
+const TYPE_ADVICE: Readonly<Record<string, string>> = {
+  object: 'Use a map of keys and values, or {}',
+  array: 'Use a list',
+  boolean: 'Use true or false, without quotes',
+};
+
+export function shapeProblems(file: unknown): Problem[] {
+  const { errors } = new Validator(schema, '7', false).validate(file);
+  const rules = new Map<string, OutputUnit>();
+  // The validator reports `required` and `additionalProperties` once for each key, but `explain` covers all keys.
+  for (const error of errors) rules.set(`${error.instanceLocation} ${error.keywordLocation}`, error);
+  return [...rules.values()]
+    .filter(({ keyword }) => !SUMMARIES.has(keyword))
+    .flatMap((error) => explain(error, file));
+}
+
+function explain({ keyword, keywordLocation, instanceLocation }: OutputUnit, file: unknown): Problem[] {
+  const keys = keysOf(instanceLocation);
+  const rule = ruleAt(keysOf(keywordLocation).slice(0, -1));
+  const value = keys.reduce(member, file);
+  if (keyword === 'additionalProperties') {
+    if (rule.additionalProperties !== false) return [];
+    return unknownKeys(value, rule).map((key) => ({
+      keys: [...keys, key],
+      text: explainKey(key, keys, rule),
+    }));
+  }
+  if (keyword === 'required') {
+    const missing = (rule.required ?? []).filter((key) => member(value, key) === undefined);
+    return missing.map((key) => ({ keys, text: `${nameOf(keys)} needs the key "${key}"` }));
+  }
+  const subject = keywordLocation.includes('/propertyNames/')
+    ? `${show(keys.at(-1))} is not a valid name in ${nameOf(keys.slice(0, -1))}`
+    : `${nameOf(keys)} is ${show(value)}`;
+  return [{ keys, text: `${subject}. ${advise(rule, value)}` }];
+}
+
+function unknownKeys(value: unknown, { properties = {}, patternProperties = {} }: Schema): string[] {
+  const patterns = Object.keys(patternProperties).map((pattern) => new RegExp(pattern));
+  return Object.keys(value as object).filter(
+    (key) => !Object.hasOwn(properties, key) && !patterns.some((pattern) => pattern.test(key)),
+  );
+}
+
+function explainKey(key: string, parent: Keys, rule: Schema): string {
+  const isVariable = parent.at(-1) === 'env';
+  const reason = isVariable ? explainUnsettable(key) : undefined;
+  if (reason !== undefined) return `${show(key)} cannot be set in ${nameOf(parent)}: ${reason}`;
+  const known = Object.keys(rule.properties ?? {});
+  const fallback = isVariable
+    ? 'docs/config-file.md lists the variables'
+    : `The keys are ${known.join(', ')}`;
+  const advice = /\w[:=]\S/.test(key)
+    ? 'Write KEY: VALUE, with a space after the colon'
+    : (suggest(key, known) ?? fallback);
+  return `unknown ${isVariable ? 'variable' : 'key'} ${show(key)} in ${nameOf(parent)}. ${advice}`;
+}
+
+function advise(rule: Schema, value: unknown): string {
+  if (rule.enum === undefined)
+    return (rule['errorMessage'] as string | undefined) ?? TYPE_ADVICE[String(rule.type)] ?? '';
+  const values = rule.enum.map(String);
+  const suggestion = typeof value === 'string' ? suggest(value, values) : undefined;
+  return suggestion ?? `Use one of ${values.map(show).join(', ')}`;
+}
+
+function suggest(word: string, known: readonly string[]): string | undefined {
+  const match = nearest(word.slice(0, MAX_SHOWN), known);
+  return match && `Did you mean "${match}"?`;
+}
+
+/** Returns the part of the schema at a path that may pass through references. */
+const ruleAt = (path: readonly string[]): Schema =>
+  path.reduce<Schema>(
+    (rule, key) => (key === '$ref' ? ruleAt(keysOf(rule.$ref ?? '')) : (rule[key] as Schema)),
+    schema,
+  );
+
+/** Splits a JSON pointer such as `#/functions/orders-once`. */
+const keysOf = (pointer: string): string[] =>
+  pointer
+    .split('/')
+    .slice(1)
+    .map((key) => decodeURI(key).replaceAll('~1', '/').replaceAll('~0', '~'));
+
+const member = (value: unknown, key: string): unknown => Reflect.get(value as object, key);
+
+const MAX_SHOWN = 60;
+const nameOf = (keys: Keys): string =>
+  keys.map((key) => show(key).replace(/^"([\w-]+)"$/, '$1')).join('.') || 'the file';
+
+function show(value: unknown): string {
+  if (value === null) return 'empty';
+  if (typeof value === 'object') return Array.isArray(value) ? 'a list' : 'a map';
+  const isLong = typeof value === 'string' && value.length > MAX_SHOWN;
+  // Escapes make invisible characters visible.
+  return JSON.stringify(isLong ? `${value.slice(0, MAX_SHOWN)}…` : value).replaceAll(
+    /(?! )[\p{Cf}\p{Z}]/gu,
+    (character) => `\\u${character.codePointAt(0)?.toString(16).padStart(4, '0')}`,
+  );
+}

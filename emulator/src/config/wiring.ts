@@ -1,0 +1,134 @@
+/** Finds mistakes that involve several keys of a config file. */
+import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
+import { deriveTopology } from './derive.ts';
+
+export const wiringProblems = (config: Config): Problem[] => [
+  ...reservedNames(config),
+  ...collisions(config),
+  ...loops(config),
+  ...sharedSources(config),
+  ...republisherConflicts(config),
+];
+
+function* reservedNames(config: Config): Generator<Problem> {
+  for (const section of ['functions', 'subscribers'] as const) {
+    for (const name of Object.keys(config[section])) {
+      if (/^(?:republisher|sweep|desk|desk-.*)$/.test(name)) {
+        yield { keys: [section, name], text: `the name ${name} is reserved for the toolkit. Choose another` };
+      } else if (section === 'subscribers' && name.startsWith('goog')) {
+        yield { keys: [section, name], text: 'Pub/Sub reserves names that start with goog. Choose another' };
+      } else if (section === 'subscribers' && Object.hasOwn(config.functions, name)) {
+        yield { keys: [section, name], text: `${name} is also the name of a function. Rename one of them` };
+      }
+    }
+  }
+}
+
+function* collisions(config: Config): Generator<Problem> {
+  // `dev` always runs Desk, so the names of its return topics are taken even without `desk: true`.
+  const { functions, subscribers } = deriveTopology({ ...config, desk: true });
+  const topics = new Map<string | undefined, string>([
+    ['republisher-dead-letters', 'the dead-letter topic of the republisher'],
+  ]);
+  for (const [name, each] of [
+    ...functions.map((one) => [one.name, one] as const),
+    ...Object.entries(subscribers),
+  ]) {
+    topics.set(each.deadLetterTopic, `the dead-letter topic of ${name}`);
+    topics.set(each.returnTopic, `the return topic of ${name}`);
+  }
+  for (const [keys, topic] of topicMentions(config)) {
+    const owner = topics.get(topic);
+    if (owner !== undefined) yield { keys, text: `${topic} is ${owner}. Choose another topic` };
+  }
+  // Each of those topics has a subscription of the same name.
+  const subscriptions = new Map(topics);
+  for (const { name, subscription } of functions)
+    subscriptions.set(subscription, `the subscription of ${name}`);
+  for (const name of Object.keys(subscribers)) {
+    const owner = subscriptions.get(name);
+    if (owner !== undefined)
+      yield { keys: ['subscribers', name], text: `the name ${name} is taken by ${owner}. Choose another` };
+  }
+}
+
+function* topicMentions({ topics, functions, subscribers }: Config): Generator<readonly [Keys, string]> {
+  for (const topic of Object.keys(topics)) yield [['topics', topic], topic];
+  for (const [name, each] of Object.entries(functions)) {
+    yield [['functions', name, 'from'], each.from];
+    for (const [index, topic] of targetsOf(each).entries())
+      yield [['functions', name, targetKey(each), index], topic];
+  }
+  for (const [name, { topic }] of Object.entries(subscribers)) yield [['subscribers', name, 'topic'], topic];
+}
+
+const targetKey = ({ kind }: FunctionConfig): string => (kind === 'saga' ? 'steps' : 'to');
+
+/** Reports each loop once, at the function that closes it. */
+function* loops({ functions }: Config): Generator<Problem> {
+  const forwards = new Map<string, readonly string[]>();
+  for (const [name, each] of Object.entries(functions)) {
+    const path = findPath(forwards, targetsOf(each), each.from);
+    if (path === undefined) forwards.set(each.from, [...(forwards.get(each.from) ?? []), ...targetsOf(each)]);
+    else {
+      const text = `${name} closes a loop of topics: ${[each.from, ...path].join(' -> ')}. Publish to another topic`;
+      yield { keys: ['functions', name, targetKey(each)], text };
+    }
+  }
+}
+
+function findPath(
+  forwards: ReadonlyMap<string, readonly string[]>,
+  starts: readonly string[],
+  goal: string,
+): string[] | undefined {
+  // A Map's iterator also visits the entries that the loop adds.
+  const previous = new Map<string, string | undefined>(starts.map((topic) => [topic, undefined]));
+  for (const topic of previous.keys()) {
+    for (const next of forwards.get(topic) ?? []) if (!previous.has(next)) previous.set(next, topic);
+  }
+  if (!previous.has(goal)) return undefined;
+  const path = [];
+  for (let topic: string | undefined = goal; topic !== undefined; topic = previous.get(topic))
+    path.push(topic);
+  return path.reverse();
+}
+
+function* sharedSources({ functions, subscribers }: Config): Generator<Problem> {
+  const readers = Map.groupBy(
+    [
+      ...Object.entries(functions).map(([name, { kind, from }]) => ({ name, kind, topic: from })),
+      ...Object.entries(subscribers).map(([name, { topic }]) => ({ name, kind: 'subscriber', topic })),
+    ],
+    ({ topic }) => topic,
+  );
+  for (const [name, { kind, from }] of Object.entries(functions)) {
+    if (kind !== 'pipeline' && kind !== 'saga') continue;
+    const other = readers
+      .get(from)
+      ?.find((each) => each.name !== name && (kind === 'pipeline' || each.kind === 'saga'));
+    if (other === undefined) continue;
+    const reason =
+      kind === 'pipeline'
+        ? `${other.name} would receive every delayed message twice, because a pipeline publishes it there again`
+        : "each would receive the other's replies";
+    yield {
+      keys: ['functions', name, 'from'],
+      text: `${name} and ${other.name} both read ${from}: ${reason}. Give ${name} its own topic`,
+    };
+  }
+}
+
+function* republisherConflicts({ republisher: { service, createApp, image } }: Config): Generator<Problem> {
+  if (image !== undefined && (createApp || service !== 'republisher')) {
+    yield {
+      keys: ['republisher', 'image'],
+      text: 'image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other',
+    };
+  } else if (createApp && service !== 'default') {
+    yield {
+      keys: ['republisher', 'service'],
+      text: 'the first service of a new App Engine app must be "default". Remove service',
+    };
+  }
+}
