@@ -5,11 +5,13 @@
  * Data that does not fit can never succeed, so it is a dead letter. On the way the data stays bytes: only the handler
  * sees the value.
  */
-import { PermanentError, textOf } from './core/errors.ts';
+import { PermanentError, refused, textOf } from './core/errors.ts';
 import type { Context, Handler } from './core/handler.ts';
 import { decodeJson } from './input/json.ts';
 import type { Message } from './core/message.ts';
+import type { Check } from './core/options.ts';
 import type { Outcome } from './core/outcome.ts';
+import { propertyOf } from './core/shown-value.ts';
 
 /** What this needs of a Standard Schema, version 1. `Body` is what the schema makes of valid data. */
 export type BodySchema<Body> = Readonly<{
@@ -43,15 +45,24 @@ const NAMED_ISSUES = 5;
  * An integer that a number would round reaches the schema as a bigint.
  */
 export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<Body>): Handler {
-  return async (message, context) => {
-    const verdict = await schema['~standard'].validate(parsed(message.data));
-    if (verdict.issues !== undefined)
-      throw invalid(verdict.issues.slice(0, NAMED_ISSUES).map(shown).join('; '));
-    return handler({ ...message, body: verdict.value }, context);
-  };
+  return async (message, context) =>
+    handler({ ...message, body: await validateBody(schema, message.data) }, context);
 }
 
-function parsed(data: Buffer): unknown {
+/** Returns the schema's output for the data. Rejects with PermanentError `INVALID_DATA`. */
+export async function validateBody<Body>(schema: BodySchema<Body>, data: Uint8Array): Promise<Body> {
+  const verdict = await schema['~standard'].validate(parseBody(data));
+  if (verdict.issues === undefined) return verdict.value;
+  throw invalid(verdict.issues.slice(0, NAMED_ISSUES).map(shown).join('; '));
+}
+
+export const standardSchema: Check = (path, value) => {
+  if (typeof propertyOf(propertyOf(value, '~standard'), 'validate') === 'function') return;
+  throw refused(path, value, 'a Standard Schema, for example of zod, valibot or arktype');
+};
+
+/** Throws PermanentError `INVALID_DATA` unless the data is JSON in UTF-8. */
+export function parseBody(data: Uint8Array): unknown {
   try {
     return decodeJson(data, 'it', BigInt);
   } catch (error) {

@@ -7,14 +7,12 @@
  * inside its claim, so that a message that an operator sends again finds no record of itself. Inside `inOrder` it does
  * not: there the policy for poison messages decides whether a failing message keeps its place in the stream.
  */
-import { type BodySchema, type TypedHandler, withBody } from './body-schema.ts';
+import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
 import { deadLettering } from './dead-letter/dead-lettering.ts';
-import { refused } from './core/errors.ts';
 import { compose, type Handler, type Middleware } from './core/handler.ts';
 import {
   callable,
-  type Check,
   checkOptions,
   publisher as aPublisher,
   required,
@@ -23,7 +21,6 @@ import {
 } from './core/options.ts';
 import type { Publisher } from './publish/publisher.ts';
 import { publishing } from './publish/publishing.ts';
-import { propertyOf } from './core/shown-value.ts';
 
 export type GuardedOptions = Readonly<{
   /** Publishes dead letters and what the handler returns, as `pubsubPublisher(client)` makes it. */
@@ -89,12 +86,6 @@ function plain<Body>(
   handler: Handler | Readonly<{ schema: BodySchema<Body>; handle: TypedHandler<Body> }>,
 ): Handler {
   if (typeof handler === 'function') return handler;
-  checkOptions(handler, { schema: required(schemaOf), handle: required(callable) }, 'handler');
+  checkOptions(handler, { schema: required(standardSchema), handle: required(callable) }, 'handler');
   return withBody(handler.schema, handler.handle);
 }
-
-const schemaOf: Check = (path, value) => {
-  const standard = propertyOf(value, '~standard');
-  if (typeof propertyOf(standard, 'validate') === 'function') return;
-  throw refused(path, value, 'a Standard Schema, for example of zod, valibot or arktype');
-};

@@ -1,0 +1,98 @@
+/** Work that no delivery triggers: periodic sweeps, and retries of a stream's failed message. */
+import { setMaxListeners } from 'node:events';
+import { onAbort } from '../async/on-abort.ts';
+import { contextFor } from '../core/context.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { SweepContext } from '../core/handler.ts';
+import type { Log } from '../core/log.ts';
+import type { AppClock } from './time.ts';
+
+const SWEEP_INTERVAL_MS = 60_000;
+
+export type Task = Readonly<{
+  /** Unique among the tasks of one consumer. */
+  name: string;
+  consumer: string;
+  /** Default: the sweep interval. */
+  timeoutMs?: number;
+  run(context: SweepContext): Promise<unknown>;
+}>;
+
+export class Background {
+  readonly #clock: AppClock;
+  readonly #log: Log;
+  readonly #sweeps = new Set<string>();
+  readonly #running = new Set<Promise<void>>();
+  readonly #waiting = new AbortController();
+  readonly #working = new AbortController();
+
+  constructor(clock: AppClock, log: Log) {
+    this.#clock = clock;
+    this.#log = log;
+    setMaxListeners(0, this.#waiting.signal);
+  }
+
+  /** Runs the task now and then every minute. A task that is already repeating is ignored. */
+  repeat(task: Task): void {
+    const key = JSON.stringify([task.consumer, task.name]);
+    if (this.#sweeps.has(key)) return;
+    this.#sweeps.add(key);
+    const { signal } = this.#waiting;
+    const loop = async (): Promise<void> => {
+      while (!signal.aborted) {
+        const startedMs = await this.#run(task);
+        await this.#clock.sleepUntil(startedMs + SWEEP_INTERVAL_MS, signal);
+      }
+    };
+    this.#track(loop());
+  }
+
+  /** Runs the task once. It is lost if the process ends first, so a sweep must cover the same work. */
+  runAt(atMs: number, task: Task): void {
+    const { signal } = this.#waiting;
+    const waitAndRun = async (): Promise<void> => {
+      await this.#clock.sleepUntil(atMs, signal);
+      if (!signal.aborted) await this.#run(task);
+    };
+    this.#track(waitAndRun());
+  }
+
+  /** Starts no more tasks. Running tasks continue. */
+  pause(): void {
+    this.#waiting.abort();
+  }
+
+  /** Aborts the running tasks and waits for them. */
+  async stop(): Promise<void> {
+    this.pause();
+    this.#working.abort();
+    await Promise.all(this.#running);
+  }
+
+  #track(work: Promise<void>): void {
+    const tracked = work.finally(() => this.#running.delete(tracked));
+    this.#running.add(tracked);
+  }
+
+  /** Returns the wall time at which the run started. Never rejects. */
+  async #run(task: Task): Promise<number> {
+    const { name, consumer, timeoutMs = SWEEP_INTERVAL_MS } = task;
+    const [clock, log] = [this.#clock, this.#log];
+    const run = new AbortController();
+    const cancelTimeout = clock.after(timeoutMs, () => run.abort());
+    const removeListener = onAbort(this.#working.signal, () => run.abort());
+    const { signal } = run;
+    let startedMs = clock.now();
+    try {
+      await clock.sync();
+      startedMs = clock.now();
+      await task.run(contextFor(clock, { consumer, log, signal, deadline: clock.monotonic() + timeoutMs }));
+    } catch (error) {
+      const fields = { consumer, code: codeOf(error), error: textOf(error) };
+      if (!this.#working.signal.aborted) log.warn(`The ${name} failed. The next sweep retries.`, fields);
+    }
+    cancelTimeout();
+    removeListener();
+    return startedMs;
+  }
+}

@@ -1,0 +1,64 @@
+/** The Firestore client of `guarantees()` and its stores, under the collection names that the functions use. */
+import { Firestore, type Transaction } from '@google-cloud/firestore';
+import type { Clock } from '../core/clock.ts';
+import { refusedAs } from '../core/errors.ts';
+import { firestoreClaims, firestoreInbox } from '../dedup/firestore/index.ts';
+import { givenProjectOf } from '../firestore/project.ts';
+import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
+import { firestoreStreams } from '../order/firestore/index.ts';
+import { firestoreOutbox } from '../outbox/firestore/index.ts';
+import { firestorePayloads } from '../payload/firestore/index.ts';
+import { firestoreSagas, firestoreStepRecords } from '../sagas/firestore/index.ts';
+import { firestoreLedger } from '../schedules/firestore/index.ts';
+import type { FirestoreNames, Settings } from './settings.ts';
+
+export type { Firestore, Transaction };
+
+export type Stores = ReturnType<typeof firestoreStores>;
+
+/** Creates a client on first use, unless the caller has given one. */
+export function firestoreStores(settings: Settings, given: Firestore | undefined, clock: Clock) {
+  const { project, database, prefix, deployed } = settings;
+  let created: Firestore | undefined;
+  const client = (): Firestore =>
+    given ?? (created ??= new Firestore({ projectId: project, databaseId: database, ...GRPC_KEEPALIVE }));
+  const options = (name: string) => ({ collection: `${prefix}-${name}`, clock });
+  const outbox = () =>
+    firestoreOutbox(client(), {
+      rows: `${prefix}-outbox-rows`,
+      streams: `${prefix}-outbox-streams`,
+      counters: `${prefix}-counters`,
+      clock,
+    });
+  return {
+    client,
+    outbox,
+    claims: () => firestoreClaims(client(), options('claims')),
+    inbox: () => firestoreInbox(client(), { ...options('claims'), outbox: outbox() }),
+    streams: () => firestoreStreams(client(), options('order')),
+    ledger: () => firestoreLedger(client(), options('schedules')),
+    payloads: () => firestorePayloads(client(), options('payload')),
+    sagas: () => firestoreSagas(client(), options('sagas')),
+    stepRecords: () => firestoreStepRecords(client(), options('saga-steps')),
+    /** Throws ConfigError if the republisher would not find the schedules and large messages stored here. */
+    assertSharedWithRepublisher(subscriber: string): void {
+      if (deployed === undefined) return;
+      const own = {
+        project: givenProjectOf(client()) ?? deployed.project,
+        database: client().databaseId,
+        prefix,
+      };
+      if (describe(own) === describe(deployed)) return;
+      throw refusedAs(
+        'firestore',
+        describe(own),
+        `${describe(deployed)}, where the republisher reads the delayed messages of "${subscriber}". ` +
+          'Remove the option, or name your database under `database` in pubsub-guarantees.yaml',
+      );
+    },
+    close: async (): Promise<void> => created?.terminate(),
+  };
+}
+
+const describe = ({ project, database, prefix }: FirestoreNames): string =>
+  `database "${database}" of project "${project}" with prefix "${prefix}"`;

@@ -1,0 +1,157 @@
+/** The mistakes that `guarantees()` rejects before it connects to anything. proofs/src/app tests the rest. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { Firestore } from '@google-cloud/firestore';
+import * as z from 'zod';
+import { defineSaga, type Guarantees, guarantees, type GuaranteesOptions } from './index.ts';
+import { readSettings } from './settings.ts';
+
+const subscriber = (name: string, topic: string, later = false) => ({
+  topic,
+  deadLetterTopic: `${name}-dead-letters`,
+  returnTopic: `${name}-return`,
+  returnSubscription: `${name}-return`,
+  later,
+});
+
+const VARIABLE = {
+  version: 1,
+  project: 'shop',
+  firestore: { database: 'pubsub-guarantees', prefix: 'pubsub-guarantees' },
+  delay: {
+    queues: ['projects/shop/locations/us-central1/queues/delay'],
+    republisher: { service: 'republisher' },
+  },
+  subscribers: {
+    billing: subscriber('billing', 'orders', true),
+    audit: subscriber('audit', 'orders'),
+    checkout: subscriber('checkout', 'checkout', true),
+  },
+};
+
+const read = (variable: unknown, overrides = {}) =>
+  readSettings({ PUBSUB_GUARANTEES: JSON.stringify(variable) }, overrides);
+
+function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees {
+  process.env['PUBSUB_GUARANTEES'] = JSON.stringify(VARIABLE);
+  try {
+    const app = guarantees(options);
+    t.after(() => app.close());
+    return app;
+  } finally {
+    delete process.env['PUBSUB_GUARANTEES'];
+  }
+}
+
+const ignore = (): void => {};
+
+test('a missing variable is an error that names the command, even if a project is set', () => {
+  assert.throws(
+    () => readSettings({ GOOGLE_CLOUD_PROJECT: 'production' }, {}),
+    /PUBSUB_GUARANTEES is not set.*pubsub-guarantees dev -- COMMAND/,
+  );
+});
+
+test('a damaged or newer variable is rejected, and unknown keys and nulls are ignored', () => {
+  assert.throws(() => readSettings({ PUBSUB_GUARANTEES: '{version:1}' }, {}), /not JSON.*single quotes/);
+  assert.throws(() => read({ ...VARIABLE, version: 2 }), /version is 2.*Upgrade pubsub-guarantees/);
+  assert.throws(() => read([]), { code: 'INVALID_OPTION' });
+  const billing = { ...VARIABLE.subscribers.billing, once: 'false' };
+  assert.throws(
+    () => read({ ...VARIABLE, subscribers: { billing } }),
+    /subscribers\.billing\.once is "false"/,
+  );
+  assert.equal(read({ ...VARIABLE, delay: null, added: 1 }).delay, undefined);
+});
+
+test('options in code work without the variable, and a typo in them is rejected', () => {
+  const subscribers = { billing: { subscription: 'orders-sub', deadLetterTopic: 'dead', once: true } };
+  const settings = readSettings({ GOOGLE_CLOUD_PROJECT: 'shop' }, { subscribers });
+  assert.equal(settings.subscribers.get('billing')?.subscription, 'projects/shop/subscriptions/orders-sub');
+  assert.equal(settings.database, '(default)');
+  assert.throws(() => readSettings({}, { subscribers }), /project is not set.*GOOGLE_CLOUD_PROJECT/);
+  const misspelt = { billing: { deadLetterTopic: 'dead', inorder: true } };
+  assert.throws(() => guarantees({ project: 'shop', subscribers: misspelt }), /inOrder \(the nearest\)/);
+});
+
+test('later requires a return topic that is not the shared topic', () => {
+  const shared = { ...VARIABLE.subscribers.billing, returnTopic: 'orders' };
+  for (const billing of [shared, { deadLetterTopic: 'dead', later: true }]) {
+    assert.throws(() => read(VARIABLE, { subscribers: { billing } }), /without a private return topic/);
+  }
+});
+
+test('an unknown subscriber is an error that suggests the nearest name', (t) => {
+  assert.throws(
+    () => open(t).subscribe('biling', ignore),
+    /Did you mean "billing"\?.*pubsub-guarantees\.yaml/,
+  );
+  assert.throws(
+    () => open(t).subscribe('constructor', ignore),
+    /a declared subscriber \(billing, audit, checkout\)/,
+  );
+});
+
+test('later rejects a database, project or prefix that the republisher does not read', (t) => {
+  const others: readonly GuaranteesOptions[] = [
+    { firestore: new Firestore({ projectId: 'shop' }) },
+    { firestore: new Firestore({ projectId: 'other', databaseId: 'pubsub-guarantees' }) },
+    { prefix: 'other' },
+  ];
+  for (const options of others) {
+    assert.throws(
+      () => open(t, options).subscribe('billing', ignore),
+      /where the republisher reads.*"billing"/,
+    );
+  }
+});
+
+test('publish rejects a body that its schema or JSON cannot hold, and a misspelt option', async (t) => {
+  const app = open(t);
+  const schema = z.object({ id: z.number() });
+  // @ts-expect-error The schema types the body.
+  await assert.rejects(app.publish('orders', { id: '17' }, { schema }), {
+    code: 'INVALID_DATA',
+    message: /id: /,
+  });
+  await assert.rejects(app.publish('orders', { items: new Map() }), /body\.items is a Map/);
+  // @ts-expect-error The option is misspelt.
+  await assert.rejects(app.publish('orders', 1, { dedupID: 'a' }), /dedupId \(the nearest\)/);
+});
+
+test('a schema types the body of a subscriber', (t) => {
+  const schema = z.object({ id: z.string().transform(Number) });
+  const app = open(t);
+  assert.throws(() => app.subscribe('unknown', ({ body }): number => body.id, { schema }), /"unknown"/);
+  // @ts-expect-error The schema's output is a number.
+  assert.throws(() => app.subscribe('unknown', ({ body }): string => body.id, { schema }), /"unknown"/);
+});
+
+test('a closed object rejects publishes and subscribers', async (t) => {
+  const listeners = process.listenerCount('SIGTERM');
+  const app = open(t);
+  await app.close();
+  await assert.rejects(app.publish('orders', 1), { code: 'PUBLISHER_CLOSED' });
+  assert.throws(() => app.subscribe('audit', ignore), /after close\(\)/);
+  assert.equal(process.listenerCount('SIGTERM'), listeners);
+});
+
+test('a saga that cannot finish is rejected at the start', (t) => {
+  const app = open(t);
+  const define = (name: string, topic: string) =>
+    defineSaga<number>(name, { version: 1 }).compensable('reserve', { topic, do: (n) => n, undo: (n) => n });
+  const saga = define('checkout', 'stock');
+  const reserve = { do: ignore, undo: ignore };
+  assert.throws(() => app.saga(define('refund', 'stock')), /refund: \{ topic: refund, later: true \}/);
+  assert.throws(() => app.saga(define('audit', 'stock')), /missing `topic` or `later`/);
+  assert.throws(() => app.saga(saga, { reserv: reserve }), /a step of "checkout" \(reserve\)/);
+  assert.throws(() => app.saga(saga, { reserve: { do: ignore } }), /steps\.reserve\.undo is missing/);
+  assert.throws(
+    () => app.saga(saga, { reserve: { do: ignore, refund: ignore } }),
+    /do and undo, or call and refund/,
+  );
+  assert.throws(() => app.saga(saga, { reserve }), /has 0 subscribers.*stock: \{ topic: stock \}/);
+  assert.throws(() => app.saga(define('checkout', 'orders'), { reserve }), /has 2 subscribers/);
+  assert.throws(() => app.saga(define('checkout', 'checkout'), { reserve }), /topic of the orchestrator/);
+  assert.throws(() => app.saga([saga, define('refund', 'stock')]), /versions of one saga/);
+});

@@ -1,0 +1,117 @@
+/** One object for a program's subscribers, publishers and sagas. */
+import { refused } from '../core/errors.ts';
+import { checkOptions, log as aLog, port } from '../core/options.ts';
+import type { Log } from '../core/log.ts';
+import { propertyOf } from '../core/shown-value.ts';
+import { sameFirestore } from '../firestore/copy.ts';
+import type { Saga, SagaDefinition } from '../sagas/definition.ts';
+import type { Firestore } from './firestore-stores.ts';
+import { composeMessage, type PublishOptions } from './publish.ts';
+import { projectOfClient, type PubSub } from './pubsub-transport.ts';
+import { Runtime } from './runtime.ts';
+import { type AppSaga, sagaClient } from './saga-client.ts';
+import { findOrchestrator, SagaConsumers } from './saga-consumers.ts';
+import type { AppStep } from './saga-steps.ts';
+import {
+  type DelaySettings,
+  findSubscriber,
+  OVERRIDES_SHAPE,
+  readSettings,
+  type SubscriberSettings,
+} from './settings.ts';
+import { type AppHandler, type SubscribeOptions, subscriberConsumer } from './subscribe.ts';
+
+/** The options of `guarantees`. Those that PUBSUB_GUARANTEES also supplies take precedence over it. */
+export type GuaranteesOptions = Readonly<{
+  /** Your Pub/Sub client, which `close` leaves open (default: a new client). */
+  pubsub?: PubSub;
+  /** Your Firestore client, which `close` leaves open. `later` requires the republisher's database (default: a new client). */
+  firestore?: Firestore;
+  /** Default: JSON lines on standard error. */
+  log?: Log;
+  /** The project ID (default: from PUBSUB_GUARANTEES, then from `pubsub`, then GOOGLE_CLOUD_PROJECT). */
+  project?: string;
+  /** The prefix of collection names (default: from PUBSUB_GUARANTEES, or `pubsub-guarantees`). */
+  prefix?: string;
+  /** Existing subscriptions by subscriber name (default: only those in PUBSUB_GUARANTEES). */
+  subscribers?: Readonly<Record<string, SubscriberSettings>>;
+  /** The queues and the republisher that `later` requires (default: from PUBSUB_GUARANTEES). */
+  delay?: DelaySettings;
+}>;
+
+/** A program's subscribers, publishers and sagas. */
+export type Guarantees = Readonly<{
+  /** Starts the subscriber and its sweeps. Throws ConfigError for an unknown name or an invalid option. */
+  subscribe<Body = undefined>(
+    name: string,
+    handler: AppHandler<Body>,
+    options?: SubscribeOptions<Body>,
+  ): void;
+  /**
+   * Publishes `body` as JSON, or unchanged if it is a Uint8Array, and returns the message ID. `undefined` sends no
+   * data. Rejects with PermanentError for an invalid message and with TransientError if Pub/Sub is unavailable.
+   */
+  publish<Body>(topic: string, body: NoInfer<Body>, options?: PublishOptions<Body>): Promise<string>;
+  /**
+   * Runs the saga's orchestrator and the participants of `steps`. Without `steps` it runs nothing, and only starts
+   * instances and reads results. While instances of older versions remain, pass `[current, ...older]`.
+   */
+  saga<Data>(
+    definition: Saga<Data> | readonly [Saga<Data>, ...SagaDefinition[]],
+    steps?: Readonly<Record<string, AppStep>>,
+  ): AppSaga<Data>;
+  /**
+   * Waits for publishes and, for up to 30 seconds, for running handlers. Then it closes the clients that it created.
+   * It never rejects. Do not await it inside a handler, which would wait for itself.
+   */
+  close(): Promise<void>;
+}>;
+
+/**
+ * Reads the variable PUBSUB_GUARANTEES, which `pubsub-guarantees dev` and a deployment supply. Throws ConfigError if
+ * it is invalid, or if it is missing and the options do not replace it. SIGTERM drains the subscribers.
+ *
+ * @example
+ * const app = guarantees();
+ * app.subscribe('billing', (message) => console.log(message.json()));
+ * await app.publish('orders', { id: 17 }, { dedupId: 'order-17', delay: '5m' });
+ */
+export function guarantees(options: GuaranteesOptions = {}): Guarantees {
+  checkOptions<GuaranteesOptions>(options, {
+    pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
+    firestore: (_path, client) => void sameFirestore(client as Firestore),
+    log: aLog,
+    ...OVERRIDES_SHAPE,
+  });
+  const settings = readSettings(process.env, options, projectOfClient(options.pubsub));
+  const runtime = new Runtime(settings, process.env, options);
+  const sagas = new SagaConsumers(runtime);
+  return {
+    subscribe(name, handler, subscribeOptions = {}) {
+      runtime.start([subscriberConsumer(runtime, findSubscriber(settings, name), handler, subscribeOptions)]);
+    },
+    publish: (topic, body, publishOptions = {}) =>
+      runtime.track(
+        composeMessage(topic, body, publishOptions, runtime.clock).then(runtime.transport.publish),
+      ),
+    saga(definition, steps) {
+      const versions = toVersions(definition);
+      const [current] = versions;
+      const orchestrator = findOrchestrator(settings, current.name);
+      if (steps !== undefined) sagas.start(orchestrator, versions, steps);
+      return sagaClient(runtime, orchestrator, current);
+    },
+    close: () => runtime.close(),
+  };
+}
+
+type Versions<Data> = readonly [Saga<Data>, ...SagaDefinition[]];
+
+function toVersions<Data>(definition: Saga<Data> | Versions<Data>): Versions<Data> {
+  const versions: readonly unknown[] = [definition].flat();
+  const name = propertyOf(versions[0], 'name');
+  const isVersion = (one: unknown): boolean =>
+    Array.isArray(propertyOf(one, 'plan')) && propertyOf(one, 'name') === name;
+  if (versions.length > 0 && versions.every(isVersion)) return versions as Versions<Data>;
+  throw refused('definition', definition, 'a saga from defineSaga, or a list of versions of one saga');
+}

@@ -1,0 +1,100 @@
+/** The Pub/Sub and Cloud Tasks clients of `guarantees()`. Each is created on first use. */
+import type { PubSub } from '@google-cloud/pubsub';
+import { refusedAs, TransientError } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import type { Log } from '../core/log.ts';
+import type { Emulators } from '../environment/index.ts';
+import type { Publisher } from '../publish/publisher.ts';
+import { pubsubClient, type PubsubPublisher, pubsubPublisher } from '../publish/pubsub.ts';
+import { receive, type ReceiveOptions, type Receiver } from '../receive/pubsub.ts';
+import { cloudTasksClient, cloudTasksQueue } from '../tasks/cloud-tasks.ts';
+import { severalQueues } from '../tasks/several-queues.ts';
+import type { TaskQueue } from '../tasks/task-queue.ts';
+import type { Settings } from './settings.ts';
+import type { AppClock } from './time.ts';
+
+export type { PubSub };
+
+/** Returns undefined while the client has only Google's placeholder. */
+export const projectOfClient = (client: PubSub | undefined): string | undefined =>
+  client?.projectId === '{{projectId}}' ? undefined : client?.projectId;
+
+type TransportOptions = Readonly<{
+  settings: Settings;
+  emulators: Emulators;
+  pubsub: PubSub | undefined;
+  clock: AppClock;
+  log: Log;
+}>;
+
+export class Transport implements Publisher {
+  readonly #options: TransportOptions;
+  #ownPubsub: PubSub | undefined;
+  #publisher: PubsubPublisher | undefined;
+  #tasks: ReturnType<typeof cloudTasksClient> | undefined;
+  #isClosed = false;
+
+  constructor(options: TransportOptions) {
+    this.#options = options;
+  }
+
+  readonly publish: Publisher['publish'] = async (message) => {
+    if (this.#isClosed) throw new TransientError('PUBLISHER_CLOSED', 'Cannot publish after close().');
+    const { settings, clock, log } = this.#options;
+    this.#publisher ??= pubsubPublisher(this.#pubsub(), { clock, log });
+    // The caller's client may default to another project.
+    const isId = !message.topic.includes('/');
+    const topic = isId ? `projects/${settings.project}/topics/${message.topic}` : message.topic;
+    return this.#publisher.publish({ ...message, topic });
+  };
+
+  receive(name: string, handler: Handler, options: ReceiveOptions): Receiver {
+    const { clock } = this.#options;
+    const subscription = this.#pubsub().subscription(name);
+    const receiver = receive(subscription, handler, { ...options, clock, drainOnSigterm: false });
+    // Runs before the receiver, which distrusts a publish time that is more than a day ahead of its clock.
+    subscription.prependListener('message', ({ publishTime }: { publishTime: Date }) =>
+      clock.observe(publishTime),
+    );
+    return receiver;
+  }
+
+  /** Throws ConfigError if the settings have no usable queue. */
+  queue(): TaskQueue {
+    const { settings, emulators, clock } = this.#options;
+    if (settings.delay === undefined) {
+      throw refusedAs(
+        'delay',
+        'not set',
+        '{ queues, republisher }, which a subscriber with `later` requires',
+      );
+    }
+    const { queues, republisher } = settings.delay;
+    const client = (this.#tasks ??= cloudTasksClient({
+      projectId: settings.project,
+      emulatorHost: emulators.tasks,
+    }));
+    const target =
+      'url' in republisher
+        ? { url: republisher.url, serviceAccount: republisher.serviceAccount }
+        : { appEngine: { service: republisher.service } };
+    return severalQueues(
+      queues.map((queue) => ({ name: queue, queue: cloudTasksQueue(client, { queue, target, clock }) })),
+    );
+  }
+
+  /** Leaves the caller's client open. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#publisher?.close();
+    await Promise.all([this.#ownPubsub?.close(), this.#tasks?.close()]);
+  }
+
+  #pubsub(): PubSub {
+    const { pubsub, settings, emulators } = this.#options;
+    return (
+      pubsub ??
+      (this.#ownPubsub ??= pubsubClient({ projectId: settings.project, emulatorHost: emulators.pubsub }))
+    );
+  }
+}

@@ -1,0 +1,60 @@
+/** Starts instances of a saga and waits for their results. */
+import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { sleep } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { TransientError } from '../core/errors.ts';
+import { checkOptions, duration, text } from '../core/options.ts';
+import type { Saga } from '../sagas/definition.ts';
+import { type SagaView, viewOf } from '../sagas/view.ts';
+import type { Runtime } from './runtime.ts';
+import type { Orchestrator } from './saga-consumers.ts';
+
+/** The instances of one saga. */
+export type AppSaga<Data> = Readonly<{
+  /** Publishes the start of an instance. Repeating the call with the same ID and data starts nothing new. */
+  start(id: string, data: Data): Promise<void>;
+  /**
+   * Waits until the instance is `completed` or `compensated`. After `timeout` (default `60s`) it rejects with
+   * TransientError `SAGA_NO_ANSWER`. The saga continues, and you can call `result` again from any process.
+   */
+  result(id: string, options?: Readonly<{ timeout?: Duration }>): Promise<SagaView>;
+}>;
+
+const POLLING: Growth = { minMs: 50, maxMs: 2_000 };
+
+export function sagaClient<Data>(
+  runtime: Runtime,
+  { name, topic }: Orchestrator,
+  saga: Saga<Data>,
+): AppSaga<Data> {
+  const { clock, transport, stores, closed } = runtime;
+  return {
+    async start(id, data) {
+      await runtime.track(transport.publish(saga.start(id, data, { topic })));
+    },
+    async result(id, options = {}) {
+      text('id', id);
+      checkOptions<typeof options>(options, { timeout: duration });
+      const { timeout = '60s' } = options;
+      const deadline = clock.monotonic() + toMilliseconds(timeout);
+      for (let reads = 1; !closed.aborted; reads += 1) {
+        const { instance } = await runtime.track(stores.sagas().read({ consumer: name, saga: name, id }));
+        const view = instance && viewOf(instance);
+        if (view?.isEnded === true) return view;
+        const leftMs = deadline - clock.monotonic();
+        if (leftMs <= 0) throw noResult(name, `after ${timeout}. ${describeProgress(view)}`);
+        await sleep(clock, Math.min(pauseAfter(reads, POLLING), leftMs), closed);
+      }
+      throw noResult(name, 'yet, and close() was called.');
+    },
+  };
+}
+
+const noResult = (saga: string, detail: string): TransientError =>
+  new TransientError('SAGA_NO_ANSWER', `The instance of "${saga}" has no result ${detail}`);
+
+function describeProgress(view: SagaView | undefined): string {
+  if (view === undefined) return 'It has not started. Check the ID and that the orchestrator is running.';
+  const steps = view.steps.map(({ name, status }) => `${name}: ${status}`).join(', ');
+  return [`It is ${view.state} (${steps}).`, ...view.problems].join(' ');
+}

@@ -1,0 +1,141 @@
+/** Runs orchestrators and participants as ordinary subscribers. */
+import { refused, refusedAs } from '../core/errors.ts';
+import { compose, type Handler, type Middleware } from '../core/handler.ts';
+import { isObject } from '../core/options.ts';
+import { ack } from '../core/outcome.ts';
+import { deadLettering } from '../dead-letter/dead-lettering.ts';
+import { relay } from '../outbox/relay.ts';
+import { parseCommand, SAGA_ATTRIBUTE } from '../sagas/attributes.ts';
+import type { SagaDefinition } from '../sagas/definition.ts';
+import { orchestrator } from '../sagas/orchestrator.ts';
+import { fullIn } from '../sagas/own-topics.ts';
+import { unknownStep } from '../sagas/participant.ts';
+import { sweepSagas } from '../sagas/sweep.ts';
+import type { Consumer, Runtime } from './runtime.ts';
+import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
+import { HOW_TO_DECLARE, type Settings, type Subscriber } from './settings.ts';
+import { ALL_CONSUMERS, laterStages } from './stages.ts';
+
+export type Orchestrator = Subscriber & Readonly<{ topic: string }>;
+
+/** Throws ConfigError unless a subscriber with the saga's name can run its timers. */
+export function findOrchestrator({ subscribers }: Settings, saga: string): Orchestrator {
+  const subscriber = subscribers.get(saga);
+  if (subscriber?.topic !== undefined && subscriber.later) return { ...subscriber, topic: subscriber.topic };
+  throw refusedAs(
+    `subscribers.${saga}`,
+    subscriber === undefined ? 'not declared' : 'missing `topic` or `later`',
+    `\`${saga}: { topic: ${saga}, later: true }\`, which runs the saga's orchestrator. ${HOW_TO_DECLARE}`,
+  );
+}
+
+/** The only subscriber of the step's topic or, if there are several, the one that is named after the topic. */
+function findParticipant({ subscribers, project }: Settings, step: string, topic: string): Subscriber {
+  const id = topic.slice(topic.lastIndexOf('/') + 1);
+  const candidates = [...subscribers.values()].filter((one) => one.topic === fullIn(topic, project));
+  const found = candidates.length === 1 ? candidates[0] : candidates.find(({ name }) => name === id);
+  if (found !== undefined) return found;
+  throw refusedAs(
+    `steps.${step}`,
+    `on the topic "${id}", which has ${candidates.length} subscribers`,
+    `one subscriber, or one named after the topic: \`${id}: { topic: ${id} }\`. ${HOW_TO_DECLARE}`,
+  );
+}
+
+const routeOf = (subscriber: string, saga: string, step: string): string =>
+  JSON.stringify([subscriber, saga, step]);
+
+export class SagaConsumers {
+  readonly #runtime: Runtime;
+  /** Several steps, also of different sagas, can share one participant. */
+  readonly #routes = new Map<string, Handler>();
+  readonly #participants = new Set<string>();
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  /** Starts the orchestrator and the participants of `steps`. Throws ConfigError before it starts any of them. */
+  start(
+    own: Orchestrator,
+    versions: readonly SagaDefinition[],
+    steps: Readonly<Record<string, AppStep>>,
+  ): void {
+    isObject('steps', steps);
+    const plan = versions.flatMap((version) => version.plan);
+    const routes = new Map<string, Handler>();
+    const added = new Map<string, Subscriber>();
+    for (const [name, step] of Object.entries(steps)) {
+      const topics = plan.filter((one) => one.name === name).map(({ topic }) => topic);
+      if (topics.length === 0) {
+        throw refused('step', name, `a step of "${own.name}" (${plan.map((one) => one.name).join(', ')})`);
+      }
+      checkStep(
+        name,
+        step,
+        versions.flatMap(({ functions }) => functions[name] ?? []),
+      );
+      const handler = stepHandler(this.#runtime, name, step, own.topic);
+      for (const topic of topics) {
+        const subscriber = findParticipant(this.#runtime.settings, name, topic);
+        routes.set(routeOf(subscriber.name, own.name, name), handler);
+        if (!this.#participants.has(subscriber.name)) added.set(subscriber.name, subscriber);
+      }
+    }
+    if (added.has(own.name)) {
+      throw refusedAs('steps', `on the topic of the orchestrator "${own.name}"`, 'steps on other topics');
+    }
+    const participants = [...added.values()].map((subscriber) => this.#participant(subscriber));
+    this.#runtime.start([this.#orchestrator(own, versions), ...participants]);
+    for (const [route, handler] of routes) this.#routes.set(route, handler);
+    for (const name of added.keys()) this.#participants.add(name);
+  }
+
+  #orchestrator(subscriber: Orchestrator, versions: readonly SagaDefinition[]): Consumer {
+    const { stores, transport, clock, settings } = this.#runtime;
+    const { name, topic } = subscriber;
+    const store = stores.sagas();
+    // Orchestrators that share a topic each receive the other's events.
+    const skipOtherSagas: Middleware = (next) => async (message, context) => {
+      const saga = message.attributes[SAGA_ATTRIBUTE.saga] ?? name;
+      return saga !== name && settings.subscribers.get(saga)?.topic === topic
+        ? ack()
+        : next(message, context);
+    };
+    const handler = inTransaction(
+      this.#runtime,
+      orchestrator(store, versions, { topic, projectId: settings.project }),
+    );
+    const consumer = this.#consumer(subscriber, handler);
+    const sweep = { name: 'saga sweep', consumer: name, run: sweepSagas(store, transport, { topic, clock }) };
+    return {
+      subscriber,
+      handler: compose(consumer.handler, [skipOtherSagas]),
+      sweeps: [...consumer.sweeps, sweep],
+    };
+  }
+
+  #participant(subscriber: Subscriber): Consumer {
+    return this.#consumer(subscriber, async (message, context) => {
+      const command = parseCommand(message);
+      const handler = this.#routes.get(routeOf(subscriber.name, command.saga, command.step));
+      return handler === undefined ? unknownStep(command) : handler(message, context);
+    });
+  }
+
+  /** The inbox and the step records drop duplicates and tolerate any order, so `once` and `inOrder` are not applied. */
+  #consumer(subscriber: Subscriber, handler: Handler): Consumer {
+    const { stores, transport, clock, log } = this.#runtime;
+    const { stages, sweeps } = laterStages(this.#runtime, subscriber);
+    const outer = [deadLettering(transport, subscriber.deadLetterTopic), stages.retryLater, stages.later];
+    const { sweep } = relay(stores.outbox(), transport, { clock, log, payloads: stores.payloads() });
+    return {
+      subscriber,
+      handler: compose(
+        handler,
+        outer.filter((stage) => stage !== undefined),
+      ),
+      sweeps: [...sweeps, { name: 'outbox sweep', consumer: ALL_CONSUMERS, run: sweep }],
+    };
+  }
+}

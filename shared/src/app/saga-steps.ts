@@ -1,0 +1,104 @@
+/** Turns the user's functions for one saga step into a participant's handler. */
+import { refusedAs } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import { callable, checkOptions } from '../core/options.ts';
+import { propertyOf } from '../core/shown-value.ts';
+import { inbox } from '../dedup/inbox/inbox.ts';
+import type { InboxHandler } from '../dedup/inbox/run.ts';
+import { publishing } from '../publish/publishing.ts';
+import type { StepFunctions } from '../sagas/definition.ts';
+import { type OutsideContext, outsideParticipant, type Voided } from '../sagas/outside-participant.ts';
+import { done, participant, type Refused, type StepContext, undone } from '../sagas/participant.ts';
+import type { Firestore, Transaction } from './firestore-stores.ts';
+import type { Runtime } from './runtime.ts';
+
+/** The context of `do` and `undo`. Build document references with `firestore` and use them in `transaction`. */
+export type TransactionContext = StepContext<Transaction> & Readonly<{ firestore: Firestore }>;
+
+/**
+ * The work of one step: either `do` and `undo`, or `call` and `refund`. Returning completes the step and throwing
+ * retries it. Return `refused(code)` to reject the step, or `done(reply)` to send a reply to the saga.
+ */
+export type AppStep = Readonly<{
+  /** Runs in a Firestore transaction that commits once. The function itself may run several times. */
+  do?(body: unknown, context: TransactionContext): unknown;
+  /** Compensates `do`, also in a transaction. */
+  undo?(body: unknown, context: TransactionContext): unknown;
+  /** Calls another service, possibly several times. Pass `context.saga.key` as the idempotency key. */
+  call?(body: unknown, context: OutsideContext): unknown;
+  /** Compensates `call`. */
+  refund?(body: unknown, context: OutsideContext): unknown;
+}>;
+
+/** Throws ConfigError unless the step can run every command that its definitions send. */
+export function checkStep(name: string, step: AppStep, definitions: readonly StepFunctions[]): void {
+  const path = `steps.${name}`;
+  checkOptions<AppStep>(step, { do: callable, undo: callable, call: callable, refund: callable }, path);
+  if (isOutside(step) && (step.do !== undefined || step.undo !== undefined)) {
+    throw refusedAs(path, 'both transactional and external', 'do and undo, or call and refund');
+  }
+  const names = isOutside(step)
+    ? ({ do: 'call', undo: 'refund' } as const)
+    : ({ do: 'do', undo: 'undo' } as const);
+  for (const action of ['do', 'undo'] as const) {
+    if (step[names[action]] !== undefined || definitions.every((one) => one[action] === undefined)) continue;
+    throw refusedAs(
+      `${path}.${names[action]}`,
+      'missing',
+      `a function, because the saga defines "${action}" for it`,
+    );
+  }
+}
+
+const isOutside = (step: AppStep): boolean => step.call !== undefined || step.refund !== undefined;
+
+/** Commits the handler's writes, the message's claim and the outgoing messages together. */
+export function inTransaction(runtime: Runtime, handler: InboxHandler<Transaction>): Handler {
+  const { stores, clock, transport: publisher, settings } = runtime;
+  return inbox(stores.inbox(), { clock, publisher, projectId: settings.project })(handler);
+}
+
+export function stepHandler(runtime: Runtime, name: string, step: AppStep, replyTopic: string): Handler {
+  const { stores, transport, settings } = runtime;
+  const records = stores.stepRecords();
+  const options = { replyTo: [replyTopic], projectId: settings.project };
+  if (isOutside(step)) {
+    const functions = {
+      ...(step.call && {
+        call: async (body: unknown, context: OutsideContext) => {
+          const result = await step.call?.(body, context);
+          return propertyOf(result, 'kind') === 'voided' ? (result as Voided) : resultOr(done(), result);
+        },
+      }),
+      ...(step.refund && {
+        refund: async (body: unknown, context: OutsideContext) =>
+          resultOr(undone(), await step.refund?.(body, context)),
+      }),
+    };
+    return publishing(transport)(outsideParticipant(records, { ...options, steps: { [name]: functions } }));
+  }
+  const firestore = stores.client();
+  const functions = {
+    ...(step.do && {
+      do: async (body: unknown, context: StepContext<Transaction>) =>
+        resultOr(done(), await step.do?.(body, { ...context, firestore })),
+    }),
+    ...(step.undo && {
+      undo: async (body: unknown, context: StepContext<Transaction>) =>
+        resultOr(undone(), await step.undo?.(body, { ...context, firestore })),
+    }),
+  };
+  return inTransaction(runtime, participant(records, { ...options, steps: { [name]: functions } }));
+}
+
+/** Ignores any value that is not a step result, such as the transaction that `transaction.set` returns. */
+function resultOr<Success extends Readonly<{ kind: string }>>(
+  success: Success,
+  value: unknown,
+): Success | Refused {
+  const kind = propertyOf(value, 'kind');
+  if (kind === 'refused' && typeof propertyOf(value, 'code') === 'string') return value as Refused;
+  return kind === success.kind && typeof propertyOf(value, 'reply') === 'string'
+    ? (value as Success)
+    : success;
+}

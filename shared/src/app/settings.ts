@@ -1,0 +1,215 @@
+/** The settings of `guarantees()`: the variable PUBSUB_GUARANTEES, with options in code on top. */
+import { refused, refusedAs } from '../core/errors.ts';
+import {
+  type Check,
+  checkOptions,
+  flag,
+  isObject,
+  listOf,
+  required,
+  type Shape,
+  text,
+} from '../core/options.ts';
+import { DEFAULT_COLLECTION_PREFIX, type Environment, fullName, optional } from '../environment/index.ts';
+import { nearest } from '../input/nearest.ts';
+
+const VARIABLE = 'PUBSUB_GUARANTEES';
+const WHERE_FROM =
+  'the value that `pubsub-guarantees dev -- COMMAND` or the `environment` output of a deployment supplies';
+
+/** An existing subscription and its guarantees. Topics and subscriptions are IDs or full names. */
+export type SubscriberSettings = Readonly<{
+  /** The pull subscription (default: the subscriber's name). */
+  subscription?: string;
+  /** The subscription's topic. Only sagas need it (default: none). */
+  topic?: string;
+  /** Receives the messages that can never succeed. It needs a subscription, or Pub/Sub discards them. */
+  deadLetterTopic: string;
+  /** The private topic through which delayed messages return. `later` requires it (default: none). */
+  returnTopic?: string;
+  /** The pull subscription of `returnTopic`. `later` requires it (default: none). */
+  returnSubscription?: string;
+  /** Drops duplicates (default: false). */
+  once?: boolean;
+  /** Handles the messages of a stream in sequence order (default: false). */
+  inOrder?: boolean;
+  /** Honours `delay`, `deliverAt` and `scheduleKey` (default: false). */
+  later?: boolean;
+}>;
+
+/** Where delayed messages wait, and the service that publishes them when they are due. */
+export type DelaySettings = Readonly<{
+  /** Full names of Cloud Tasks queues. */
+  queues: readonly string[];
+  /** An App Engine service, or a URL and the account that calls it. */
+  republisher: Readonly<{ service: string }> | Readonly<{ url: string; serviceAccount: string }>;
+}>;
+
+export type FirestoreNames = Readonly<{ project: string; database: string; prefix: string }>;
+
+type Overrides = Readonly<{
+  project?: string;
+  prefix?: string;
+  subscribers?: Readonly<Record<string, SubscriberSettings>>;
+  delay?: DelaySettings;
+}>;
+
+type Variable = Readonly<{
+  project: string;
+  firestore: Readonly<{ database: string; prefix: string }>;
+  subscribers: Readonly<Record<string, SubscriberSettings>>;
+  delay?: DelaySettings;
+}>;
+
+export type Settings = FirestoreNames &
+  Readonly<{
+    subscribers: ReadonlyMap<string, Subscriber>;
+    delay: DelaySettings | undefined;
+    /** Where the republisher reads schedules and large messages. Unknown without the variable. */
+    deployed: FirestoreNames | undefined;
+  }>;
+
+/** A subscriber with full resource names. */
+export type Subscriber = Readonly<{
+  name: string;
+  subscription: string;
+  topic: string | undefined;
+  deadLetterTopic: string;
+  returnTopic: string | undefined;
+  returnSubscription: string | undefined;
+  once: boolean;
+  inOrder: boolean;
+  later: boolean;
+}>;
+
+type ObjectCheck = (shape: Readonly<Record<string, Check>>) => Check;
+
+/** In code, an unknown key is a typo. */
+const exactly: ObjectCheck = (shape) => (path, value) =>
+  checkOptions<Record<string, unknown>>(value, shape, path);
+
+/** In the variable, an unknown key comes from a newer deployment. */
+const atLeast: ObjectCheck = (shape) => (path, value) => {
+  isObject(path, value);
+  const known = Object.entries(value as object).filter(([key]) => Object.hasOwn(shape, key));
+  exactly(shape)(path, Object.fromEntries(known));
+};
+
+const SUBSCRIBER: Shape<Required<SubscriberSettings>> = {
+  subscription: text,
+  topic: text,
+  deadLetterTopic: required(text),
+  returnTopic: text,
+  returnSubscription: text,
+  once: flag,
+  inOrder: flag,
+  later: flag,
+};
+
+const subscribersOf =
+  (object: ObjectCheck): Check =>
+  (path, value) => {
+    isObject(path, value);
+    for (const [name, entry] of Object.entries(value as object)) object(SUBSCRIBER)(`${path}.${name}`, entry);
+  };
+
+const delayOf = (object: ObjectCheck): Check =>
+  object({
+    queues: required(listOf(text, 'a list of queue names')),
+    republisher: required(object({ service: text, url: text, serviceAccount: text })),
+  });
+
+export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
+  project: text,
+  prefix: text,
+  subscribers: subscribersOf(exactly),
+  delay: delayOf(exactly),
+};
+
+const checkVariable = atLeast({
+  version: required((path, value) => {
+    if (value !== 1)
+      throw refused(path, value, '1. Upgrade pubsub-guarantees to the version that deployed it');
+  }),
+  project: required(text),
+  firestore: required(atLeast({ database: required(text), prefix: required(text) })),
+  subscribers: required(subscribersOf(atLeast)),
+  delay: delayOf(atLeast),
+});
+
+function readVariable(environment: Environment): Variable | undefined {
+  const json = optional(environment, VARIABLE);
+  if (json === undefined) return undefined;
+  let value: unknown;
+  try {
+    // Terraform writes null for an absent value.
+    value = JSON.parse(json, (_key, member: unknown) => member ?? undefined);
+  } catch {
+    throw refusedAs(VARIABLE, 'not JSON', `${WHERE_FROM}. In a shell, put it in single quotes`);
+  }
+  checkVariable(VARIABLE, value);
+  return value as Variable;
+}
+
+/** `clientProject` is the project of the caller's Pub/Sub client. Throws ConfigError. */
+export function readSettings(
+  environment: Environment,
+  overrides: Overrides,
+  clientProject?: string,
+): Settings {
+  const variable = readVariable(environment);
+  const named = overrides.project ?? variable?.project ?? clientProject;
+  if (named === undefined && overrides.subscribers === undefined) {
+    throw refusedAs(VARIABLE, 'not set', `${WHERE_FROM}, or the options project and subscribers in code`);
+  }
+  const project = named ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
+  if (project === undefined) throw refusedAs('project', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
+  const entries = Object.entries({ ...variable?.subscribers, ...overrides.subscribers });
+  return {
+    project,
+    database: variable?.firestore.database ?? '(default)',
+    prefix: overrides.prefix ?? variable?.firestore.prefix ?? DEFAULT_COLLECTION_PREFIX,
+    subscribers: new Map(entries.map(([name, entry]) => [name, resolveSubscriber(project, name, entry)])),
+    delay: overrides.delay ?? variable?.delay,
+    deployed: variable && { ...variable.firestore, project: variable.project },
+  };
+}
+
+function resolveSubscriber(project: string, name: string, entry: SubscriberSettings): Subscriber {
+  const { once = false, inOrder = false, later = false } = entry;
+  const path = `subscribers.${name}`;
+  const resolve = (kind: 'topics' | 'subscriptions', key: 'topic' | 'returnTopic' | 'returnSubscription') =>
+    entry[key] && fullName(project, kind, `${path}.${key}`, entry[key]);
+  const subscriber = {
+    name,
+    subscription: fullName(project, 'subscriptions', `${path}.subscription`, entry.subscription ?? name),
+    topic: resolve('topics', 'topic'),
+    deadLetterTopic: fullName(project, 'topics', `${path}.deadLetterTopic`, entry.deadLetterTopic),
+    returnTopic: resolve('topics', 'returnTopic'),
+    returnSubscription: resolve('subscriptions', 'returnSubscription'),
+    once,
+    inOrder,
+    later,
+  };
+  const { topic, returnTopic, returnSubscription } = subscriber;
+  if (later && (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)) {
+    const accepted = 'a returnTopic that only this subscriber reads, and its returnSubscription';
+    throw refusedAs(`${path}.later`, 'true without a private return topic', accepted);
+  }
+  return subscriber;
+}
+
+/** Throws ConfigError for an unknown name. */
+export function findSubscriber({ subscribers }: Settings, name: string): Subscriber {
+  text('subscriber', name);
+  const subscriber = subscribers.get(name);
+  if (subscriber !== undefined) return subscriber;
+  const names = [...subscribers.keys()];
+  const similar = nearest(name, names);
+  const hint = similar === undefined ? '' : ` Did you mean "${similar}"?`;
+  const declared = names.length === 0 ? 'there are none' : names.join(', ');
+  throw refused('subscriber', name, `a declared subscriber (${declared}).${hint} ${HOW_TO_DECLARE}`);
+}
+
+export const HOW_TO_DECLARE =
+  'Declare subscribers in pubsub-guarantees.yaml, then restart `dev` or deploy again';

@@ -1,0 +1,85 @@
+/** The stages and sweeps that plain subscribers, orchestrators and participants have in common. */
+import { checkAttributes } from '../attributes/check.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Middleware } from '../core/handler.ts';
+import type { Attributes } from '../core/message.ts';
+import { delay } from '../delay/delay.ts';
+import { retryLater } from '../delay/retry-later.ts';
+import { sweepSchedules } from '../schedules/sweep.ts';
+import type { Task } from './background.ts';
+import type { Runtime } from './runtime.ts';
+import type { Subscriber } from './settings.ts';
+
+/** The consumer name of sweeps that cover the whole database, so that a process runs each of them once. */
+export const ALL_CONSUMERS = 'app';
+
+export const payloadSweep = ({ stores }: Runtime): Task => ({
+  name: 'payload sweep',
+  consumer: ALL_CONSUMERS,
+  run: stores.payloads().sweep,
+});
+
+type Later = Readonly<{
+  stages: Readonly<{ retryLater?: Middleware; later?: Middleware }>;
+  sweeps: readonly Task[];
+}>;
+
+/** Delayed and rescheduled messages go to the return topic, which no other subscriber reads. */
+export function laterStages(runtime: Runtime, { name, later, returnTopic: topic }: Subscriber): Later {
+  if (!later || topic === undefined) return { stages: {}, sweeps: [] };
+  const { stores, transport, clock } = runtime;
+  stores.assertSharedWithRepublisher(name);
+  const queue = transport.queue();
+  const ledger = stores.ledger();
+  const options = { clock, topic, payloads: stores.payloads() };
+  return {
+    stages: {
+      // A message that another delivery holds returns after one claim lease and uses no delivery attempt.
+      retryLater: retryLater(queue, { ...options, inProgress: '30s', contention: '5s' }),
+      later: delay(queue, { ...options, ledger }),
+    },
+    sweeps: [
+      { name: 'schedule sweep', consumer: name, run: sweepSchedules(ledger, queue, { clock }) },
+      payloadSweep(runtime),
+    ],
+  };
+}
+
+type Guarantee = 'once' | 'inOrder' | 'later';
+
+function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
+  const has = (name: string): boolean => attributes[name] !== undefined;
+  const requests: Record<Guarantee, boolean> = {
+    // The toolkit adds a `dedupId` to every message that it forwards or reschedules.
+    once: has(ATTRIBUTE.dedupId) && !has(ATTRIBUTE.originPublishTime),
+    // A fencing token shows that an upstream function has already ordered the message.
+    inOrder: has(ATTRIBUTE.sequence) && !has(ATTRIBUTE.fencingToken),
+    later: (attributes[ATTRIBUTE.delay] ?? '0') !== '0' || has(ATTRIBUTE.deliverAt),
+  };
+  return (['once', 'inOrder', 'later'] as const).filter((guarantee) => requests[guarantee]);
+}
+
+/** Warns about misspelt attributes, and once about each requested guarantee that the subscriber does not apply. */
+export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middleware {
+  const warned = new Set<Guarantee>();
+  const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });
+  const advice = (guarantee: Guarantee): string =>
+    `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
+  return (next) =>
+    checkSpelling(async (message, context) => {
+      const { attributes, id: messageId } = message;
+      // The handler would treat a cancellation, or a replaced delivery, as a message to act on.
+      if (!subscriber.later && (ATTRIBUTE.scheduleKey in attributes || ATTRIBUTE.cancel in attributes)) {
+        const text = `The message has scheduleKey or cancel, which require delayed delivery. ${advice('later')}`;
+        throw new PermanentError('SCHEDULE_KEY_UNSUPPORTED', text);
+      }
+      for (const guarantee of requestedGuarantees(attributes)) {
+        if (subscriber[guarantee] || warned.has(guarantee)) continue;
+        warned.add(guarantee);
+        const text = `A message asks for "${guarantee}" but is handled without it. ${advice(guarantee)}`;
+        context.log.warn(text, { event: 'suspicious_attribute', messageId });
+      }
+      return next(message, context);
+    });
+}

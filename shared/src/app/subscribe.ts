@@ -1,0 +1,129 @@
+/** Builds a subscriber: the user's handler inside the guarantees that its settings name. */
+import { type BodySchema, parseBody, standardSchema, validateBody } from '../body-schema.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Context, Handler } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { callable, checkOptions, durationFrom, oneOf, whole } from '../core/options.ts';
+import { ack, isOutcome, type Outcome } from '../core/outcome.ts';
+import { deadLettering } from '../dead-letter/dead-lettering.ts';
+import { dedup } from '../dedup/dedup.ts';
+import { guarded, type GuardedOptions } from '../guarded.ts';
+import { orderedDelivery } from '../order/in-order.ts';
+import type { Consumer, Runtime } from './runtime.ts';
+import type { Subscriber } from './settings.ts';
+import { checkRequests, laterStages, payloadSweep } from './stages.ts';
+
+/** A message as a subscriber receives it. */
+export type AppMessage<Body = undefined> = Message &
+  Readonly<{
+    /** The output of the `schema` option. Undefined without a schema. */
+    body: Body;
+    /**
+     * Parses the data without checking its type. An integer beyond 2^53 becomes a bigint. Invalid JSON throws
+     * PermanentError `INVALID_DATA`, which dead-letters the message.
+     */
+    json<Value = unknown>(): Value;
+    /** Decodes the data. Invalid UTF-8 throws PermanentError `INVALID_DATA`. */
+    text(): string;
+  }>;
+
+/** Returning acknowledges the message, throwing retries it, and PermanentError dead-letters it. An outcome also works. */
+export type AppHandler<Body = undefined> = (message: AppMessage<Body>, context: Context) => unknown;
+
+/** The options of `subscribe`. */
+export type SubscribeOptions<Body = undefined> = Readonly<{
+  /** A Standard Schema that validates and types `message.body`. Invalid data is a dead letter (default: none). */
+  schema?: BodySchema<Body>;
+  /** How many handlers run at once (default 100, at least 1). Delayed messages have a separate limit of the same size. */
+  concurrency?: number;
+  /** How long the handler may take (default `60s`, at most `60m`, and more than `5s` with `once`). */
+  handlerTimeout?: Duration;
+  /**
+   * What a stream does with a message that fails permanently, or ten times. `block` (default) stops the stream until
+   * an operator resumes it. `skip` dead-letters the message and continues.
+   */
+  onPoison?: 'block' | 'skip';
+}>;
+
+const MIN_STREAM_LEASE_MS = 60_000;
+
+export function subscriberConsumer<Body>(
+  runtime: Runtime,
+  subscriber: Subscriber,
+  handle: AppHandler<Body>,
+  options: SubscribeOptions<Body>,
+): Consumer {
+  callable('handler', handle);
+  checkOptions<SubscribeOptions<Body>>(options, {
+    schema: standardSchema,
+    concurrency: whole(1),
+    handlerTimeout: durationFrom('1ms', '60m'),
+    onPoison: oneOf('block', 'skip'),
+  });
+  const { schema, onPoison = 'block', ...receiveOptions } = options;
+  const { transport: publisher, stores, clock, background } = runtime;
+  const { name: consumer, deadLetterTopic } = subscriber;
+  const { stages, sweeps } = laterStages(runtime, subscriber);
+  const guards: GuardedOptions = {
+    publisher,
+    deadLetterTopic,
+    attributes: checkRequests(runtime, subscriber),
+    ...stages,
+    ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
+  };
+  const plain = toHandler(handle, schema);
+  if (!subscriber.inOrder)
+    return { subscriber, handler: guarded(plain, guards), sweeps, options: receiveOptions };
+
+  // A stream starts handlers during the first third of its lease.
+  const leaseMs = Math.max(
+    MIN_STREAM_LEASE_MS,
+    Math.ceil(1.5 * toMilliseconds(options.handlerTimeout ?? '60s')),
+  );
+  const task = { consumer, timeoutMs: leaseMs };
+  const streams = orderedDelivery(stores.streams(), {
+    clock,
+    lease: `${leaseMs}ms`,
+    onPoison,
+    payloads: stores.payloads(),
+    deadLetters: deadLettering(publisher, deadLetterTopic),
+    wake: (stream, atMs) =>
+      background.runAt(atMs, { ...task, name: 'stream retry', run: (context) => wake(stream, context) }),
+  });
+  const handler = guarded(plain, { ...guards, inOrder: streams.middleware });
+  const wake = streams.wake(handler.inner);
+  const streamSweep = { ...task, name: 'stream sweep', run: streams.sweep(handler.inner) };
+  return {
+    subscriber,
+    handler,
+    sweeps: [...sweeps, streamSweep, payloadSweep(runtime)],
+    options: receiveOptions,
+    stop: streams.stop,
+  };
+}
+
+function toHandler<Body>(handle: AppHandler<Body>, schema: BodySchema<Body> | undefined): Handler {
+  return async (message, context) => {
+    const { data } = message;
+    const body = (schema && (await validateBody(schema, data))) as Body;
+    const json = <Value>(): Value => parseBody(data) as Value;
+    const result = await handle({ ...message, body, json, text: () => decodeText(data) }, context);
+    return isIntendedOutcome(result) ? result : ack();
+  };
+}
+
+/** A handler such as `(message) => save(message.json())` may return the user's own record with a `kind`. */
+function isIntendedOutcome(value: unknown): value is Outcome {
+  if (!isOutcome(value)) return false;
+  const [needed, ...optional] = value.kind === 'ack' ? ['reason', 'publish'] : ['error', 'after'];
+  return needed in value && Object.keys(value).every((key) => ['kind', needed, ...optional].includes(key));
+}
+
+function decodeText(data: Uint8Array): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(data);
+  } catch (cause) {
+    throw new PermanentError('INVALID_DATA', 'The data is not UTF-8. Use message.data for bytes.', { cause });
+  }
+}

@@ -1,0 +1,49 @@
+/** The time of `guarantees()`: the machine's, or the local stack's, which can be frozen and moved. */
+import { sleep, systemClock } from '../core/clock.ts';
+import { type StackClock, stackClock } from '../core/stack-clock.ts';
+import { bad, type Environment, isHttpUrl, optional } from '../environment/index.ts';
+
+/** How soon a waiting task notices that the stack's clock was moved. */
+const POLL_MS = 500;
+
+export type AppClock = StackClock &
+  Readonly<{
+    /** Reports a message's publish time, which proves a move of the stack's clock before `sync` has seen it. */
+    observe(publishTime: Date): void;
+    /** Resolves when the wall clock reaches `atMs` or the signal is aborted. Never rejects. */
+    sleepUntil(atMs: number, signal: AbortSignal): Promise<void>;
+  }>;
+
+export function appClock(environment: Environment): AppClock {
+  const real = systemClock();
+  const url = optional(environment, 'LOCAL_STACK_CONTROL');
+  // Without an emulator this is production, where the time must not be adjustable.
+  if (url === undefined || optional(environment, 'PUBSUB_EMULATOR_HOST') === undefined) {
+    return {
+      ...real,
+      sync: () => Promise.resolve(),
+      observe() {},
+      sleepUntil: (atMs, signal) => sleep(real, atMs - real.now(), signal),
+    };
+  }
+  if (!isHttpUrl(url))
+    throw bad('LOCAL_STACK_CONTROL', url, 'the address of the local stack, http://host:port');
+  const stack = stackClock(url, real);
+  let publishedMs = 0;
+  const now = (): number => Math.max(stack.now(), publishedMs);
+  return {
+    ...stack,
+    now,
+    observe(publishTime) {
+      publishedMs = Math.max(publishedMs, publishTime.getTime());
+    },
+    async sleepUntil(atMs, signal) {
+      while (now() < atMs) {
+        await sleep(real, Math.min(atMs - now(), POLL_MS), signal);
+        if (signal.aborted) return;
+        // The work that follows the wait reports an unreachable stack.
+        await stack.sync().catch(() => undefined);
+      }
+    },
+  };
+}

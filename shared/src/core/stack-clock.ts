@@ -1,0 +1,45 @@
+/** A clock that takes its wall time from the local stack. Timers and monotonic time stay the process's own. */
+import type { Clock } from './clock.ts';
+import { TransientError } from './errors.ts';
+
+const TIMEOUT_MS = 5_000;
+
+export type StackClock = Clock &
+  Readonly<{
+    /** Reads the stack's time. Rejects with TransientError `CLOCK_UNREACHABLE` and keeps the previous reading. */
+    sync(): Promise<void>;
+  }>;
+
+type Reading = Readonly<{ nowMs: number; frozen: boolean }>;
+
+async function readClock(controlUrl: string): Promise<Reading> {
+  try {
+    const response = await fetch(`${controlUrl}/clock`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const { nowMs, frozen } = (await response.json()) as Partial<Reading>;
+    if (response.ok && typeof nowMs === 'number' && typeof frozen === 'boolean') return { nowMs, frozen };
+    throw new Error(`The response (status ${response.status}) has no time.`);
+  } catch (cause) {
+    const message = `Could not read the local stack's clock at ${controlUrl}.`;
+    throw new TransientError('CLOCK_UNREACHABLE', message, { cause });
+  }
+}
+
+export function stackClock(controlUrl: string, real: Clock): StackClock {
+  let last: (Reading & Readonly<{ request: number; readAt: number }>) | undefined;
+  let requests = 0;
+  return {
+    now() {
+      if (last === undefined) return real.now();
+      return Math.floor(last.nowMs + (last.frozen ? 0 : real.monotonic() - last.readAt));
+    },
+    monotonic: () => real.monotonic(),
+    after: (milliseconds, callback) => real.after(milliseconds, callback),
+    async sync() {
+      requests += 1;
+      const request = requests;
+      const reading = await readClock(controlUrl);
+      // A slow response from before a move must not set the clock back.
+      if (request > (last?.request ?? 0)) last = { ...reading, request, readAt: real.monotonic() };
+    },
+  };
+}
