@@ -37,7 +37,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'emulator/src/faults/same-seed.test.ts',
     'emulator/src/stack/{cli,command,foreign*,later*,moved-*,real-time,toolkit-state}.test.ts',
     'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',
-    'proofs/src/cli/**',
+    'proofs/src/{app,cli}/**',
     'proofs/src/desk/{overview,plans,hostile-text}.test.ts',
     'proofs/src/{credentials,cli,runner/cli,testing/on-stack,testing/replay,receive/pubsub-process}.test.ts',
   ],

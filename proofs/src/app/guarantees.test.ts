@@ -1,0 +1,325 @@
+/** `guarantees()` with Google's clients against `pubsub-guarantees dev`. The tests share one stack and its clock. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, before, type TestContext, test } from 'node:test';
+import { Firestore } from '@google-cloud/firestore';
+import { PubSub, v1 } from '@google-cloud/pubsub';
+import {
+  defineSaga,
+  done,
+  type Guarantees,
+  guarantees,
+  type GuaranteesOptions,
+  PermanentError,
+  retry,
+} from 'pubsub-guarantees/app';
+import { until } from 'pubsub-guarantees-emulator';
+import { type DevStack, startDev } from './dev-stack.ts';
+
+const EXAMPLE = join(import.meta.dirname, '../../../examples/src/app');
+const PROGRAM = join(import.meta.dirname, 'program.ts');
+const DAY_MS = 86_400_000;
+
+const SUBSCRIBERS = `
+  delaying: { topic: shared, later: true }
+  bystander: { topic: shared }
+  reminders: { topic: reminders, once: true, later: true }
+  outcomes: { topic: outcomes }
+  flaky: { topic: flaky, inOrder: true }
+  killed: { topic: killed, once: true, inOrder: true, later: true }
+  draining: { topic: draining, once: true }
+  existing: { topic: existing }
+  deposit: { topic: bank, later: true }
+  withdraw: { topic: bank, later: true }
+  accounts: { topic: accounts }
+`;
+
+let dev: DevStack;
+let pubsub: PubSub;
+let subscriptions: v1.SubscriberClient;
+
+before(async () => {
+  dev = await startDev((await readFile(join(EXAMPLE, 'pubsub-guarantees.yaml'), 'utf8')) + SUBSCRIBERS);
+  Object.assign(process.env, dev.environment);
+  pubsub = new PubSub({ projectId: 'demo-project' });
+  subscriptions = new v1.SubscriberClient((await pubsub.getClientConfig()) as object);
+});
+
+after(async () => {
+  await Promise.all([subscriptions.close(), pubsub.close()]);
+  await dev.close();
+  for (const name of Object.keys(dev.environment)) delete process.env[name];
+});
+
+function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees & { problems: string[] } {
+  const problems: string[] = [];
+  const record = (line: string): void => void problems.push(line);
+  const app = guarantees({ log: { info() {}, warn: record, error: record }, ...options });
+  t.after(() => app.close());
+  return { ...app, problems };
+}
+
+type State = Readonly<{
+  pubsub: { backlog: number; outstanding: number };
+  tasks: { pending: number; inFlight: number };
+}>;
+
+async function stackState(): Promise<Readonly<{ unacked: number; tasks: number }>> {
+  const response = await fetch(`${dev.environment['LOCAL_STACK_CONTROL']}/state`);
+  const { pubsub, tasks } = (await response.json()) as State;
+  return { unacked: pubsub.backlog + pubsub.outstanding, tasks: tasks.pending + tasks.inFlight };
+}
+
+/** Waits until every message is acknowledged and the queue holds this many tasks. */
+async function settled(tasks = 0): Promise<void> {
+  let state: Awaited<ReturnType<typeof stackState>> | undefined;
+  const isSettled = async (): Promise<boolean> => {
+    state = await stackState();
+    return state.unacked === 0 && state.tasks === tasks;
+  };
+  await until(isSettled, () => JSON.stringify(state), 25);
+}
+
+/** Removes `count` dead letters and returns them as sorted `data: reason` lines. */
+async function takeDeadLetters(name: string, count: number): Promise<readonly string[]> {
+  const subscription = `projects/demo-project/subscriptions/${name}-dead-letters`;
+  const lines: string[] = [];
+  await until(async () => {
+    const [{ receivedMessages }] = await subscriptions.pull({ subscription, maxMessages: 100 });
+    for (const { message, ackId } of receivedMessages ?? []) {
+      lines.push(`${String(message?.data)}: ${message?.attributes?.['deadLetterReason']}`);
+      await subscriptions.acknowledge({ subscription, ackIds: [ackId!] });
+    }
+    return lines.length >= count;
+  });
+  return lines.toSorted();
+}
+
+test('a message that one subscriber delays reaches the other exactly as often as without the delay', async (t) => {
+  const app = open(t);
+  const seen = { delaying: [] as unknown[], bystander: [] as unknown[] };
+  let isPaused = false;
+  app.subscribe('delaying', (message) => {
+    if (message.json() !== 'paused' || isPaused) return seen.delaying.push(message.json());
+    isPaused = true;
+    return retry(new Error('closed'), '2h');
+  });
+  app.subscribe('bystander', (message) => seen.bystander.push(message.json()));
+  await app.publish('shared', 'plain');
+  await app.publish('shared', 'delayed', { delay: '1h' });
+  await app.publish('shared', 'also delayed', { delay: '3h' });
+  await app.publish('shared', 'paused');
+  await settled(3);
+  assert.deepEqual(seen.delaying, ['plain']);
+  await dev.advance('4h');
+  await settled();
+  for (const bodies of Object.values(seen)) {
+    assert.deepEqual(bodies.map(String).toSorted(), ['also delayed', 'delayed', 'paused', 'plain']);
+  }
+  assert.deepEqual(app.problems, [
+    'A message asks for "later" but is handled without it. Set "later: true" for the subscriber "bystander".',
+  ]);
+});
+
+test('delays follow the clock of the stack, also if they are published right after a move', async (t) => {
+  const app = open(t);
+  const seen: { body: string; atMs: number }[] = [];
+  app.subscribe('reminders', (message, { now }) => seen.push({ body: message.json(), atMs: now() }));
+  for (const [index, body] of ['first', 'second'].entries()) {
+    const publishedMs = await dev.advance(index === 0 ? '1s' : '2d');
+    await app.publish('reminders', body, { delay: '3d' });
+    await settled(1);
+    await dev.advance('71h');
+    await settled(1);
+    assert.equal(seen.length, index);
+    await dev.advance('61m');
+    await settled();
+    assert.equal(seen[index]?.body, body);
+    assert.ok(seen[index].atMs >= publishedMs + 3 * DAY_MS);
+  }
+  assert.deepEqual(app.problems, []);
+});
+
+test('a returned message shares its claims, schedules and payloads with the main subscription', async (t) => {
+  const app = open(t);
+  const seen: string[] = [];
+  app.subscribe('reminders', (message) => seen.push(message.json()));
+  const large = 'x'.repeat(300_000);
+  await app.publish('reminders', 'once', { dedupId: 'same', delay: '1h' });
+  await app.publish('reminders', large, { delay: '1h' });
+  await app.publish('reminders', 'kept', { scheduleKey: 'kept', delay: '1h' });
+  await app.publish('reminders', 'cancelled', { scheduleKey: 'cancelled', delay: '1h' });
+  await settled(4);
+  await app.publish('reminders', undefined, { scheduleKey: 'cancelled', cancel: true });
+  await app.publish('reminders', 'once', { dedupId: 'same' });
+  await settled(4);
+  await dev.advance('2h');
+  await settled();
+  assert.deepEqual(seen.toSorted(), ['kept', 'once', large]);
+});
+
+test('returning acknowledges, throwing retries, and bad data or PermanentError dead-letters', async (t) => {
+  const app = open(t);
+  const calls: string[] = [];
+  app.subscribe('outcomes', (message) => {
+    calls.push(message.text());
+    const body = message.json();
+    if (body === 'permanent') throw new PermanentError('NO_SUCH_ORDER', 'gone');
+    if (body === 'throws' && message.deliveryAttempt === 1) throw new Error('not yet');
+    return body;
+  });
+  const bodies = ['throws', 'permanent', { kind: 'retry' }, { kind: 'deadLetter', error: 'e', id: 1 }, null];
+  for (const body of bodies) await app.publish('outcomes', body);
+  await app.publish('outcomes', Buffer.from('{broken'));
+  await app.publish('outcomes', Buffer.from([0xff]));
+  await app.publish('outcomes', 'scheduled', { scheduleKey: 'key', delay: '1h' });
+  assert.deepEqual(await takeDeadLetters('outcomes', 4), [
+    '"permanent": NO_SUCH_ORDER',
+    '"scheduled": SCHEDULE_KEY_UNSUPPORTED',
+    '{broken: INVALID_DATA',
+    '\ufffd: INVALID_DATA',
+  ]);
+  // Skips the subscription's backoff, which starts when the nack arrives.
+  await until(async () => (await dev.advance('5s')) && (await stackState()).unacked === 0, 'the retry', 100);
+  const expected = [...bodies, 'throws'].map((body) => JSON.stringify(body));
+  assert.deepEqual(calls.toSorted(), [...expected, '{broken'].toSorted());
+});
+
+test('a stream retries a failed message by itself, and onPoison skips one that its schema rejects', async (t) => {
+  const app = open(t);
+  const calls: number[] = [];
+  const validate = (value: unknown) =>
+    typeof value === 'number' ? { value } : { issues: [{ message: 'expected a number' }] };
+  const schema = { '~standard': { version: 1, vendor: 'test', validate } } as const;
+  app.subscribe(
+    'flaky',
+    ({ body }) => {
+      if (calls.push(body) === 2) throw new Error('not yet');
+    },
+    { schema, onPoison: 'skip' },
+  );
+  await app.publish('flaky', 2, { sequenceKey: 'key', sequence: 2 });
+  await app.publish('flaky', 'three', { sequenceKey: 'key', sequence: 3 });
+  await app.publish('flaky', 4, { sequenceKey: 'key', sequence: 4 });
+  await settled();
+  await app.publish('flaky', 1, { sequenceKey: 'key', sequence: 1 });
+  assert.deepEqual(await takeDeadLetters('flaky', 1), ['"three": INVALID_DATA']);
+  await until(() => calls.includes(4));
+  assert.deepEqual(calls, [1, 2, 2, 4]);
+});
+
+test('a duplicate, a delay and a shuffled stream survive a SIGKILL inside the handler', async (t) => {
+  const app = open(t);
+  const publishStep = (sequence: number) =>
+    app.publish('killed', `step ${sequence}`, { sequenceKey: 'a', sequence });
+  const first = dev.run(PROGRAM, 'subscribe', 'killed', 'step 3');
+  await app.publish('killed', 'order', { dedupId: 'order' });
+  await app.publish('killed', 'order', { dedupId: 'order' });
+  await app.publish('killed', 'reminder', { delay: '1h' });
+  await Promise.all([5, 3, 2, 5].map(publishStep));
+  await until(() => first.lines().includes('order'), first.stderr);
+  // The duplicate is acknowledged, or rescheduled if it met the first delivery's claim.
+  await until(async () => (await stackState()).unacked === 0, 'all are acknowledged', 25);
+  await publishStep(1);
+  await until(() => first.lines().includes('stalled in step 3'), first.stderr);
+  first.child.kill('SIGKILL');
+  await first.ended;
+  assert.deepEqual(first.lines(), ['order', 'step 1', 'step 2', 'stalled in step 3']);
+
+  const second = dev.run(PROGRAM, 'subscribe', 'killed');
+  await app.publish('killed', 'order', { dedupId: 'order' });
+  await Promise.all([4, 2].map(publishStep));
+  // The dead process's leases expire.
+  await dev.advance('5m');
+  await until(() => second.lines().includes('step 5'), second.stderr);
+  assert.deepEqual(second.lines(), ['step 3', 'step 4', 'step 5']);
+  await dev.advance('1h');
+  await settled();
+  await until(() => second.lines().includes('reminder'), second.stderr);
+  second.child.kill('SIGTERM');
+  assert.equal(await second.ended, 'SIGTERM');
+  assert.deepEqual(second.lines(), ['step 3', 'step 4', 'step 5', 'reminder']);
+});
+
+test('a publish-only script exits by itself, and SIGTERM waits for the running handler', async () => {
+  const subscriber = dev.run(PROGRAM, 'subscribe', 'draining', 'from a script');
+  const script = dev.run(PROGRAM, 'publish', 'draining');
+  assert.deepEqual([await script.ended, script.stderr()], [0, '']);
+  await until(() => subscriber.lines().length > 0, subscriber.stderr);
+  subscriber.child.kill('SIGTERM');
+  subscriber.child.kill('SIGUSR2');
+  assert.equal(await subscriber.ended, 'SIGTERM');
+  assert.deepEqual(subscriber.lines(), ['stalled in from a script', 'from a script']);
+  await settled();
+});
+
+test('options in code replace the variable, and close leaves the given clients open', async (t) => {
+  const firestore = new Firestore({ projectId: 'demo-project' });
+  t.after(() => firestore.terminate());
+  const billing = { subscription: 'existing', deadLetterTopic: 'existing-dead-letters', once: true };
+  delete process.env['PUBSUB_GUARANTEES'];
+  t.after(() => Object.assign(process.env, dev.environment));
+  const app = open(t, { pubsub, firestore, subscribers: { billing } });
+  const seen: unknown[] = [];
+  app.subscribe('billing', (message) => seen.push(message.json()));
+  assert.throws(() => app.subscribe('billing', () => {}), { code: 'SUBSCRIPTION_IN_USE' });
+  await Promise.all([1, 2].map(() => app.publish('existing', { id: 17 }, { dedupId: 'order-17' })));
+  await settled();
+  await app.close();
+  assert.deepEqual(seen, [{ id: 17 }]);
+  assert.equal((await firestore.collection('pubsub-guarantees-claims').get()).size, 1);
+  assert.deepEqual(await pubsub.topic('existing').exists(), [true]);
+});
+
+test('two sagas share an orchestrator topic and a participant, and a timer resends a lost command', async (t) => {
+  const app = open(t);
+  const define = (name: string) =>
+    defineSaga<number>(name, { version: 1 }).pivot('book', {
+      topic: 'accounts',
+      do: (amount) => amount,
+      replied: (_amount, balance: number) => balance,
+    });
+  const deposit = app.saga(define('deposit'), { book: { do: (amount: number) => done(100 + amount) } });
+  const withdraw = app.saga(define('withdraw'), {
+    book: {
+      do(amount: number, { saga }) {
+        if (saga.attempt === 1) throw new PermanentError('LOST', 'the first command is lost');
+        return done(100 - amount);
+      },
+    },
+  });
+  await Promise.all([deposit.start('a', 10), withdraw.start('a', 10)]);
+  assert.equal((await deposit.result('a')).data, 110);
+  assert.deepEqual(await takeDeadLetters('accounts', 1), ['10: LOST']);
+  await assert.rejects(withdraw.result('a', { timeout: '0s' }), {
+    code: 'SAGA_NO_ANSWER',
+    message: /is running/,
+  });
+  await settled(2);
+  await dev.advance('90s');
+  assert.equal((await open(t).saga(define('withdraw')).result('a')).data, 90);
+});
+
+test('the example runs a three-step saga and a compensation in at most 35 lines', async (t) => {
+  const file = join(EXAMPLE, 'saga.ts');
+  const source = await readFile(file, 'utf8');
+  assert.ok(source.trimEnd().split('\n').length <= 35);
+  assert.equal(source.match(/^import /gm)?.length, 1);
+  const example = dev.run(file);
+  assert.equal(await example.ended, 0, example.stderr());
+  assert.deepEqual(example.lines(), [
+    'charged 20',
+    'shipped book',
+    'book: completed (reserve done, charge done, ship done)',
+    'yacht: compensated (reserve undone, charge refused, ship idle)',
+  ]);
+  assert.doesNotMatch(example.stderr(), /"severity":"(?:WARNING|ERROR)"/);
+  const firestore = new Firestore({ projectId: 'demo-project', databaseId: 'pubsub-guarantees' });
+  t.after(() => firestore.terminate());
+  const reserved = await firestore.collection('reserved').get();
+  assert.deepEqual(
+    reserved.docs.map(({ id }) => id),
+    ['book'],
+  );
+});

@@ -1,0 +1,26 @@
+/**
+ * `publish` publishes one message and does not close. `subscribe NAME [BODY]` prints each body that it handles, and
+ * stays in the handler of BODY until SIGUSR2.
+ */
+import { once } from 'node:events';
+import { setTimeout } from 'node:timers/promises';
+import { guarantees } from 'pubsub-guarantees/app';
+
+const [mode, name = '', stalled] = process.argv.slice(2);
+const print = (line: string): boolean => process.stdout.write(`${line}\n`);
+const app = guarantees();
+
+if (mode === 'publish') print(await app.publish(name, 'from a script'));
+else {
+  app.subscribe(name, async (message) => {
+    const body = message.json<string>();
+    if (body === stalled) {
+      const resumed = once(process, 'SIGUSR2');
+      print(`stalled in ${body}`);
+      await resumed;
+      // A shutdown that does not wait for the handler would end the process here.
+      await setTimeout(200);
+    }
+    print(body);
+  });
+}
