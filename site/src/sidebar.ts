@@ -9,6 +9,8 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   Start: [
     'index',
     'docs/first-project',
+    'docs/config-file',
+    'docs/app',
     'docs/demo',
     'docs/local',
     'docs/desk',
@@ -16,7 +18,13 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'emulator/firebase/index',
   ],
   Recipes: ['docs/recipes/index', 'docs/recipes/*'],
-  Guides: ['docs/guarantees', 'docs/wire-contract', 'docs/transactions', 'docs/{sagas,jobs,testing}*'],
+  Guides: [
+    'docs/guarantees',
+    'docs/wire-contract',
+    'docs/library',
+    'docs/transactions',
+    'docs/{sagas,jobs,testing}*',
+  ],
   Production: [
     'docs/deploy',
     'docs/{costs,data,doctor,operations,organisations,performance,scale,upgrades}',

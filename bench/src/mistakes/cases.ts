@@ -1,4 +1,4 @@
-/** Mistakes of a first hour. Most are the README's first handler with one thing changed. */
+/** Mistakes of a first hour. Most are the first handler of docs/library.md with one thing changed. */
 export type Mistake = Readonly<{
   name: string;
   /** The part of the line that says what to do. */

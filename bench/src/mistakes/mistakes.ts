@@ -76,8 +76,8 @@ async function run(node: string, mistake: Mistake, addresses: StackAddresses): P
 }
 
 function firstHandler({ edit }: Mistake): string {
-  const readme = readFileSync(new URL('README.md', ROOT), 'utf8');
-  const [, code = ''] = /## First handler.*?```ts\n(.*?)```/s.exec(readme) ?? [];
+  const page = readFileSync(new URL('docs/library.md', ROOT), 'utf8');
+  const [, code = ''] = /## First handler.*?```ts\n(.*?)```/s.exec(page) ?? [];
   return edit === undefined ? code : code.replace(...edit);
 }
 

@@ -1,4 +1,4 @@
-/** What the README prints must run as it is printed. */
+/** The first handler of docs/library.md must run as it is printed. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,15 +9,15 @@ import { fileURLToPath } from 'node:url';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
 import { problemsIn } from './problems.ts';
 
-const README = new URL('../../README.md', import.meta.url);
+const PAGE = new URL('../../docs/library.md', import.meta.url);
 /** Beside the sources, so that imports resolve as they do for a file in this folder; not kept in git. */
-const FOLDER = new URL('../dist/readme/', import.meta.url);
+const FOLDER = new URL('../dist/first-handler/', import.meta.url);
 /** A line about a delivery that comes again: on a busy machine a claim takes longer than its limit. */
 const TRIED_AGAIN = /"outcome":"retry","code":"(?:STORE_UNAVAILABLE|IN_PROGRESS_ELSEWHERE)"/;
 
-test('the first handler of the README charges once for two publishes, and ends on SIGTERM', async (t) => {
-  const [, code = ''] = /```ts\n([\s\S]*?)```/.exec(await readFile(README, 'utf8')) ?? [];
-  assert.ok(code.includes('dedup('), 'the README has a handler');
+test('the first handler charges once for two publishes, and ends on SIGTERM', async (t) => {
+  const [, code = ''] = /```ts\n([\s\S]*?)```/.exec(await readFile(PAGE, 'utf8')) ?? [];
+  assert.ok(code.includes('dedup('), 'the page has a handler');
   assert.ok(code.split('\n').filter((line) => line.trim() !== '').length <= 15, 'at most 15 lines to type');
   await mkdir(FOLDER, { recursive: true });
   const file = fileURLToPath(new URL('subscriber.ts', FOLDER));
