@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { installLine, newestRelease, noRegistry, publishedManifest } from './published.ts';
+import { installLines, newestRelease, noRegistry, publishedManifest } from './published.ts';
 
 const read = (path: string): Promise<string> =>
   readFile(new URL(`../../../${path}`, import.meta.url), 'utf8');
@@ -50,11 +50,11 @@ test('the README installs the tarballs with the clients’ versions that the tes
     (name) => `${name}@${lock.packages[`node_modules/${name}`]?.version}`,
   );
   const { version } = newestRelease(await read('CHANGELOG.md'));
-  const tarballs = ['pubsub-guarantees', 'pubsub-guarantees-emulator'].map(
-    (name) => `./${name}-${version}.tgz`,
-  );
-  assert.equal(installLine(await read('README.md')), `npm install ${[...tarballs, ...clients].join(' ')}`);
-  assert.throws(() => installLine(''), /no line that installs/);
+  assert.deepEqual(installLines(await read('README.md')), [
+    `npm install ./pubsub-guarantees-${version}.tgz ${clients.join(' ')}`,
+    `npm install --save-dev ./pubsub-guarantees-emulator-${version}.tgz`,
+  ]);
+  assert.throws(() => installLines(''), /no line that installs/);
 });
 
 test('only an error that says so means that no registry answers', () => {

@@ -34,11 +34,11 @@ export function publishedManifest(manifest: Manifest): Manifest {
   return { ...Object.fromEntries(kept), exports: Object.fromEntries(exports) } as unknown as Manifest;
 }
 
-/** The line of the README that installs the tarballs in a project. Throws where it has none. */
-export function installLine(readme: string): string {
-  const line = /^npm install \.\/pubsub-guarantees-.*$/m.exec(readme)?.[0];
-  if (line === undefined) throw new Error('the README has no line that installs the tarballs');
-  return line;
+/** Returns the README's commands that install the tarballs in a project. Throws if it has none. */
+export function installLines(readme: string): readonly string[] {
+  const lines = readme.match(/^npm install (?:--save-dev )?\.\/pubsub-guarantees-.*$/gm);
+  if (lines === null) throw new Error('the README has no line that installs the tarballs');
+  return lines;
 }
 
 /** The word of npm for it, where its errors say that no registry answered; undefined for any other failure. */

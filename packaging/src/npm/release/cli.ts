@@ -2,7 +2,7 @@
  * `npm run release`: what a release would publish, and nothing published. The newest section of the changelog, the
  * versions of both packages and the tarballs must agree, and the tarballs must pass what their users rely on:
  * publint and attw (https://arethetypeswrong.github.io/, for ESM only), a load by `import` and `require` on the oldest
- * Node that has `require` of ES modules, the README's own line to install them, and `npm publish --dry-run`.
+ * Node that has `require` of ES modules, the README's own lines to install them, and `npm publish --dry-run`.
  *
  * The tools come by npx in fixed versions, so that `npm ci` does not grow. Where no registry answers they are left out,
  * with a line that says so; what is wrong ends with exit code 1.
@@ -14,7 +14,7 @@ import { basename, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { packTarballs, type Tarball } from '../pack.ts';
-import { installLine, newestRelease, noRegistry } from '../published.ts';
+import { installLines, newestRelease, noRegistry } from '../published.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url)).replace(/\/$/, '');
 const OUT = join(ROOT, 'build/npm');
@@ -51,9 +51,10 @@ async function checkInstalled(tarballs: readonly Tarball[]): Promise<void> {
   try {
     await writeFile(join(folder, 'package.json'), '{ "name": "mine", "private": true }\n');
     for (const { path } of tarballs) await copyFile(path, join(folder, basename(path)));
-    const line = installLine(await readFile(join(ROOT, 'README.md'), 'utf8'));
-    const [, ...args] = line.split(' ');
-    if (!(await check(line, 'npm', [...args, '--no-audit', '--no-fund'], folder))) return;
+    for (const line of installLines(await readFile(join(ROOT, 'README.md'), 'utf8'))) {
+      const [, ...args] = line.split(' ');
+      if (!(await check(line, 'npm', [...args, '--no-audit', '--no-fund'], folder))) return;
+    }
     const names = tarballs.flatMap(({ manifest }) =>
       Object.keys(manifest['exports'] as object).map((path) => `${manifest.name}${path.slice(1)}`),
     );
