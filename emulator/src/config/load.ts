@@ -7,7 +7,7 @@ import { shapeProblems } from './shape.ts';
 import { variableProblems } from './variables.ts';
 import { wiringProblems } from './wiring.ts';
 
-const MAX_BYTES = 256 * 1_024;
+const MAX_BYTES = 64 * 1_024;
 const MAX_REPORTED = 50;
 
 /** Reads and validates a config file. Throws an error with one `FILE:LINE: PROBLEM` line for each problem. */

@@ -57,6 +57,7 @@ const REJECTED: readonly (readonly [string, RegExp])[] = [
   [`${FILE}desk: yes\n`, /^9: .* Write true$/],
   [`${FILE}topics: { off: {} }\n`, /^9: .* Write "off" in quotes$/],
   [`${FILE}topics: { null: {} }\n`, /^9: this key is not read as text/],
+  [withValue('"a\\0"'), /^9: .* without control characters/],
   [withValue('010'), /^9: .* leading zero/],
   [withValue('2024-01-01'), /^9: .* as a date/],
   [withValue('!!int "5"'), /^9: .* Remove the tag$/],

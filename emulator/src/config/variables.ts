@@ -50,6 +50,9 @@ export function* variableProblems({ functions }: Config): Generator<Problem> {
       if (!kinds.includes(kind))
         yield problem(variable, `does not apply to the kind ${kind}, only to ${kinds.join(', ')}. Remove it`);
     }
+    if (env['OUTBOX_RETENTION'] !== undefined && kind !== 'saga' && env['OUTBOX'] !== 'on') {
+      yield problem('OUTBOX_RETENTION', 'has no effect without OUTBOX: "on"');
+    }
     const { handler, ackDeadline } = timeoutsOf(env);
     if (ackDeadline > MAX_ACK_DEADLINE_SECONDS) {
       const limit = MAX_ACK_DEADLINE_SECONDS - (ackDeadline - handler);

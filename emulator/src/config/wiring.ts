@@ -15,7 +15,7 @@ function* reservedNames(config: Config): Generator<Problem> {
     for (const name of Object.keys(config[section])) {
       if (/^(?:republisher|sweep|desk|desk-.*)$/.test(name)) {
         yield { keys: [section, name], text: `the name ${name} is reserved for the toolkit. Choose another` };
-      } else if (section === 'subscribers' && name.startsWith('goog')) {
+      } else if (name.startsWith('goog')) {
         yield { keys: [section, name], text: 'Pub/Sub reserves names that start with goog. Choose another' };
       } else if (section === 'subscribers' && Object.hasOwn(config.functions, name)) {
         yield { keys: [section, name], text: `${name} is also the name of a function. Rename one of them` };
