@@ -70,7 +70,7 @@ const unusableCredentials = (folder: string): object => ({
   type: 'external_account',
   audience: '//iam.googleapis.com/projects/0/locations/global/workloadIdentityPools/none/providers/none',
   subject_token_type: 'urn:ietf:params:oauth:token-type:jwt',
-  token_url: 'https://sts.googleapis.com/v1/token',
+  token_url: 'https://disabled.invalid/token',
   credential_source: { file: join(folder, 'google-credentials-are-disabled-by-pubsub-guarantees-dev') },
 });
 

@@ -16,7 +16,7 @@ export type LogLine = Readonly<{
   text: string;
 }>;
 
-const PREFIX = /^\[([a-z][a-z0-9-]{0,62})\] ?/;
+const PREFIX = /^\[([a-z][a-z0-9-]{0,19})\] ?/;
 const DEBUG = '{"severity":"DEBUG"';
 const OUTCOMES: Readonly<Record<string, string>> = {
   duplicate: 'a duplicate: acknowledged without a run',

@@ -1,0 +1,200 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { test } from 'node:test';
+import { assetPath, programPath } from '../assets.ts';
+import { allFree, freeBase } from '../stack/cli-fixture.ts';
+import { until } from '../until.ts';
+import { project } from './dev-fixture.ts';
+import { EXPIRING_COLLECTIONS } from './dev-stack.ts';
+
+const FUNCTIONS = `
+project: my-shop
+region: europe-west1
+functions:
+  orders-once-2: { kind: dedup, from: orders, to: orders-unique }
+  audit: { kind: dedup, from: orders, to: orders-audited }
+  reminders: { kind: delay, from: reminders, to: reminders-due }
+  ledger: { kind: fifo, from: ledger, to: ledger-ordered }
+  food: { kind: saga, from: saga, steps: [food-payments], module: ./sagas.ts }
+subscribers:
+  unique: { topic: orders-unique }
+  audited: { topic: orders-audited }
+  due: { topic: reminders-due }
+  ordered: { topic: ledger-ordered, inOrder: true }
+database: { name: shop-data, prefix: shop }
+`;
+const SUBSCRIBER = 'subscribers:\n  billing: { topic: orders, once: true }\n';
+
+/** Node alone could not load this file: the package is CommonJS, and the import has no extension. */
+const SAGA_FILES = {
+  'package.json': '{ "type": "commonjs" }',
+  'sagas.ts': `export { default } from ${JSON.stringify(programPath('exampleSagas').replace(/\.ts$/, ''))};`,
+};
+
+type Pulled = Readonly<{ receivedMessages?: { ackId: string; message: { data: string } }[] }>;
+
+/** Calls the REST API of a running `dev`. */
+function clientOf({ LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: id }: NodeJS.Dict<string>) {
+  const request = async (path: string, body?: object): Promise<string> => {
+    const response = await fetch(
+      `${control}/${path}`,
+      body && { method: 'POST', body: JSON.stringify(body) },
+    );
+    const text = await response.text();
+    assert.equal(response.status, 200, `${path}: ${text}`);
+    return text;
+  };
+  /** Returns and acknowledges the messages that have arrived. */
+  const pull = async (name: string): Promise<string[]> => {
+    const path = `v1/projects/${id}/subscriptions/${name}`;
+    const pulled = await request(`${path}:pull`, { maxMessages: 100, returnImmediately: true });
+    const { receivedMessages = [] } = JSON.parse(pulled) as Pulled;
+    const ackIds = receivedMessages.map(({ ackId }) => ackId);
+    if (ackIds.length > 0) await request(`${path}:acknowledge`, { ackIds });
+    return receivedMessages.map(({ message }) => atob(message.data));
+  };
+  return {
+    request,
+    pull,
+    publish: (topic: string, data: string, attributes: object = {}) =>
+      request(`v1/projects/${id}/topics/${topic}:publish`, { messages: [{ data: btoa(data), attributes }] }),
+    async receive(name: string, count: number): Promise<string[]> {
+      const all: string[] = [];
+      await until(async () => all.push(...(await pull(name))) >= count, `${count} messages are in ${name}`);
+      return all;
+    },
+  };
+}
+
+test('runs the functions of a config file', async (t) => {
+  const shop = project(t, FUNCTIONS, SAGA_FILES);
+  const base = await freeBase();
+  const dev = shop.dev('--port-base', String(base));
+  const { request, publish, pull, receive } = clientOf(await shop.ready(dev));
+  const logged = (line: RegExp): Promise<unknown> =>
+    until(
+      () => line.test(dev.out()),
+      () => `${line}: ${dev.out()}`,
+    );
+
+  await t.test("prints a table and Desk's address, and nothing before them", () => {
+    assert.match(dev.out(), /^Ready\./);
+    assert.match(dev.out(), /^ {2}ledger +fifo +ledger +ledger-ordered$/m);
+    assert.match(dev.out(), /^ {2}due +subscriber +reminders-due +your code$/m);
+    assert.ok(dev.out().includes(`http://127.0.0.1:${base + 3}/desk/`));
+  });
+
+  await t.test('drops a duplicate, in each of two functions of one kind', async () => {
+    await publish('orders', 'first', { dedupId: 'order-1' });
+    for (const name of ['unique', 'audited']) assert.deepEqual(await receive(name, 1), ['first']);
+    await publish('orders', 'first', { dedupId: 'order-1' });
+    await logged(/Z {2}orders-once-2 a duplicate/);
+    await logged(/Z {2}audit +a duplicate/);
+    for (const name of ['unique', 'audited']) assert.deepEqual(await pull(name), []);
+    assert.doesNotMatch(dev.out(), /reason=handled/);
+  });
+
+  await t.test('delivers a delayed message when it is due, and not before', async () => {
+    await publish('reminders', 'call back', { delay: '3600' });
+    await until(async () => (await request('desk/waiting')).includes('call back'), 'the message waits');
+    await request('clock/advance', { by: '50m' });
+    assert.deepEqual(await pull('due'), []);
+    await request('clock/advance', { by: '11m' });
+    assert.deepEqual(await receive('due', 1), ['call back']);
+  });
+
+  await t.test('orders a shuffled stream', async () => {
+    const send = (sequence: string) => publish('ledger', sequence, { sequenceKey: 'account-7', sequence });
+    for (const sequence of ['4', '2', '5']) await send(sequence);
+    await logged(/ledger +ahead of its turn/);
+    for (const sequence of ['1', '3']) await send(sequence);
+    assert.deepEqual(await receive('ordered', 5), ['1', '2', '3', '4', '5']);
+  });
+
+  await t.test('stores a dead letter in Desk, whose doctor accepts the function', async () => {
+    await publish('reminders', 'never', { delay: 'soon' });
+    await logged(/stored a dead letter.*deadLetterConsumer=reminders/);
+    assert.match(await request('desk/dead-letters/groups'), /reminders/);
+    assert.match(await request('desk/documents'), /shop-dead-letters/);
+    const doctor = await request('desk/doctor?consumer=reminders');
+    assert.match(doctor, /Checks: \d+ skipped, \d+ ok/);
+  });
+
+  await t.test('rejects a second dev in the folder, which leaves the first one alone', async () => {
+    const second = shop.dev();
+    assert.equal(await second.ended, 1);
+    assert.match(second.err(), new RegExp(`^error: "dev" is already running .*process ${dev.process.pid}`));
+    assert.ok(existsSync(shop.path('.pubsub-guarantees/dev.env')));
+  });
+
+  await t.test('frees its ports and deletes dev.env after Ctrl-C', async () => {
+    dev.process.kill('SIGINT');
+    assert.equal(await dev.ended, 0, dev.err());
+    await allFree(Array.from({ length: 10 }, (_, index) => base + index));
+    assert.deepEqual(readdirSync(shop.path('.pubsub-guarantees')).toSorted(), [
+      '.gitignore',
+      'sagas-food.mjs',
+    ]);
+  });
+});
+
+test('serves Desk without any function, and starts again after SIGKILL', async (t) => {
+  const shop = project(t, SUBSCRIBER);
+  const killed = shop.dev();
+  const environment = await shop.ready(killed);
+  assert.equal(JSON.parse(environment['PUBSUB_GUARANTEES'] ?? '').subscribers.billing.topic, 'orders');
+  const { request, publish } = clientOf(environment);
+  await publish('billing-dead-letters', 'failed');
+  await until(() => killed.out().includes('deadLetterConsumer=billing'), 'the dead letter is stored');
+  assert.match(await request('desk/dead-letters/groups'), /billing/);
+  for (const page of ['', 'topics', 'waiting', 'streams', 'overview', 'doctor'])
+    await request(`desk/${page}`);
+  killed.process.kill('SIGKILL');
+  await killed.ended;
+
+  const again = shop.dev(
+    '--',
+    process.execPath,
+    '-p',
+    'process.exitCode = 3, process.env.GOOGLE_CLOUD_PROJECT',
+  );
+  assert.equal(await again.ended, 3, again.err());
+  assert.equal(again.out(), 'demo-project\n');
+  assert.match(again.err(), /The command exited with code 3/);
+});
+
+test('gives the command no usable Google credentials, and stops it on SIGTERM', async (t) => {
+  const script = `
+    import { GoogleAuth } from ${JSON.stringify(import.meta.resolve('google-gax'))};
+    process.on('SIGTERM', () => process.exit(7));
+    setInterval(() => undefined, 1_000);
+    console.log(await new GoogleAuth().getAccessToken().catch((error) => error.message));`;
+  const dev = project(t, SUBSCRIBER, { 'app.mjs': script }).dev('--', process.execPath, 'app.mjs');
+  await until(() => dev.out() !== '' || dev.process.exitCode !== null, 'the command has asked for a token');
+  assert.match(dev.out(), /google-credentials-are-disabled-by-pubsub-guarantees-dev/, dev.err());
+  dev.process.kill('SIGTERM');
+  assert.equal(await dev.ended, 7);
+});
+
+test('names a busy port, and leaves no file behind', async (t) => {
+  const base = await freeBase();
+  const holder = createServer().listen(base + 1, '127.0.0.1');
+  await once(holder, 'listening');
+  t.after(() => holder.close());
+  const shop = project(t, SUBSCRIBER);
+  const dev = shop.dev('--port-base', String(base));
+  assert.equal(await dev.ended, 1);
+  assert.match(dev.err(), new RegExp(`^error: port ${base + 1} .* is taken .*--port-base\\n$`));
+  assert.deepEqual(readdirSync(shop.path('.pubsub-guarantees')), ['.gitignore']);
+});
+
+test('has the TTL policies of a deployment', () => {
+  const module = readFileSync(`${assetPath('terraformModules')}/store-firestore/main.tf`, 'utf8');
+  const deployed = [...module.matchAll(/^ +([a-z-]+) += \{ indexed = .*ttl = "expiresAt" \}$/gm)];
+  assert.deepEqual(
+    EXPIRING_COLLECTIONS,
+    deployed.map(([, suffix]) => suffix),
+  );
+});
