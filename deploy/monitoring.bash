@@ -158,6 +158,8 @@ if [ -n "$monitoring" ]; then
     done
   fi
   template=$here/../terraform/modules/monitoring/dashboard.json.tftpl
+  # `pubsub-guarantees package` writes the modules beside this folder.
+  [ -f "$template" ] || template=$here/../modules/monitoring/dashboard.json.tftpl
   found=$(names_with_title pubsub-guarantees "$dashboards")
   # The template's own names are meant, not the shell's.
   # shellcheck disable=SC2016

@@ -59,7 +59,7 @@ const enabled = (name: string): JsonObject => ({ name, config: { name }, state: 
 const WITH_OPERATIONS = new Set(['appengine', 'cloudfunctions', 'eventarc', 'firestore', 'serviceusage']);
 const LIST_FIELDS: Readonly<Record<string, string>> = { serviceAccounts: 'accounts', o: 'items' };
 const COLLECTION =
-  /\/(alertPolicies|dashboards|databases|functions|jobs|locations|o|queues|roles|serviceAccounts|services|triggers|versions)$/;
+  /\/(alertPolicies|dashboards|databases|functions|jobs|locations|o|queues|roles|serviceAccounts|services|subscriptions|topics|triggers|versions)$/;
 
 export function handle(resources: Resources, call: Call): Reply {
   const { api, method } = call;
@@ -174,6 +174,8 @@ function handleSpecial(
 }
 
 function list(resources: Resources, key: string): Reply {
+  // "-" means every location, and the tests use only one.
+  if (key.includes('/locations/-/')) return list(resources, key.replace('/-/', '/europe-west1/'));
   const items = [...resources]
     .filter(([name]) => name.startsWith(`${key}/`) && !/[/:]/.test(name.slice(key.length + 1)))
     .map(([, item]) => item);

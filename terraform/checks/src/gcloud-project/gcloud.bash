@@ -122,6 +122,11 @@ gcloud() {
       ;;
     *' policies list'*) titles alert projects/p/alertPolicies && return ;;
     *' dashboards list'*) titles dashboard projects/p/dashboards && return ;;
+    'functions list'*--format=json* | pubsub*' list '*--format=json*) list_json "$1" "$2" && return ;;
+    'scheduler jobs list'*)
+      for api in "$STATE"/job\ *; do [ ! -f "$api" ] || printf '%s\n' "${api##*/job }"; done
+      return
+      ;;
     'functions list'*)
       for api in "$STATE"/functions\ *; do [ ! -f "$api" ] || printf '%s\t%s\n' "${api##*/functions }" "$(grep -oE -- '--entry-point=\S+' "$api" | cut -d= -f2)"; done
       return
@@ -146,6 +151,25 @@ gcloud() {
     return
   fi
   change "$@"
+}
+
+# The fields that `pubsub-guarantees deploy` reads of functions, subscriptions or topics.
+list_json() { # the first two words of the command
+  local file flag kind="$1 $2" entries='' variables
+  [ "$1" != functions ] || kind=functions
+  for file in "$STATE/$kind "*; do
+    [ -f "$file" ] || continue
+    local -A given=()
+    while read -r flag; do [ -z "$flag" ] || given[${flag%%=*}]=${flag#*=}; done <"$file"
+    variables=${given[--set-env-vars]:-} && variables=${variables#'^;^'} && variables=${variables//=/\":\"}
+    entries+=",{\"name\":\"projects/demo-project/${given[--region]:+locations/${given[--region]}/}${kind#* }/${file##* }\""
+    case "$kind" in
+      functions) entries+=",\"buildConfig\":{\"entryPoint\":\"${given[--entry-point]}\"},\"serviceConfig\":{\"environmentVariables\":{\"${variables//;/\",\"}\"}}" ;;
+      *subscriptions) entries+=",\"topic\":\"projects/demo-project/topics/${given[--topic]}\"" ;;
+    esac
+    entries+='}'
+  done
+  printf '[%s]\n' "${entries#,}"
 }
 
 titles() { # kind, parent

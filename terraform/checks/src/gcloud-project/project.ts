@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { sha256sum } from '../stand-in/sha256sum.ts';
 
 export const SCRIPT = fileURLToPath(new URL('../../../../deploy/gcloud.sh', import.meta.url));
-const STAND_IN = fileURLToPath(new URL('gcloud.bash', import.meta.url));
+export const STAND_IN = fileURLToPath(new URL('gcloud.bash', import.meta.url));
 
 export type Ran = Readonly<{
   code: number;

@@ -1,0 +1,54 @@
+/** Finds the credentials that Terraform's Google provider and gcloud will use, without any network call. */
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { GoogleAuth } from 'google-auth-library';
+
+const firstSet = (...names: readonly string[]): string | undefined =>
+  names.map((name) => process.env[name]).find((value) => value !== undefined && value !== '');
+
+const defaultGcloudFolder = (): string =>
+  process.platform === 'win32'
+    ? join(process.env['APPDATA'] ?? '', 'gcloud')
+    : join(homedir(), '.config/gcloud');
+
+export const hasGcloudCredentials = (): boolean =>
+  firstSet(
+    'CLOUDSDK_AUTH_ACCESS_TOKEN',
+    'CLOUDSDK_AUTH_ACCESS_TOKEN_FILE',
+    'CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE',
+  ) !== undefined ||
+  // gcloud creates this folder at the first login.
+  existsSync(join(firstSet('CLOUDSDK_CONFIG') ?? defaultGcloudFolder(), 'legacy_credentials'));
+
+/** Returns a function that gets an access token, or undefined if Terraform has no credentials. */
+export function findTerraformCredentials(): (() => Promise<string>) | undefined {
+  const token = firstSet('GOOGLE_OAUTH_ACCESS_TOKEN');
+  if (token !== undefined) return async () => token;
+  const login = join(defaultGcloudFolder(), 'application_default_credentials.json');
+  const key =
+    firstSet(
+      'GOOGLE_CREDENTIALS',
+      'GOOGLE_CLOUD_KEYFILE_JSON',
+      'GCLOUD_KEYFILE_JSON',
+      'GOOGLE_APPLICATION_CREDENTIALS',
+    ) ?? (existsSync(login) ? login : undefined);
+  if (key === undefined) return undefined;
+  return async () => {
+    const auth = new GoogleAuth({
+      ...(key.trimStart().startsWith('{') ? { credentials: parseKey(key) } : { keyFile: key }),
+      scopes: 'https://www.googleapis.com/auth/cloud-platform',
+      clientOptions: { transporterOptions: { timeout: 30_000 } },
+    });
+    return (await auth.getAccessToken()) ?? '';
+  };
+}
+
+function parseKey(key: string): object {
+  try {
+    return JSON.parse(key) as object;
+  } catch {
+    // The parser's message would quote part of the key.
+    throw new Error('the key is not valid JSON');
+  }
+}

@@ -1,0 +1,131 @@
+/** The parts of `deploy` that need no tool. terraform/checks/src/deploy-*.check.ts run the whole command. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { loadConfig } from '../../config/index.ts';
+import { gcloudArguments } from './gcloud-arguments.ts';
+import { runDeploy } from './index.ts';
+import { compareLayouts, type Layout, requireNoLoss } from './losses.ts';
+import { findLosses, type ResourceChange } from './plan.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'deploy-'));
+after(() => rmSync(folder, { recursive: true }));
+
+function write(name: string, content: string | Buffer): string {
+  writeFileSync(join(folder, name), content);
+  return join(folder, name);
+}
+
+const BILLING = { topic: 'orders', once: true, inOrder: true, later: true };
+const LAYOUT: Layout = {
+  project: 'my-shop',
+  region: 'europe-west1',
+  database: 'records',
+  prefix: 'shop',
+  republisher: 'Cloud Run',
+  functions: { reminders: { kind: 'delay', from: 'orders', to: 'due' } },
+  subscribers: { billing: BILLING },
+};
+
+const lossesAfter = (change: Partial<Layout>) => compareLayouts(LAYOUT, { ...LAYOUT, ...change });
+
+for (const [change, problem] of [
+  [{ functions: {} }, /"reminders" is removed or renamed/],
+  [{ functions: { reminders: { kind: 'delay', from: 'sales', to: 'due' } } }, /changes its source/],
+  [{ functions: { reminders: { kind: 'delay', from: 'orders', to: 'late' } } }, /changes its target/],
+  [{ functions: { reminders: { kind: 'dedup', from: 'orders', to: 'due' } } }, /changes its kind/],
+  [{ subscribers: { invoices: BILLING } }, /"billing" is removed or renamed/],
+  [{ subscribers: { billing: { ...BILLING, topic: 'sales' } } }, /changes its source/],
+  [{ subscribers: { billing: { ...BILLING, later: false } } }, /loses `later`/],
+  [{ subscribers: { billing: { ...BILLING, inOrder: false } } }, /loses `inOrder`/],
+  [{ republisher: null }, /republisher \(Cloud Run\) is removed/],
+] as const) {
+  test(`a deployment stops until it is retired: ${problem.source}`, () => {
+    const losses = lossesAfter(change);
+    assert.equal(losses.length, 1);
+    assert.throws(() => requireNoLoss(losses, ['other']), problem);
+    assert.deepEqual(requireNoLoss(losses, [losses[0]?.name ?? '']), losses);
+  });
+}
+
+test('another project, region, database or prefix cannot be retired', () => {
+  for (const key of ['project', 'region', 'database', 'prefix']) {
+    assert.throws(
+      () => requireNoLoss(lossesAfter({ [key]: 'other' }), [key]),
+      ({ message }: Error) => message.includes(`The ${key} changes`) && !message.includes('--retire'),
+    );
+  }
+});
+
+test('additions and dropping `once` lose nothing, so --retire has nothing to match', () => {
+  const losses = lossesAfter({ subscribers: { billing: { ...BILLING, once: false }, audit: BILLING } });
+  assert.deepEqual(losses, []);
+  assert.throws(() => requireNoLoss(losses, ['billing']), /--retire billing matches nothing/);
+});
+
+const deletion = (address: string, before: Record<string, unknown>): ResourceChange => ({
+  address: `module.guarantees.${address}`,
+  type: /(google_\w+|terraform_data)/.exec(address)?.[0] ?? '',
+  change: { actions: ['delete'], before, after: null },
+});
+
+test('retiring a function does not delete the topic that has its name', () => {
+  const losses = findLosses({
+    resource_changes: [
+      deletion('module.functions["reminders"].google_pubsub_subscription.push', { name: 'reminders-push' }),
+      deletion('google_pubsub_topic.topics["reminders"]', { name: 'reminders' }),
+    ],
+  });
+  assert.throws(() => requireNoLoss(losses, ['reminders']), /--retire reminders --retire topics\/reminders/);
+});
+
+test('--check-plan rejects a loss in any encoding, and every file that is not a complete plan', async () => {
+  const check = async (content: string | Buffer) =>
+    runDeploy({
+      with: 'terraform',
+      dryRun: false,
+      yes: false,
+      checkPlan: write('plan.json', content),
+      doctor: async () => assert.fail('the doctor ran'),
+    });
+  const plan = {
+    planned_values: {},
+    resource_changes: [deletion('terraform_data.topology', { input: LAYOUT })],
+  };
+  await assert.rejects(
+    check(Buffer.from(`\uFEFF${JSON.stringify(plan)}`, 'utf16le')),
+    /"billing" is removed/,
+  );
+  await assert.rejects(check('{"planned_values":{},"errored":true}'), /incomplete/);
+  for (const content of ['', 'null', 'Plan: 3 to add', '{"format_version":"1.0","values":{}}']) {
+    await assert.rejects(check(content), /is not a Terraform plan/);
+  }
+});
+
+test('--with gcloud names each line that the script cannot deploy', () => {
+  const file = write(
+    'unsupported.yaml',
+    `subscribers:
+  billing: { topic: orders }
+serviceAccount: app@my-shop.iam.gserviceaccount.com
+republisher: { createApp: true }
+topics: { unused: {}, theirs: { existing: true } }
+functions:
+  later: { kind: delay, from: sales, to: due, env: { HANDLER_TIMEOUT: 1m } }
+  once: { kind: dedup, from: sales, to: unique, env: { DEDUP_LEASE: 20s } }
+`,
+  );
+  assert.throws(
+    () => gcloudArguments(loadConfig(file), 'build'),
+    ({ message }: Error) => {
+      const lines = [...message.matchAll(/:(\d+): --with gcloud cannot .*Deploy with Terraform/g)];
+      assert.deepEqual(
+        lines.map(([, line]) => Number(line)),
+        [2, 3, 4, 5, 8],
+      );
+      return true;
+    },
+  );
+});

@@ -1,0 +1,85 @@
+/** Maps a config file to the options of deploy/gcloud.sh. */
+import { type Config, type DerivedFunction, deriveTopology } from '../../config/index.ts';
+
+/** The script sets these variables to fixed values. */
+const FIXED: Readonly<Record<string, string>> = {
+  HANDLER_TIMEOUT: '60s',
+  DEDUP_LEASE: '30s',
+  DEDUP_RETENTION: '691200s',
+  ORDER_LEASE: '60s',
+  DELAY_PAYLOADS: 'on',
+  MAX_BYTES_IN_FLIGHT: '73819750',
+};
+
+/** Throws if the script cannot deploy the file. The error has one `FILE:LINE: problem` line for each cause. */
+export function checkGcloudSupport(config: Config): void {
+  const { functions } = deriveTopology(config);
+  const problems: string[] = [];
+  const reject = (keys: readonly string[], what: string, alternative = 'remove it') =>
+    problems.push(
+      `${config.locate(keys)}: --with gcloud cannot ${what}. Deploy with Terraform (the default), or ${alternative}.`,
+    );
+  for (const name of Object.keys(config.subscribers)) {
+    reject(['subscribers', name], `create the subscriber "${name}"`);
+  }
+  if (functions.length === 0 && problems.length === 0)
+    reject(['functions'], 'deploy without functions', 'add one');
+  if (config.serviceAccount !== undefined) reject(['serviceAccount'], 'grant roles to `serviceAccount`');
+  if (config.republisher.image !== undefined) reject(['republisher', 'image'], 'deploy a republisher image');
+  if (config.republisher.createApp) {
+    const alternative = 'run `gcloud app create` and replace `createApp` with `service: default`';
+    reject(['republisher', 'createApp'], 'create the App Engine app', alternative);
+  }
+  const used = new Set(functions.flatMap(({ from, targets }) => [from, ...targets]));
+  for (const [name, { existing }] of Object.entries(config.topics)) {
+    if (existing || used.has(name)) continue;
+    const alternative = 'create it yourself and set `existing: true`';
+    reject(['topics', name], `create the topic "${name}", which no function uses`, alternative);
+  }
+  for (const each of functions) {
+    for (const [variable, value] of ownVariables(config, each)) {
+      const keys = ['functions', each.name, 'env', variable];
+      if ((FIXED[variable] ?? value) !== value) reject(keys, `change ${variable}`);
+      else if (/[;\p{Cc}]/u.test(value))
+        reject(keys, `pass a semicolon or a control character in ${variable}`);
+    }
+  }
+  if (problems.length > 0) throw new Error(problems.join('\n'));
+}
+
+/** The variables that the file sets, with the values that are deployed. */
+const ownVariables = (
+  config: Config,
+  { name, variables }: DerivedFunction,
+): readonly (readonly [string, string])[] =>
+  Object.entries(variables).filter(
+    ([variable]) => variable === 'SAGA_MODULE' || variable in (config.functions[name]?.env ?? {}),
+  );
+
+/** `packages` is the folder that `package` wrote. Throws like `checkGcloudSupport`. */
+export function gcloudArguments(config: Config, packages: string): string[] {
+  checkGcloudSupport(config);
+  const { project, region, functions } = deriveTopology(config);
+  const { database, alerts } = config;
+  const channels = alerts === false ? [] : alerts.channels;
+  return [
+    `--project=${project}`,
+    `--region=${region}`,
+    `--packages=${packages}`,
+    `--database=${database.name}`,
+    `--prefix=${database.prefix}`,
+    `--app-engine-service=${config.republisher.service}`,
+    '--enable-services',
+    ...(database.existing ? ['--existing-database'] : []),
+    ...(config.desk ? ['--desk'] : []),
+    ...(alerts === false ? ['--no-monitoring'] : []),
+    ...(channels.length > 0 ? [`--notification-channels=${channels.join(',')}`] : []),
+    ...functions.flatMap((each) => [
+      `--function=${each.name}:${each.kind}:${each.from}:${each.targets.join(',')}`,
+      ...(each.outboxTopics === undefined ? [] : [`--outbox=${each.name}:${each.outboxTopics.join(',')}`]),
+      ...ownVariables(config, each)
+        .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED))
+        .map(([variable, value]) => `--env=${each.name}:${variable}=${value}`),
+    ]),
+  ];
+}

@@ -1,0 +1,169 @@
+/** `pubsub-guarantees deploy`: check, package, plan, stop on a possible loss, ask, apply and run the doctor. */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join, parse } from 'node:path';
+import { createInterface } from 'node:readline/promises';
+import { checkConfig, type Config, deriveTopology, loadConfig } from '../../config/index.ts';
+import { readText, shellWord } from '../../input/index.js';
+import { sagaFiles, writeDeployment } from '../package/index.ts';
+import { createWorkFolder } from '../work-folder.ts';
+import type { Deployed, Proposal, Target } from './deployer.ts';
+import { GCLOUD } from './gcloud.ts';
+import { type Loss, requireNoLoss } from './losses.ts';
+import { findLosses, type Plan } from './plan.ts';
+import { TERRAFORM } from './terraform.ts';
+import { shortPath } from './tool.ts';
+
+export type DeployOptions = Readonly<{
+  config?: string;
+  with: 'terraform' | 'gcloud';
+  dryRun: boolean;
+  yes: boolean;
+  /** The names whose reported loss the user accepts. */
+  retire?: readonly string[];
+  /** A file with the output of `terraform show -json`. With it, nothing is deployed. */
+  checkPlan?: string;
+  /** Runs the doctor on a guarantees.json and resolves to its exit code. */
+  doctor: (descriptionFile: string) => Promise<number>;
+}>;
+
+const MAX_PLAN_BYTES = 256 * 1_048_576;
+
+export async function runDeploy(options: DeployOptions): Promise<number> {
+  const retire = (options.retire ?? []).flatMap((names) => names.split(','));
+  if (options.checkPlan !== undefined) return checkPlan(options.checkPlan, retire);
+
+  const deployer = options.with === 'gcloud' ? GCLOUD : TERRAFORM;
+  const config = loadConfig(options.config);
+  deployer.check?.(config);
+  await checkConfig(config);
+  const missing = (['project', 'region'] as const).filter((key) => config[key] === undefined);
+  const obstacles = [
+    ...missing.map(
+      (key) =>
+        `${shortPath(config.path)} does not set \`${key}\`. Add a line such as "${key}: ${EXAMPLES[key]}".`,
+    ),
+    ...(deployer.hasCredentials() ? [] : [`No Google credentials were found. ${deployer.login}`]),
+  ];
+  if (!options.dryRun) {
+    if (obstacles.length > 0) throw new Error(obstacles.join('\n'));
+    if (!options.yes && !process.stdin.isTTY) {
+      throw new Error(
+        'There is no terminal to confirm the plan. Add --yes to apply it, or --dry-run to only show it.',
+      );
+    }
+  }
+
+  const target = createTarget(config, obstacles.length > 0);
+  const proposal = await deployer.propose(target);
+  const retired = target.offline ? [] : requireNoLoss(proposal.losses, retire);
+  printPlan(target, proposal, retired);
+  if (options.dryRun) {
+    console.log('\nDry run: nothing was changed.');
+    if (target.offline) printNextSteps(config, obstacles);
+    return 0;
+  }
+  if (!options.yes && proposal.summary.length > 0 && !(await confirm(target.config.project))) {
+    console.log('Cancelled. Nothing was changed.');
+    return 1;
+  }
+  return report(await proposal.apply(), target, options);
+}
+
+const EXAMPLES = { project: 'my-shop', region: 'europe-west1' } as const;
+
+function checkPlan(file: string, retire: readonly string[]): number {
+  const text = readText(file, { maxBytes: MAX_PLAN_BYTES });
+  let plan: Plan | null = null;
+  try {
+    plan = JSON.parse(text) as Plan | null;
+  } catch {
+    // Reported below, like any other file that is not a plan.
+  }
+  // Without a plan file, `terraform show -json` prints the state, which has no changes and would always pass.
+  if (plan?.planned_values === undefined) {
+    throw new Error(`${file} is not a Terraform plan in JSON. Write it with: terraform show -json PLAN_FILE`);
+  }
+  printRetired(requireNoLoss(findLosses(plan), retire));
+  if (plan.errored === true)
+    throw new Error('terraform plan failed, so this plan is incomplete. Fix its error first.');
+  console.log(`The plan loses no ${retire.length > 0 ? 'other ' : ''}messages.`);
+  return 0;
+}
+
+function createTarget(config: Config, offline: boolean): Target {
+  // The topology has placeholders for a missing project or region.
+  const { project, region } = deriveTopology(config);
+  const folder = join(createWorkFolder(config), 'deploy', parse(config.path).name);
+  mkdirSync(folder, { recursive: true });
+  return {
+    config: { ...config, project, region },
+    folder,
+    offline,
+    writePackages: async () => {
+      console.log('Packaging…');
+      const out = join(folder, 'packages');
+      rmSync(out, { recursive: true, force: true });
+      return { folder: out, ...(await writeDeployment({ out, sagas: sagaFiles(config) })) };
+    },
+  };
+}
+
+function printPlan(
+  { config, offline }: Target,
+  { summary, details }: Proposal,
+  retired: readonly Loss[],
+): void {
+  const place = `${config.project} in ${config.region}`;
+  console.log(
+    offline
+      ? `\nPlan for an EMPTY project (${place}). Google was not contacted, so it is not compared with any deployment.`
+      : `\nPlan for ${place}:`,
+  );
+  console.log(summary.length === 0 ? '  No changes.' : summary.join('\n'));
+  console.log(`Full plan: ${shortPath(details)}`);
+  printRetired(retired);
+}
+
+function printRetired(losses: readonly Loss[]): void {
+  if (losses.length === 0) return;
+  console.log(['\nAccepted with --retire:', ...losses.map(({ problem }) => `  ${problem}`)].join('\n'));
+}
+
+function printNextSteps(config: Config, obstacles: readonly string[]): void {
+  const { createApp, image } = config.republisher;
+  const steps = [...obstacles];
+  if (deriveTopology(config).republisher !== undefined && !createApp && image === undefined) {
+    steps.push(
+      'Delayed messages need an App Engine app. If the project has none, add "republisher: { createApp: true }". The app and its region are permanent.',
+    );
+  }
+  console.log(['\nBefore you deploy:', ...steps.map((step) => `  - ${step}`)].join('\n'));
+}
+
+async function confirm(project: string): Promise<boolean> {
+  const terminal = createInterface({ input: process.stdin, output: process.stdout });
+  // Ctrl-C and Ctrl-D close the terminal without an answer.
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
+  const question = terminal.question(`\nApply this plan to ${project}? [y/N] `).catch(() => '');
+  const answer = await Promise.race([question, closed]);
+  terminal.close();
+  return /^y(es)?$/i.test(answer.trim());
+}
+
+async function report(deployed: Deployed, { folder }: Target, { doctor }: DeployOptions): Promise<number> {
+  const description = join(folder, 'guarantees.json');
+  writeFileSync(description, deployed.description);
+  const again = `pubsub-guarantees desk doctor --config ${shellWord(shortPath(description))}`;
+  console.log(`\nDeployed. Checking the result with: ${again}`);
+  const code = await doctor(description).catch((error: unknown) => {
+    console.error(`The doctor could not run: ${error instanceof Error ? error.message : String(error)}`);
+    return 1;
+  });
+  const account = deployed.serviceAccount === undefined ? '' : ` as ${deployed.serviceAccount}`;
+  console.log(`\nRun your own code${account} with these variables:`);
+  for (const [name, value] of Object.entries(deployed.environment))
+    console.log(`  ${name}=${shellWord(value)}`);
+  if (code !== 0)
+    console.error('\nThe deployment was applied, but the doctor did not pass. See its report above.');
+  return code;
+}

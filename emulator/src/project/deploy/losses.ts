@@ -1,0 +1,126 @@
+/** Decides whether a change to a deployment could lose messages, and explains what to do instead. */
+import type { Config } from '../../config/index.ts';
+
+/** The settings that waiting messages and stored records depend on. The `stack` module stores them in its state. */
+export type Layout = Readonly<{
+  project: string;
+  region: string;
+  database: string;
+  prefix: string;
+  /** Where delayed tasks are sent, or null if nothing delays. */
+  republisher: string | null;
+  functions: Readonly<Record<string, Readonly<{ kind: string; from: string; to?: string | null }>>>;
+  subscribers: Config['subscribers'];
+}>;
+
+export type Loss = Readonly<{
+  /** The name that `--retire` takes to accept this loss. Absent if the loss cannot be accepted. */
+  name?: string;
+  problem: string;
+  remedy: string;
+}>;
+
+const DRAIN = 'Restore it, deploy any replacement beside it under a new name, and let it drain.';
+
+/** `after` is undefined if the whole deployment is removed. */
+export function compareLayouts(before: Layout, after: Layout | undefined): readonly Loss[] {
+  return [
+    ...(after === undefined ? [] : compareSettings(before, after)),
+    ...Object.entries(before.functions).flatMap(([name, old]) =>
+      lossesOf('Function', name, functionChanges(old, lookUp(after?.functions, name))),
+    ),
+    ...Object.entries(before.subscribers).flatMap(([name, old]) =>
+      lossesOf('Subscriber', name, subscriberChanges(old, lookUp(after?.subscribers, name))),
+    ),
+  ];
+}
+
+const lookUp = <T>(record: Readonly<Record<string, T>> | undefined, name: string): T | undefined =>
+  record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined;
+
+const lossesOf = (noun: string, name: string, changes: readonly string[]): readonly Loss[] =>
+  changes.map((change) => ({ name, problem: `${noun} "${name}" ${change}`, remedy: DRAIN }));
+
+const REMOVED =
+  'is removed or renamed. Its backlog and delayed messages would never be processed, and a new name starts without its deduplication and ordering records.';
+
+const sourceChange = (from: string, to: string): string =>
+  `changes its source from "${from}" to "${to}". Its subscription would be replaced and the backlog lost.`;
+
+function functionChanges(
+  before: Layout['functions'][string],
+  after: Layout['functions'][string] | undefined,
+): readonly string[] {
+  if (after === undefined) return [REMOVED];
+  const changes = before.from === after.from ? [] : [sourceChange(before.from, after.from)];
+  if (before.kind !== after.kind) {
+    changes.push(
+      `changes its kind from ${before.kind} to ${after.kind}. The new kind would not finish the messages that the old kind has stored.`,
+    );
+  } else if (before.kind === 'delay' && typeof before.to === 'string' && before.to !== after.to) {
+    changes.push(
+      `changes its target from "${before.to}" to "${after.to}". Delayed messages that wait for the old target would become dead letters.`,
+    );
+  }
+  return changes;
+}
+
+function subscriberChanges(
+  before: Layout['subscribers'][string],
+  after: Layout['subscribers'][string] | undefined,
+): readonly string[] {
+  if (after === undefined) return [REMOVED];
+  const changes = before.topic === after.topic ? [] : [sourceChange(before.topic, after.topic)];
+  if (before.later && !after.later) {
+    changes.push('loses `later`. The messages that it has delayed could not return to it.');
+  }
+  if (before.inOrder && !after.inOrder) {
+    changes.push(
+      'loses `inOrder`. Messages that wait for an earlier one are already acknowledged, so they would never be processed.',
+    );
+  }
+  return changes;
+}
+
+function compareSettings(before: Layout, after: Layout): readonly Loss[] {
+  const losses: Loss[] = (['project', 'region', 'database', 'prefix'] as const)
+    .filter((key) => before[key] !== after[key])
+    .map((key) => ({
+      problem: `The ${key} changes from "${before[key]}" to "${after[key]}". Waiting messages and deduplication records would stay behind.`,
+      remedy: `Restore "${before[key]}". To move, deploy a second config file to another project and let this deployment drain.`,
+    }));
+  if (before.republisher !== null && before.republisher !== after.republisher) {
+    losses.push({
+      name: 'republisher',
+      problem: `The republisher (${before.republisher}) ${after.republisher === null ? 'is removed, because nothing delays any more' : `moves to ${after.republisher}`}. Delayed messages that are waiting would not be delivered.`,
+      remedy: 'Keep it until the queue "delay" is empty.',
+    });
+  }
+  return losses;
+}
+
+/** Returns the losses that `retire` accepts. Throws with an explanation if any other loss remains. */
+export function requireNoLoss(losses: readonly Loss[], retire: readonly string[]): readonly Loss[] {
+  const remaining = losses.filter(({ name }) => name === undefined || !retire.includes(name));
+  if (remaining.length > 0) throw new Error(explain(remaining, losses));
+  const unused = retire.find((name) => !losses.some((loss) => loss.name === name));
+  if (unused !== undefined) {
+    throw new Error(
+      `--retire ${unused} matches nothing that this deployment removes. Change the config file first, or omit the option.`,
+    );
+  }
+  return losses;
+}
+
+function explain(remaining: readonly Loss[], all: readonly Loss[]): string {
+  const lines = ['This change could lose messages, so nothing was deployed.'];
+  for (const group of Map.groupBy(remaining, (loss) => loss.name ?? loss.problem).values()) {
+    lines.push('', ...group.map(({ problem }) => `  ${problem}`), `  Instead: ${group[0]?.remedy}`);
+  }
+  if (all.every(({ name }) => name !== undefined)) {
+    const options = [...new Set(all.map(({ name }) => `--retire ${name}`))].join(' ');
+    lines.push('', `Once these are drained, repeat the change with: ${options}`);
+    lines.push('That gives up any message that is still waiting in them.');
+  }
+  return lines.join('\n');
+}

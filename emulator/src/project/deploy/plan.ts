@@ -1,0 +1,142 @@
+/** Reads the output of `terraform show -json`: its losses, and a summary for people. */
+import { compareLayouts, type Layout, type Loss } from './losses.ts';
+
+type Attributes = Readonly<Record<string, unknown>> | null;
+
+export type ResourceChange = Readonly<{
+  address: string;
+  type: string;
+  change: Readonly<{
+    actions: readonly string[];
+    before: Attributes;
+    after?: Attributes;
+    replace_paths?: readonly (readonly unknown[])[];
+  }>;
+}>;
+
+export type Plan = Readonly<{
+  resource_changes?: readonly ResourceChange[];
+  planned_values?: object;
+  errored?: boolean;
+}>;
+
+/** What is lost with each type of resource. */
+const HOLDS: Readonly<Record<string, string>> = {
+  google_cloud_tasks_queue: 'its tasks are delayed messages',
+  google_pubsub_subscription: 'it holds unacknowledged messages',
+  google_pubsub_topic: 'publishing to it fails, and all its subscriptions are detached',
+  google_firestore_database: 'it holds claims, streams, schedules, payloads and the outbox',
+  google_redis_instance: 'it holds claims, so duplicates would be processed again',
+  google_sql_database_instance: 'it holds claims, so duplicates would be processed again',
+  google_service_account: 'programs and tasks that use it are rejected',
+};
+
+/** A lost wake-up only costs time, and no message depends on the accounts that build and sweep. */
+const HARMLESS = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
+
+const removals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
+  changes.filter(
+    ({ address, type, change }) =>
+      type in HOLDS && change.actions.includes('delete') && !HARMLESS.test(address),
+  );
+
+export function nameOf({ address, change }: ResourceChange): string {
+  const attributes = change.before ?? change.after;
+  const names = [attributes?.['account_id'], attributes?.['name']];
+  return names.find((name) => typeof name === 'string') ?? address;
+}
+
+function describeRemoval(resource: ResourceChange): string {
+  const { actions, replace_paths: paths = [] } = resource.change;
+  const cause = paths.length === 0 ? '' : ` for ${paths.map((path) => path.join('.')).join(', ')}`;
+  const outcome = actions.includes('create') ? `replaced${cause}` : 'destroyed';
+  return `${resource.address} (${nameOf(resource)}) is ${outcome}: ${HOLDS[resource.type]}.`;
+}
+
+/** The function, subscriber or shared service of the `stack` module that a resource belongs to. */
+function ownerOf({ address }: ResourceChange): string | undefined {
+  if (/\bmodule\.(queues|republisher)\[0\]/.test(address)) return 'republisher';
+  if (/\bmodule\.desk\[0\]/.test(address)) return 'desk';
+  return /\bmodule\.(?:functions|subscribers|sweeps)\["([^"]+)"\]/.exec(address)?.[1];
+}
+
+function lossOfRemoval(resource: ResourceChange): Loss {
+  const problem = describeRemoval(resource);
+  const forget = 'To keep it outside Terraform, run `terraform state rm` on that address.';
+  if (resource.type === 'google_firestore_database') return { problem, remedy: `Keep it. ${forget}` };
+  const owner = ownerOf(resource);
+  if (owner === undefined && resource.type === 'google_pubsub_topic') {
+    // A topic can have the name of a function, and retiring the function must not delete it.
+    const remedy = `Keep it under \`topics:\` until nothing uses it. ${forget}`;
+    return { name: `topics/${nameOf(resource)}`, problem, remedy };
+  }
+  return { name: owner ?? nameOf(resource), problem, remedy: 'Keep it until it is drained.' };
+}
+
+export function findLosses(plan: Plan): readonly Loss[] {
+  const changed = (plan.resource_changes ?? []).flatMap(({ address, change: { before, after } }) =>
+    address.endsWith('.terraform_data.topology') && before !== null
+      ? compareLayouts(before['input'] as Layout, after?.['input'] as Layout | undefined)
+      : [],
+  );
+  // A new project, region or database replaces nearly everything. One line explains that better than a list.
+  if (changed.some(({ name }) => name === undefined)) return changed;
+  const explained = new Set(changed.map(({ name }) => name));
+  const removed = removals(plan).map(lossOfRemoval);
+  return [...changed, ...removed.filter(({ name }) => !explained.has(name))];
+}
+
+const NOUNS: Readonly<Record<string, string>> = {
+  google_app_engine_application: 'App Engine app (permanent)',
+  google_app_engine_standard_app_version: 'App Engine version',
+  google_cloud_run_v2_service: 'Cloud Run service',
+  google_cloud_scheduler_job: 'scheduler job',
+  google_cloud_tasks_queue: 'queue',
+  google_cloudfunctions2_function: 'function',
+  google_firestore_database: 'database',
+  google_pubsub_subscription: 'subscription',
+  google_pubsub_topic: 'topic',
+  google_service_account: 'account',
+  google_storage_bucket: 'bucket',
+};
+
+/** Resources that are only counted. The first pattern that matches the type applies. */
+const COUNTED: readonly (readonly [RegExp, string])[] = [
+  [/_iam_/, 'IAM grants and roles'],
+  [/^google_firestore_/, 'index and TTL settings'],
+  [/^google_(monitoring|logging)_/, 'alerts and dashboards'],
+  [/^google_project_service$/, 'APIs'],
+  [/./, 'supporting resources'],
+];
+
+const VERBS: Readonly<Record<string, string>> = {
+  create: 'create',
+  update: 'update',
+  delete: 'delete',
+  'delete,create': 'replace',
+  'create,delete': 'replace',
+};
+
+const verbOf = ({ change }: ResourceChange): string | undefined => VERBS[change.actions.join()];
+
+/** Returns the lines of a short plan, or no lines if nothing changes. */
+export function summarize(plan: Plan): readonly string[] {
+  const changes = (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
+  const line = (resource: ResourceChange, text: string) => `  ${verbOf(resource)?.padEnd(8)}${text}`;
+  const named = changes.filter(({ type }) => type in NOUNS);
+  const groups = [...Map.groupBy(named, (resource) => ownerOf(resource) ?? 'Shared')];
+  const counted = changes
+    .filter(({ type }) => !(type in NOUNS))
+    .map((resource) => line(resource, COUNTED.find(([type]) => type.test(resource.type))?.[1] ?? ''));
+  const counts = [...Map.groupBy(counted, (text) => text)].map(([text, { length }]) => `${text} (${length})`);
+  return [
+    ...groups.flatMap(([owner, resources]) => [
+      `${owner}:`,
+      ...resources.map((resource) => {
+        const name = nameOf(resource);
+        return line(resource, `${NOUNS[resource.type]}${name === resource.address ? '' : ` ${name}`}`);
+      }),
+    ]),
+    ...(counts.length === 0 ? [] : ['Other:', ...counts.toSorted()]),
+  ];
+}

@@ -1,0 +1,69 @@
+/** Decides where Terraform keeps its state. It is never in the working folder, which users may delete. */
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join, parse, resolve } from 'node:path';
+import { readText } from '../../input/index.js';
+import { shortPath } from './tool.ts';
+
+export type StateLocation = Readonly<{
+  /** The Terraform code that selects the backend. */
+  backend: string;
+  isLocal: boolean;
+  /** The local state file. With a backend, it is only a leftover. */
+  file: string;
+  backendFile: string;
+  /** A few words for messages. */
+  name: string;
+}>;
+
+export const localBackend = (path: string): string =>
+  `terraform {\n  backend "local" {\n    path = ${JSON.stringify(path).replaceAll(/([$%])\{/g, '$1$1{')}\n  }\n}\n`;
+
+/** For NAME.yaml, the state is in the backend of NAME.backend.tf if that file exists, and otherwise in NAME.tfstate. */
+export function locateState(configPath: string): StateLocation {
+  const { dir, name } = parse(configPath);
+  const files = { file: join(dir, `${name}.tfstate`), backendFile: join(dir, `${name}.backend.tf`) };
+  if (!existsSync(files.backendFile)) {
+    return { ...files, isLocal: true, backend: localBackend(files.file), name: shortPath(files.file) };
+  }
+  const backend = readText(files.backendFile);
+  return { ...files, isLocal: false, backend, name: `the backend in ${shortPath(files.backendFile)}` };
+}
+
+/** Call this after `terraform init` in `root`. Throws if the user's backend would keep the state in the working folder. */
+export function checkBackend({ backendFile }: StateLocation, root: string): void {
+  type Settings = Readonly<{
+    backend?: Readonly<{ type: string; config: Readonly<{ path?: string | null }> }>;
+  }>;
+  const file = join(root, '.terraform/terraform.tfstate');
+  const { backend } = (existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}) as Settings;
+  if (backend !== undefined && backend.type !== 'local') return;
+  if (!resolve(root, backend?.config.path ?? '').startsWith(join(dirname(backendFile), '.pubsub-guarantees')))
+    return;
+  throw new Error(
+    `${shortPath(backendFile)} would keep the state in a temporary folder. Declare a remote backend in it, or delete it.`,
+  );
+}
+
+export function describeState(state: StateLocation, isEmpty: boolean): readonly string[] {
+  const lines = [`Terraform state: ${state.name}`];
+  if (isEmpty) {
+    lines.push(
+      '  It is empty, so this is a first deployment. If you have deployed before, restore the state first.',
+    );
+  }
+  if (!state.isLocal) return lines;
+  lines.push(
+    '  Keep this file: later deployments need it. To keep the state in a bucket instead, write',
+    `  ${shortPath(state.backendFile)}:`,
+    '    terraform {',
+    '      backend "gcs" { bucket = "YOUR_BUCKET" }',
+    '    }',
+  );
+  if (spawnSync('git', ['check-ignore', '-q', state.file], { cwd: dirname(state.file) }).status === 0) {
+    lines.push(
+      '  Warning: git ignores this file, so `git clean` deletes it and other checkouts do not have it.',
+    );
+  }
+  return lines;
+}

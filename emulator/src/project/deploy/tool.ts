@@ -1,0 +1,49 @@
+/** Runs terraform, gcloud and the deployment script. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { relative } from 'node:path';
+import { text } from 'node:stream/consumers';
+
+/** A path as the user would type it. */
+export const shortPath = (path: string): string => relative(process.cwd(), path);
+
+const INSTALL: Readonly<Record<string, string>> = {
+  terraform: 'Install Terraform 1.9 or later: https://developer.hashicorp.com/terraform/install',
+  gcloud: 'Install it from https://cloud.google.com/sdk/docs/install',
+  bash: 'Install bash 4.4 or later, or deploy with Terraform.',
+};
+
+type ToolOptions = Readonly<{
+  env: NodeJS.ProcessEnv;
+  cwd?: string;
+  /** Shows the output as it arrives, instead of returning it. */
+  visible?: boolean;
+}>;
+
+/** Returns the standard output. Throws with the tool's error output if it fails. */
+export async function runTool(
+  command: string,
+  args: readonly string[],
+  { visible = false, ...options }: ToolOptions,
+): Promise<string> {
+  const output = visible ? 'inherit' : 'pipe';
+  const child = spawn(command, args, { ...options, stdio: ['ignore', output, output] });
+  // Terraform needs time to save its state. The terminal sends it Ctrl-C directly, and a second signal would abort it.
+  const keepWaiting = () => {};
+  const forward = () => child.kill('SIGTERM');
+  process.on('SIGINT', keepWaiting).on('SIGTERM', forward);
+  try {
+    const [stdout, stderr] = await Promise.all([
+      child.stdout === null ? '' : text(child.stdout),
+      child.stderr === null ? '' : text(child.stderr),
+      once(child, 'close'),
+    ]);
+    if (child.exitCode === 0) return stdout;
+    throw new Error(`${command} ${args[0]} failed.\n${stderr.trim()}`.trim());
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause;
+    throw new Error(`${command} is not on the PATH. ${INSTALL[command] ?? ''}`, { cause });
+  } finally {
+    process.off('SIGINT', keepWaiting).off('SIGTERM', forward);
+  }
+}

@@ -1,0 +1,67 @@
+/** A user's project folder in which tests run `deploy`, as a process of its own with no terminal and no login. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+
+/** Test options for the cases that CI has no time for. */
+export const fullOnly = { skip: process.env['TEST_DEPLOY'] !== 'full' && 'runs with TEST_DEPLOY=full' };
+
+const DEPLOY = new URL('../../../../emulator/src/project/deploy/index.ts', import.meta.url).href;
+
+/** The command line would pass the real doctor, which calls Google. This one prints the project that it was given. */
+const PROGRAM = `
+import { readFileSync } from 'node:fs';
+import { runDeploy } from ${JSON.stringify(DEPLOY)};
+const doctor = async (file) => (console.log('doctor:', JSON.parse(readFileSync(file)).project), 0);
+process.exitCode = await runDeploy({ ...JSON.parse(process.argv[1]), doctor }).catch((error) => {
+  console.error('error:', error.message);
+  return 1;
+});`;
+
+type Options = Readonly<{ with?: 'gcloud'; dryRun?: true; yes?: true; retire?: readonly string[] }>;
+
+export type UserProject = Readonly<{
+  folder: string;
+  /** Writes the config file and runs `deploy`. `output` has both streams. */
+  deploy(
+    config: string,
+    options: Options,
+    variables?: NodeJS.ProcessEnv,
+  ): Promise<Readonly<{ code: number | null; output: string }>>;
+  close(): Promise<void>;
+}>;
+
+/** `programs` are scripts that replace the commands with their names. */
+export async function userProject(
+  environment: NodeJS.ProcessEnv,
+  programs: Readonly<Record<string, string>> = {},
+): Promise<UserProject> {
+  const folder = await mkdtemp(join(tmpdir(), 'my shop '));
+  await mkdir(join(folder, 'bin'));
+  for (const [name, script] of Object.entries(programs)) {
+    await writeFile(join(folder, 'bin', name), script, { mode: 0o755 });
+  }
+  const PATH = `${join(folder, 'bin')}${delimiter}${process.env['PATH'] ?? ''}`;
+  return {
+    folder,
+    async deploy(config, options, variables = {}) {
+      await writeFile(join(folder, 'pubsub-guarantees.yaml'), config);
+      const all = JSON.stringify({ with: 'terraform', dryRun: false, yes: false, ...options });
+      const child = spawn(
+        process.execPath,
+        ['--conditions=source', '--input-type=module', '-e', PROGRAM, all],
+        {
+          cwd: folder,
+          env: { PATH, HOME: folder, METADATA_SERVER_DETECTION: 'none', ...environment, ...variables },
+          stdio: ['ignore', 'pipe', 'pipe'],
+        },
+      );
+      const [out, err] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
+      return { code: child.exitCode, output: out + err };
+    },
+    close: async () => rm(folder, { recursive: true }),
+  };
+}
