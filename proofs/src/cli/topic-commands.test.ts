@@ -34,7 +34,8 @@ async function startProject(t: TestContext) {
     const output = { out: '', err: '' };
     child.stdout.setEncoding('utf8').on('data', (text: string) => (output.out += text));
     child.stderr.setEncoding('utf8').on('data', (text: string) => (output.err += text));
-    child.stdin.end(input);
+    // A command that fails stops reading.
+    child.stdin.on('error', () => {}).end(input);
     const ended = once(child, 'close').then(([code]) => ({ code: code as number | null, ...output }));
     return { child, output, ended };
   }
@@ -113,12 +114,19 @@ test('publish and tail say what to do about an unknown topic, a stopped stack an
     assert.match(err, message);
     assert.deepEqual([code, out], [1, '']);
   };
-  await Promise.all([
-    fails('publish ordres x', /^error: There is no topic ordres .* pubsub-guarantees\.yaml/),
+  const [tail] = await Promise.all([
+    project.tail(),
+    fails('publish ordres', /^error: Line 1: There is no topic ordres .* restart "dev"\.\n/, 'x'),
+    fails(
+      'publish orders',
+      /^error: Line 2: .* at most .*\nStopped after publishing 1 message\./,
+      `a\n${'x'.repeat(9_999_000)}\nb\n`,
+    ),
     fails('tail ordres', /^error: There is no topic ordres /),
     fails('publish orders --dedup-id d', /several lines.*\nStopped after publishing 0 messages/, 'a\nb\n'),
   ]);
   await project.stack.close();
+  assert.match((await tail.ended).err, /\nerror: The local stack has stopped\.\n$/);
   await fails('publish orders x', /has stopped and left .*dev\.env behind\. Start it with/);
   rmSync(project.devEnv);
   await fails('publish orders x', /^error: No local stack is running .* pass --project/);

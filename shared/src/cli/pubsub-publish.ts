@@ -1,66 +1,71 @@
 /** Runs `publish`. */
 import { textOf } from '../core/errors.ts';
 import { statusOf } from '../core/faults.ts';
-import { LIMITS } from '../core/message.ts';
+import { LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { type Line, readLines } from './input-lines.ts';
-import { defined } from './parameters.ts';
 import { NOT_FOUND, openTarget, type TopicRequest } from './pubsub-target.ts';
 import { CommandError, type Printed } from './usage.ts';
 
 /** The most messages that are in flight, which is also Pub/Sub's limit for one request. */
 const BATCH_MESSAGES = 1_000;
 
-type Publish = (parts: MessageParts) => Promise<string>;
+type PublishRequest = TopicRequest & Readonly<{ parts: MessageParts }>;
+type Publish = (message: OutgoingMessage) => Promise<string>;
 
-export async function runPublish(
-  request: TopicRequest & Readonly<{ parts: MessageParts }>,
-): Promise<Printed> {
+export async function runPublish(request: PublishRequest): Promise<Printed> {
   const { parts } = request;
   const { client, topic, label, notFound } = await openTarget(request);
   const { pubsubPublisher } = await import('../publish/pubsub.ts');
   const publisher = pubsubPublisher(client, { batchMessages: BATCH_MESSAGES });
-  const publish: Publish = async (message) => {
-    try {
-      return await publisher.publish(outgoing(topic, message));
-    } catch (error) {
-      const isMissing = error instanceof Error && statusOf(error.cause) === NOT_FOUND;
-      throw new CommandError(isMissing ? notFound : textOf(error), { cause: error });
-    }
-  };
+  const publish: Publish = (message) =>
+    publisher.publish(message).catch((error: Error) => {
+      throw new CommandError(statusOf(error.cause) === NOT_FOUND ? notFound : error.message);
+    });
   const published =
     parts.data !== undefined || parts.cancel
-      ? `message ${await publish(parts)}`
-      : countOf(await publishInput(publish, parts));
+      ? `message ${await publish(outgoing(topic, parts))}`
+      : countOf(await publishInput(publish, topic, parts));
   return { object: {}, lines: [`Published ${published} to ${label}.`], hasOpenClient: true };
 }
 
 const countOf = (messages: number): string => `${messages} ${messages === 1 ? 'message' : 'messages'}`;
 
+const lineError = (line: Line | undefined, error: unknown): CommandError =>
+  new CommandError(`Line ${line?.number}: ${textOf(error)}`);
+
 /** Returns the number of messages. It stops at the first batch with a failure, and the error says how far it got. */
-async function publishInput(publish: Publish, parts: MessageParts): Promise<number> {
+async function publishInput(publish: Publish, topic: string, parts: MessageParts): Promise<number> {
   if (process.stdin.isTTY) process.stderr.write('Type one message per line. Press Ctrl-D to finish.\n');
   const input = readLines(process.stdin, LIMITS.messageBytes);
-  const { dedupId, scheduleKey, sequence } = { ...parts.attributes, ...defined(parts) };
-  const namesOneMessage = (dedupId ?? scheduleKey) !== undefined || typeof sequence === 'string';
+  const { dedupId, scheduleKey, sequence } = parts.attributes ?? {};
+  const namesOneMessage =
+    (parts.dedupId ?? parts.scheduleKey ?? dedupId ?? scheduleKey ?? sequence) !== undefined;
   let count = 0;
+  const toMessage = (line: Line, index: number): OutgoingMessage => {
+    try {
+      return outgoing(topic, {
+        ...parts,
+        data: line.bytes,
+        sequence: parts.sequence && parts.sequence + count + index,
+      });
+    } catch (error) {
+      throw lineError(line, error);
+    }
+  };
   try {
     for await (const lines of namesOneMessage ? singleLine(input) : input) {
       for (let at = 0; at < lines.length; at += BATCH_MESSAGES) {
         const batch = lines.slice(at, at + BATCH_MESSAGES);
-        const results = await Promise.allSettled(
-          batch.map(async ({ bytes }, index) =>
-            publish({ ...parts, data: bytes, sequence: parts.sequence && parts.sequence + count + index }),
-          ),
-        );
+        // The whole batch is validated first, so that nothing after an invalid line is published.
+        const results = await Promise.allSettled(batch.map(toMessage).map(publish));
         count += results.filter(({ status }) => status === 'fulfilled').length;
         for (const [index, result] of results.entries())
-          if (result.status === 'rejected')
-            throw new CommandError(`Line ${batch[index]?.number}: ${textOf(result.reason)}`);
+          if (result.status === 'rejected') throw lineError(batch[index], result.reason);
       }
     }
-  } catch (cause) {
-    throw new CommandError(`${textOf(cause)}\nStopped after publishing ${countOf(count)}.`, { cause });
+  } catch (error) {
+    throw new CommandError(`${textOf(error)}\nStopped after publishing ${countOf(count)}.`);
   }
   if (count === 0) throw new CommandError('Nothing to publish. Pass DATA, or pipe in one message per line.');
   return count;

@@ -14,28 +14,28 @@ const ONE_DAY = { seconds: 86_400 };
 const DEADLINE_EXCEEDED = 4;
 const UNAVAILABLE = 14;
 const MAX_MESSAGES = 100;
+const CALL_TIMEOUT_MS = 10_000;
 
 /** Limits a call, including its retries. */
-const within = (timeout: number) => ({
-  timeout,
+const CALL = {
+  timeout: CALL_TIMEOUT_MS,
   retry: {
     backoffSettings: {
       initialRetryDelayMillis: 100,
       retryDelayMultiplier: 2,
       maxRetryDelayMillis: 1_000,
-      initialRpcTimeoutMillis: timeout,
+      initialRpcTimeoutMillis: CALL_TIMEOUT_MS,
       rpcTimeoutMultiplier: 1,
-      maxRpcTimeoutMillis: timeout,
-      totalTimeoutMillis: timeout,
+      maxRpcTimeoutMillis: CALL_TIMEOUT_MS,
+      totalTimeoutMillis: CALL_TIMEOUT_MS,
     },
   },
-});
-const CALL = within(10_000);
+};
 
 const report = (text: string): void => void process.stderr.write(`${shown(text)}\n`);
 
 export async function runTail(request: TopicRequest & Readonly<{ json: boolean }>): Promise<number> {
-  const { client, topic, label, notFound } = await openTarget(request);
+  const { client, topic, label, notFound, hasStopped } = await openTarget(request);
   const config = (await client.getClientConfig()) as ConstructorParameters<typeof v1.SubscriberClient>[0];
   const subscriber = guardedStart(new v1.SubscriberClient(config));
   const subscription = `projects/${client.projectId}/subscriptions/tail-${randomUUID()}`;
@@ -57,14 +57,21 @@ export async function runTail(request: TopicRequest & Readonly<{ json: boolean }
   report(`Printing new messages of ${label}. Press Ctrl-C to stop.`);
   try {
     await Promise.race([stopped, printMessages(subscriber, subscription, request.json, stop)]);
-    return 0;
   } catch (cause) {
+    if (await hasStopped()) throw new CommandError('The local stack has stopped.');
+    await deleteSubscription(subscriber, subscription);
     throw new CommandError(`Cannot read from ${label} any more: ${textOf(cause)}`, { cause });
-  } finally {
-    await subscriber.deleteSubscription({ subscription }, within(3_000)).catch((error: unknown) => {
-      if (statusOf(error) !== NOT_FOUND)
-        report(`warning: Could not delete ${subscription}. It expires after one day.`);
-    });
+  }
+  await deleteSubscription(subscriber, subscription);
+  return 0;
+}
+
+async function deleteSubscription(subscriber: v1.SubscriberClient, subscription: string): Promise<void> {
+  try {
+    await subscriber.deleteSubscription({ subscription }, CALL);
+  } catch (error) {
+    if (statusOf(error) !== NOT_FOUND)
+      report(`warning: Could not delete ${subscription}. It expires after one day.`);
   }
 }
 

@@ -27,6 +27,8 @@ export type Target = Readonly<{
   label: string;
   /** The message for a topic that does not exist. */
   notFound: string;
+  /** Resolves to true if the server is a local stack that no longer accepts connections. */
+  hasStopped(): Promise<boolean>;
 }>;
 
 /** Throws CommandError if there is no project and no running stack. */
@@ -60,6 +62,7 @@ export async function openTarget({ topic, project }: TopicRequest): Promise<Targ
     topic: fullTopicName(topic, projectId),
     label,
     notFound: `There is no topic ${label}. ${advice}`,
+    hasStopped: async () => emulatorHost !== undefined && !(await isListening(emulatorHost)),
   };
 }
 

@@ -46,7 +46,7 @@ export const PUBLISH_COMMAND: Command = command({
   operands: ['topic', 'data'],
   parameters: {
     topic: TOPIC,
-    data: p.string("the message's text"),
+    data: p.string('the text of the message; put "--" before a text that starts with "-"'),
     dedupId: p.string('your idempotency key: a repeat with the same key is dropped'),
     delay: p.custom('deliver after this time, such as 90s, 5m or 3d', parseDelay, 'DURATION'),
     deliverAt: p.custom('deliver at this time, such as 2030-01-31T08:00:00Z', (time) => time, 'TIME'),
