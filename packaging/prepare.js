@@ -15,6 +15,6 @@ const isStartedInside = join(realpathSync(INIT_CWD), sep).startsWith(join(root, 
 
 if (script === 'prepack' || !isStartedInside) {
   // With NODE_ENV=production, pnpm leaves out the development dependencies.
-  if (!existsSync('node_modules/typescript')) run('npm ci --include=dev');
+  if (!existsSync('node_modules/typescript')) run('npm install --include=dev --no-save');
   run('npm run build:git');
 }

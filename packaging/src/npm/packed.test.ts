@@ -3,30 +3,46 @@
  * installed from npm's cache, in the versions of the lock file, so that this test resolves nothing anew.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { appendFile, copyFile, lstat, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createInterface } from 'node:readline';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { parseEnv, promisify } from 'node:util';
-import { freePort, until } from 'pubsub-guarantees-emulator';
+import { promisify } from 'node:util';
+import { until } from 'pubsub-guarantees-emulator';
+import { PROGRAM_SOURCES } from '../../../emulator/src/assets.ts';
 import { type Lock, lockedVersion, prunedLock } from '../pruned-lock.ts';
 import { packTarballs, type Tarball } from './pack.ts';
+import { type Program, startProgram } from './program.ts';
 import { noRegistry } from './published.ts';
 import { checkReachability } from './reachability.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '');
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
-/** Beside the tarballs: what the README says, the clients of Redis and MongoDB, and what a compiler needs. */
-const BESIDE = ['@google-cloud/firestore', '@google-cloud/pubsub', 'ioredis', 'mongodb', '@types/node'];
+const EMULATOR = 'node_modules/pubsub-guarantees-emulator/bin/pubsub-guarantees-emulator.js';
+/** Beside the tarballs: the required peers, some optional ones, and Node's types for the compiler. */
+const BESIDE = [
+  '@google-cloud/firestore',
+  '@google-cloud/pubsub',
+  '@google-cloud/functions-framework',
+  'ioredis',
+  'mongodb',
+  '@types/node',
+];
 const SEED = { topics: { 'dedup-out': { subscriptions: ['dedup-out-sub'] }, 'dead-letters': {} } };
-/** Files that the packages start by path, so that no import leads to them. */
+const SCHEMA = 'pubsub-guarantees.schema.json';
+/** Files that the packages load by path, so that no import leads to them. */
 const STARTED_BY_PATH: Readonly<Record<string, readonly string[]>> = {
   'pubsub-guarantees': ['dist/cli.js', 'dist/testing/stack/service-main.js'],
-  'pubsub-guarantees-emulator': ['dist/cli.js', 'dist/postgres/guard.js', 'dist/stack/child-preload.js'],
+  'pubsub-guarantees-emulator': [
+    'dist/cli.js',
+    'dist/postgres/guard.js',
+    'dist/stack/child-preload.js',
+    'dist/project/index.js',
+    SCHEMA,
+    ...Object.keys(PROGRAM_SOURCES).map((name) => `dist/bundled/programs/${name}.js`),
+  ],
 };
 
 const run = promisify(execFile);
@@ -110,8 +126,9 @@ const entryPoints = (): readonly string[] =>
   );
 
 async function firstHandler(): Promise<string> {
-  const [, code = ''] = /```ts\n([\s\S]*?)```/.exec(await readFile(join(ROOT, 'README.md'), 'utf8')) ?? [];
-  assert.ok(code.includes('dedup('), 'the README has a handler');
+  const [, code = ''] =
+    /```ts\n([\s\S]*?)```/.exec(await readFile(join(ROOT, 'docs/library.md'), 'utf8')) ?? [];
+  assert.ok(code.includes('dedup('), 'the page has a handler');
   return code;
 }
 
@@ -126,7 +143,7 @@ test('a tarball has its licence, its README and its build, and no test, secret o
       assert.ok(files.includes(file), `${manifest.name} has ${file}`);
     }
     const extra = files.filter(
-      (file) => !/^(?:LICENSE|README\.md|package\.json|(?:bin|dist|src)\/.*)$/.test(file),
+      (file) => file !== SCHEMA && !/^(?:LICENSE|README\.md|package\.json|(?:bin|dist|src)\/.*)$/.test(file),
     );
     assert.deepEqual([extra, files.filter((file) => /\.test\.|tsbuildinfo|\.env/.test(file))], [[], []]);
   }
@@ -148,7 +165,7 @@ test('every file in a tarball is reachable from an entry point, and every import
   }
 });
 
-test('the README’s first handler and every entry point compile, strictly, with the declarations checked', async (t) => {
+test('the manual’s first handler and every entry point compile, strictly, with the declarations checked', async (t) => {
   if (!needsProject(t)) return;
   await writeFile(join(project, 'subscriber.ts'), await firstHandler());
   const imports = entryPoints().map((name, index) => `import * as m${index} from '${name}';\n`);
@@ -208,15 +225,14 @@ test('a refused option that ends a program shows its message once, and only the 
   });
 });
 
-test('the README’s first handler charges once beside the packed local stack', async (t) => {
+test('the manual’s first handler charges once beside the packed local stack', async (t) => {
   if (!needsProject(t)) return;
   await writeFile(join(project, 'subscriber.ts'), await firstHandler());
   const seed = join(project, 'seed.json');
   await writeFile(seed, JSON.stringify(SEED));
-  const command = join(project, 'node_modules/pubsub-guarantees-emulator/bin/pubsub-guarantees-emulator.js');
-  const stack = started(t, [command, '--port-base', '0', '--seed', seed, '--json']);
-  await until(() => stack.lines.length > 0 || ended(stack), 'the stack is ready');
-  assert.notEqual(stack.lines[0], undefined, stack.errors.join(''));
+  const stack = started(t, [EMULATOR, '--port-base', '0', '--seed', seed, '--json']);
+  await until(() => stack.lines.length > 0 || stack.hasEnded(), 'the stack is ready');
+  assert.notEqual(stack.lines[0], undefined, stack.errors());
   const { pubsub, firestore, control, project: projectId } = JSON.parse(stack.lines[0]!);
   const subscriber = started(t, ['subscriber.ts'], {
     PUBSUB_EMULATOR_HOST: pubsub,
@@ -245,50 +261,41 @@ test('the README’s first handler charges once beside the packed local stack', 
     return state.pubsub.outstanding + state.pubsub.backlog === 0;
   };
   await until(
-    async () => ended(subscriber) || (charged(subscriber).length > 1 && (await isAnswered())),
-    () => `all three are answered: ${subscriber.lines.join()}${subscriber.errors.join('')}`,
+    async () => subscriber.hasEnded() || (charged(subscriber).length > 1 && (await isAnswered())),
+    () => `all three are answered: ${subscriber.lines.join()}${subscriber.errors()}`,
   );
-  assert.deepEqual(charged(subscriber).toSorted(), ['last', 'order 1'], subscriber.errors.join(''));
-  subscriber.child.kill('SIGTERM');
-  await once(subscriber.child, 'close');
+  assert.deepEqual(charged(subscriber).toSorted(), ['last', 'order 1'], subscriber.errors());
+  await subscriber.stop();
 });
 
-test('the files of “Your first project” compile, and print what the page says', async (t) => {
+test('the packed toolkit runs each function on functions-framework with --isolate', async (t) => {
   if (!needsProject(t)) return;
-  const page = await readFile(join(ROOT, 'docs/first-project.md'), 'utf8');
-  const [install] = /^npm install \.\/.*$/m.exec(await readFile(join(ROOT, 'README.md'), 'utf8'))!;
-  assert.ok(page.includes(install), 'it installs what the README does');
-  for (const [, name, text] of page.matchAll(/Save as `(\S+)`:\n\n```\w+\n(.*?)```/gs))
-    await writeFile(join(project, name!), text!);
-  await run(process.execPath, [TSC], { cwd: project });
-  const [command, ...args] = /^npx (.*)$/m.exec(page)![1]!.split(' ');
-  const stack = started(t, [`node_modules/.bin/${command}`, ...args, '--port-base', '0'], {
-    INIT_CWD: project,
-  });
-  await until(() => stack.lines.includes('ready') || ended(stack), 'the stack is ready');
-  assert.ok(!ended(stack), stack.errors.join(''));
-  const shop = started(t, ['--env-file=local.env', 'shop.ts'], { PORT: String(await freePort()) });
-  await run(process.execPath, ['--env-file=local.env', 'publish.ts'], { cwd: project });
-  const expected = /```text\n(.*?)\n```/s.exec(page)![1]!.split('\n');
-  await until(
-    () => ended(shop) || expected.every((line) => shop.lines.includes(line)),
-    () => `all are handled: ${shop.lines.join()}${shop.errors.join('')}`,
-  );
-  assert.deepEqual(shop.lines.toSorted(), expected.toSorted(), shop.errors.join(''));
-  assert.ok(shop.lines.indexOf('step 1') < shop.lines.indexOf('step 2'));
+  const stack = started(t, [EMULATOR, '--toolkit', '--isolate', '--port-base', '0', '--json']);
+  await until(() => stack.lines.length > 0 || stack.hasEnded(), 'the stack is ready');
+  assert.ok(!stack.hasEnded(), stack.errors());
+  assert.deepEqual(Object.keys(JSON.parse(stack.lines[0]!).functions), [
+    'dedup',
+    'delay',
+    'fifo',
+    'pipeline',
+    'saga',
+  ]);
+  await stack.stop();
+});
 
-  const control = parseEnv(await readFile(join(project, 'local.env'), 'utf8'))['LOCAL_STACK_CONTROL'];
-  const [, path, body = ''] = /^curl .*:8703(\S+) -d '(.*)'$/m.exec(page)!;
-  assert.equal((await fetch(`${control}${path}`, { method: 'POST', body })).status, 200);
-  await until(() => shop.lines.includes('three days later'), 'the move of the clock brings the reminder');
-
-  const timesOf = (text: string): number => shop.lines.filter((line) => line === text).length;
-  await run(process.execPath, ['--env-file=local.env', 'publish.ts'], { cwd: project });
-  await until(() => timesOf('reminder') === 2, 'the short reminder comes again');
-  assert.equal(timesOf('three days later'), 1, 'a reminder that is set after the move waits too');
-  assert.doesNotMatch(shop.errors.join(''), /publish_time_assumed/);
-  await fetch(`${control}${path}`, { method: 'POST', body });
-  await until(() => timesOf('three days later') === 2, 'the second move brings it');
+test('without a build, as after a git install with --ignore-scripts, both commands explain what to do', async () => {
+  for (const [workspace, name] of [
+    ['shared', 'pubsub-guarantees'],
+    ['emulator', 'pubsub-guarantees-emulator'],
+  ] as const) {
+    const bin = join(scratch, 'unbuilt/node_modules/pubsub-guarantees', workspace, 'bin');
+    await mkdir(bin, { recursive: true });
+    await copyFile(join(ROOT, workspace, `bin/${name}.js`), join(bin, 'command.mjs'));
+    await assert.rejects(run(process.execPath, [join(bin, 'command.mjs')]), {
+      code: 1,
+      stderr: /^error: .*--ignore-scripts\.\n.*install it again with scripts allowed/,
+    });
+  }
 });
 
 test('a package that is installed later leaves the library in its place, as files and not as a link', async (t) => {
@@ -312,28 +319,8 @@ test('a package that is installed later leaves the library in its place, as file
   });
 });
 
-type Program = Readonly<{ child: ChildProcess; lines: string[]; errors: string[] }>;
-
-/** A program of the project's; it is killed at the end of the test. */
-function started(t: TestContext, args: readonly string[], env: NodeJS.ProcessEnv = {}): Program {
-  const child = spawn(process.execPath, [...args], {
-    cwd: project,
-    env: { ...process.env, ...env },
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  const program: Program = { child, lines: [], errors: [] };
-  createInterface(child.stdout).on('line', (line) => program.lines.push(line));
-  child.stderr.setEncoding('utf8').on('data', (text: string) => program.errors.push(text));
-  t.after(async () => {
-    if (ended(program)) return;
-    const gone = once(child, 'close');
-    child.kill('SIGKILL');
-    await gone;
-  });
-  return program;
-}
-
-const ended = ({ child }: Program): boolean => child.exitCode !== null || child.signalCode !== null;
+const started = (t: TestContext, args: readonly string[], env: NodeJS.ProcessEnv = {}): Program =>
+  startProgram(t, args, { cwd: project, env: { ...process.env, ...env } });
 
 const charged = ({ lines }: Program): readonly string[] =>
   lines.flatMap((line) => /^charging (.*) under \d+$/.exec(line)?.[1] ?? []);

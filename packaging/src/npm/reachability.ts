@@ -6,6 +6,8 @@ type Manifest = Readonly<{ exports: Record<string, Record<string, string>>; bin:
 type Reachability = Readonly<{ unreachable: readonly string[]; missing: readonly string[] }>;
 
 const METADATA = ['package.json', 'README.md', 'LICENSE'];
+/** Data that is read or copied as a whole. install.check.ts checks it. */
+const BUNDLED_DATA = /^dist\/bundled\/(?!programs\/)/;
 const COMMENT_LINE = /^\s*(?:\/\/|\/?\*).*$/gm;
 const RELATIVE_IMPORT = /\b(?:from|import\(?)\s*['"](\.\.?\/[^'"]+)['"]/g;
 const SOURCE_MAP = /^\/\/# sourceMappingURL=(.+)$/gm;
@@ -30,7 +32,7 @@ export function checkReachability(folder: string, entries: readonly string[]): R
     if (files.has(file)) for (const next of listReferences(file, read(file))) reached.add(next);
   }
   return {
-    unreachable: [...files].filter((file) => !reached.has(file)).toSorted(),
+    unreachable: [...files].filter((file) => !reached.has(file) && !BUNDLED_DATA.test(file)).toSorted(),
     missing: [...reached].filter((file) => !files.has(file)).toSorted(),
   };
 }
@@ -44,6 +46,7 @@ function listReferences(file: string, text: string): readonly string[] {
   // Declarations keep the `.ts` extension of the source's imports.
   if (file.endsWith('.d.ts')) return imports.map((path) => path.replace(/\.ts$/, '.js'));
   const maps = [...text.matchAll(SOURCE_MAP)].map(([, path]) => resolve(path));
-  const declarations = file.startsWith('dist/') ? [file.replace(/\.js$/, '.d.ts')] : [];
+  const isCompiled = file.startsWith('dist/') && !file.startsWith('dist/bundled/');
+  const declarations = isCompiled ? [file.replace(/\.js$/, '.d.ts')] : [];
   return [...imports, ...maps, ...declarations];
 }

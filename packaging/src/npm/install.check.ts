@@ -1,0 +1,255 @@
+/**
+ * Installs the toolkit in an empty folder as a user would, and runs `init`, `dev` and `package` there. Dependencies come
+ * from the registry. `npm run test:install` runs every case; `-- tarballs-pnpm git-npm` selects some.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join, resolve } from 'node:path';
+import { after, suite, test, type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { parseArgs, parseEnv, promisify } from 'node:util';
+import { until } from 'pubsub-guarantees-emulator';
+import { type Files, inFolder, readFolder, sha256Of } from '../../../emulator/src/project/package/files.ts';
+import { packDefinitions } from '../../../emulator/src/project/package/saga-definitions.ts';
+import { DEPLOYABLES, DESK } from '../deployables.ts';
+import { deployedFiles, writePackage } from '../package.ts';
+import { type Lock, lockedVersion } from '../pruned-lock.ts';
+import { packTarballs } from './pack.ts';
+import { startProgram } from './program.ts';
+import { noRegistry } from './published.ts';
+
+const ROOT = resolve(import.meta.dirname, '../../..');
+const COMMAND = ['exec', '--no', '--', 'pubsub-guarantees'];
+const PNPM = ['exec', '--yes', '--', 'pnpm@12.30.1'];
+const lock = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as Lock;
+const CLIENTS = ['@google-cloud/firestore', '@google-cloud/pubsub'].map(
+  (name) => `${name}@${lockedVersion(lock, name)}`,
+);
+
+/** The arguments of each `npm` call that installs the toolkit. */
+const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
+  'tarballs-npm': async () => {
+    const [library, emulator] = await tarballs();
+    return [
+      ['install', library!, ...CLIENTS],
+      ['install', '--save-dev', emulator!],
+    ];
+  },
+  'tarballs-pnpm': async () => {
+    const [library, emulator] = await tarballs();
+    return [
+      [...PNPM, 'add', '--allow-build=protobufjs', library!, ...CLIENTS],
+      [...PNPM, 'add', '--save-dev', '--allow-build=esbuild', emulator!],
+    ];
+  },
+  'git-npm': async () => [['install', '--allow-git=root', await gitUrl(), ...CLIENTS]],
+  'git-pnpm': async () => {
+    const url = await gitUrl();
+    return [[...PNPM, 'add', `--allow-build=pubsub-guarantees@${url},esbuild,protobufjs`, url, ...CLIENTS]];
+  },
+};
+
+const FUNCTIONS = `functions:
+  once: { kind: dedup, from: once-in, to: results }
+  later: { kind: delay, from: later-in, to: results }
+  ordered: { kind: fifo, from: ordered-in, to: results }
+  trips: { kind: saga, from: trips, steps: [letters], module: ./sagas.mts }
+`;
+const SAGAS = `import { defineSaga } from 'pubsub-guarantees/sagas';
+export default [defineSaga('trip', { version: 1 }).retriable('letter', { topic: 'letters', do: () => ({}) })];
+`;
+/** Sends the same messages to the subscriber's topic and to the functions' topics. */
+const PUBLISHER = `import { guarantees } from 'pubsub-guarantees/app';
+const app = guarantees();
+async function send(topic, text, options) {
+  for (const each of ['orders', topic]) await app.publish(each, Buffer.from(text), options);
+}
+await send('once-in', 'twice', { dedupId: 'a' });
+await send('once-in', 'twice', { dedupId: 'a' });
+await send('later-in', 'delayed', { delay: '1h' });
+for (const sequence of [3, 5, 1, 4, 2]) await send('ordered-in', 'step ' + sequence, { sequence, sequenceKey: 's' });
+await app.close();
+`;
+const STEPS = ['step 1', 'step 2', 'step 3', 'step 4', 'step 5'];
+
+const scratch = mkdtempSync(join(tmpdir(), 'install-'));
+after(() => rmSync(scratch, { recursive: true, force: true }));
+
+/** Without the variables and tools that `npm run` adds, which would hide a missing dependency. */
+const env: NodeJS.ProcessEnv = {
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:npm_|INIT_CWD$)/.test(name))),
+  PATH: [
+    dirname(process.execPath),
+    ...process.env['PATH']!.split(delimiter).filter((path) => !path.endsWith('.bin')),
+  ].join(delimiter),
+  METADATA_SERVER_DETECTION: 'none',
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+};
+
+async function run(cwd: string, command: string, args: readonly string[]): Promise<string> {
+  try {
+    return (await promisify(execFile)(command, args, { cwd, env, timeout: 900_000 })).stdout;
+  } catch (cause) {
+    const { message, stdout } = cause as Error & { stdout: string };
+    throw new Error(`${message}\n${stdout}`, { cause });
+  }
+}
+
+function memoize<T>(create: () => Promise<T>): () => Promise<T> {
+  let created: Promise<T> | undefined;
+  return () => (created ??= create());
+}
+
+const tarballs = memoize(async () => {
+  await run(ROOT, process.execPath, [
+    'node_modules/typescript/bin/tsc',
+    '-b',
+    'shared',
+    'emulator',
+    '--noCheck',
+  ]);
+  return (await packTarballs(ROOT, join(scratch, 'tarballs'))).map(({ path }) => path);
+});
+
+/** A repository with one commit of the working tree, so that uncommitted changes are tested too. */
+const gitUrl = memoize(async () => {
+  const repository = join(scratch, 'repository');
+  const listed = await run(ROOT, 'git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
+  for (const file of listed.split('\0').filter((name) => name !== '' && existsSync(join(ROOT, name))))
+    cpSync(join(ROOT, file), join(repository, file));
+  const identity = [
+    '-c',
+    'user.name=test',
+    '-c',
+    'user.email=test@example.com',
+    '-c',
+    'commit.gpgsign=false',
+  ];
+  for (const args of [['init'], ['add', '.'], [...identity, 'commit', '-qm', 'Snapshot']])
+    await run(repository, 'git', args);
+  return `git+${pathToFileURL(repository).href}`;
+});
+
+async function checkGuarantees(t: TestContext, project: string): Promise<void> {
+  const { bin } = JSON.parse(
+    readFileSync(join(project, 'node_modules/pubsub-guarantees/package.json'), 'utf8'),
+  );
+  const command = join('node_modules/pubsub-guarantees', bin['pubsub-guarantees']);
+  const dev = startProgram(t, [command, 'dev', '--port-base', '0', '--', 'node', 'subscriber.mts'], {
+    cwd: project,
+    env,
+  });
+  const output = (): string => `${dev.lines.join('\n')}\n${dev.errors()}`;
+  const waitFor = (look: () => boolean | Promise<boolean>): Promise<unknown> =>
+    until(() => (dev.hasEnded() ? assert.fail(output()) : look()), output, 200);
+  await waitFor(() => dev.errors().includes('Ready.'));
+
+  const envFile = join(project, '.pubsub-guarantees/dev.env');
+  const { LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: id } = parseEnv(readFileSync(envFile, 'utf8'));
+  const call = async (method: string, path: string, body?: object): Promise<string> => {
+    const init = { method, headers: { connection: 'close' }, ...(body && { body: JSON.stringify(body) }) };
+    const response = await fetch(`${control}${path}`, init);
+    assert.equal(response.status, 200, path);
+    return await response.text();
+  };
+  const results = `/v1/projects/${id}/subscriptions/results`;
+  await call('PUT', results, { topic: `projects/${id}/topics/results` });
+  const forwarded: string[] = [];
+  const handled = (): string[] => dev.lines.flatMap((line) => /^billing got: (.*)$/.exec(line)?.[1] ?? []);
+  const expect = async (expected: readonly string[], tasks: number): Promise<void> => {
+    await waitFor(async () => {
+      const pulled = JSON.parse(
+        await call('POST', `${results}:pull`, { maxMessages: 99, returnImmediately: true }),
+      );
+      for (const { ackId, message } of pulled.receivedMessages ?? []) {
+        forwarded.push(Buffer.from(message.data, 'base64').toString());
+        await call('POST', `${results}:acknowledge`, { ackIds: [ackId] });
+      }
+      // Every copy of every message has been processed, so a duplicate or an early delivery would be listed.
+      const state = JSON.parse(await call('GET', '/state'));
+      const isIdle = state.pubsub.backlog + state.pubsub.outstanding === 0 && state.tasks.pending >= tasks;
+      return isIdle && forwarded.length >= expected.length && handled().length >= expected.length;
+    });
+    for (const received of [forwarded, handled()]) {
+      assert.deepEqual(received.toSorted(), expected.toSorted());
+      assert.deepEqual(
+        received.filter((text) => STEPS.includes(text)),
+        STEPS,
+      );
+    }
+  };
+
+  await run(project, process.execPath, [`--env-file=${envFile}`, 'publish.mjs']);
+  await expect(['twice', ...STEPS], 2);
+  await call('POST', '/clock/advance', { by: '30m' });
+  await expect(['twice', ...STEPS], 2);
+  await call('POST', '/clock/advance', { by: '31m' });
+  await expect(['twice', ...STEPS, 'delayed'], 0);
+
+  assert.match(await call('GET', '/desk/'), /ordered/);
+  await call('GET', '/desk/assets/desk.css');
+  await dev.stop();
+  assert.equal(existsSync(envFile), false, 'dev deletes its variables when it stops');
+}
+
+/** Compares with the steps of `npm run package` in this repository. */
+async function checkPackage(project: string): Promise<void> {
+  await run(project, 'npm', [...COMMAND, 'package', '--out', 'infra', '--postgres', '--sagas', 'sagas.mts']);
+  const expected = join(project, 'expected');
+  const sagas = await packDefinitions(join(project, 'sagas.mts'));
+  for (const deployable of [...DEPLOYABLES, DESK]) {
+    const files = new Map(await deployedFiles(ROOT, deployable, ['--postgres']));
+    if (deployable.name === 'functions') files.set('sagas.js', sagas).set('sagas-trips.js', sagas);
+    await writePackage(files, deployable.name, expected);
+  }
+  cpSync(join(ROOT, 'deploy'), join(expected, 'deploy'), { recursive: true });
+  const wanted = new Map([
+    ...readFolder(expected),
+    ...inFolder('modules', readFolder(join(ROOT, 'terraform/modules'))),
+  ]);
+  const hashes = (files: Files): object =>
+    Object.fromEntries([...files].map(([path, content]) => [path, sha256Of(content)]));
+  assert.deepEqual(hashes(readFolder(join(project, 'infra'))), hashes(wanted));
+}
+
+const { positionals } = parseArgs({ allowPositionals: true });
+
+suite('an empty folder', { concurrency: 2 }, () => {
+  for (const name of positionals.length > 0 ? positionals : Object.keys(CASES)) {
+    test(name, async (t) => {
+      const commands =
+        CASES[name] ?? assert.fail(`Unknown case. Choose from: ${Object.keys(CASES).join(', ')}`);
+      const project = join(scratch, name);
+      mkdirSync(project);
+      await run(project, 'npm', ['init', '-y']);
+      try {
+        for (const args of await commands()) await run(project, 'npm', args);
+      } catch (error) {
+        const reason = noRegistry(String(error));
+        if (reason === undefined) throw error;
+        return t.skip(`no package registry (${reason})`);
+      }
+      await run(project, 'npm', [...COMMAND, 'init']);
+      const config = join(project, 'pubsub-guarantees.yaml');
+      const [, schema = ''] = /\$schema=(\S+)/.exec(readFileSync(config, 'utf8')) ?? [];
+      assert.ok(schema !== '' && existsSync(join(project, schema)), `editors find the schema ${schema}`);
+      appendFileSync(config, FUNCTIONS);
+      writeFileSync(join(project, 'sagas.mts'), SAGAS);
+      writeFileSync(join(project, 'publish.mjs'), PUBLISHER);
+      await checkGuarantees(t, project);
+      await checkPackage(project);
+    });
+  }
+});
