@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
-import { fullOnly, type UserProject, userProject } from './deploy-command/user-project.ts';
+import { fullOnly, type UserProject, userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
 import { WITH_APP } from './gcloud-project/kinds.ts';
 import { projects, STAND_IN } from './gcloud-project/project.ts';
 import { googleApis, needsGcloud } from './gcloud-project/server.ts';
@@ -20,7 +20,7 @@ const YES = { with: 'gcloud', yes: true } as const;
 
 /** `list` returns the names of the project's resources. */
 async function deployChangeAndRetire(project: UserProject, list: () => string): Promise<void> {
-  const first = await project.deploy(DEPLOYED, YES);
+  const first = await project.deploy(DEPLOYED, YES, WITH_DOCTOR);
   assert.equal(first.code, 0, first.output);
   assert.match(first.output, /create {2}function ledger \(fifo\).*doctor: demo-project.*PUBSUB_GUARANTEES=/s);
   const deployed = list();

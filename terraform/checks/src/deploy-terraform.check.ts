@@ -5,7 +5,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { fullOnly, userProject } from './deploy-command/user-project.ts';
+import { fullOnly, userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
 import { failure } from './gcloud-project/apis.ts';
 import { googleApis } from './gcloud-project/server.ts';
 import { loadSchema } from './schema.ts';
@@ -54,6 +54,7 @@ const project = await userProject(
 );
 after(async () => Promise.all([project.close(), provider.close(), apis.close()]));
 
+const CLI = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
 const STATE = join(project.folder, 'pubsub-guarantees.tfstate');
 const BACKEND = join(project.folder, 'pubsub-guarantees.backend.tf');
 const readState = () => readFileSync(STATE, 'utf8');
@@ -69,6 +70,12 @@ async function stops(...args: Parameters<typeof project.deploy>): Promise<string
   assert.equal(code, 1, output);
   return output;
 }
+
+const shell = async (command: string) =>
+  promisify(exec)(command, {
+    cwd: project.folder,
+    env: { PATH: process.env['PATH'], CHECKPOINT_DISABLE: '1', TF_REATTACH_PROVIDERS: provider.reattach },
+  });
 
 test('Terraform is there', needsTerraform, () => {});
 
@@ -122,7 +129,7 @@ describe('before the first deployment', needsTerraform, () => {
 
 describe('a deployment', needsTerraform, () => {
   test('is applied and checked, and its state is beside the config file', async () => {
-    const output = await deploys(DEPLOYED, { yes: true });
+    const output = await deploys(DEPLOYED, { yes: true }, WITH_DOCTOR);
     assert.match(output, /Terraform state: pubsub-guarantees\.tfstate\n {2}It is empty/);
     assert.match(
       output,
@@ -140,6 +147,17 @@ describe('a deployment', needsTerraform, () => {
     assert.match(output, /Subscriber "mover" changes its source from "orders" to "unique"/);
     assert.match(output, /with: --retire ledger --retire renamed --retire billing --retire mover\n/);
     assert.equal(readState(), before);
+  });
+
+  test('is protected in your own pipeline by prevent_destroy and --check-plan', fullOnly, async () => {
+    // The previous test left a root module with the unsafe config.
+    const terraform = 'terraform -chdir=.pubsub-guarantees/deploy/pubsub-guarantees/terraform';
+    await assert.rejects(shell(`${terraform} plan -out=plan.out`), /prevent_destroy/);
+    await shell(`${terraform} show -json plan.out >plan.json`);
+    await assert.rejects(
+      shell(`"${process.execPath}" "${CLI}" deploy --check-plan plan.json`),
+      /"renamed" is removed or renamed.*"billing" loses `later`/s,
+    );
   });
 
   test('is unchanged by a dry run, and by deploying the same file again', fullOnly, async () => {
@@ -188,17 +206,13 @@ describe('a deployment', needsTerraform, () => {
     const path = JSON.stringify(join(project.folder, 'elsewhere.tfstate'));
     writeFileSync(BACKEND, `terraform {\n  backend "local" { path = ${path} }\n}\n`);
     const [command = ''] = /terraform -chdir.*/.exec(await stops(DEPLOYED, { yes: true })) ?? [];
-    const env = {
-      PATH: process.env['PATH'],
-      CHECKPOINT_DISABLE: '1',
-      TF_REATTACH_PROVIDERS: provider.reattach,
-    };
-    await promisify(exec)(command, { cwd: project.folder, env });
+    await shell(command);
     assert.match(await deploys(DEPLOYED, { dryRun: true }), /state: the backend in.*No changes\./s);
   });
 
   test('applies the unsafe changes once each is retired', async () => {
     const output = await deploys(UNSAFE, { yes: true, retire: ['renamed,ledger', 'billing', 'mover'] });
+    assert.match(output, /The doctor was skipped/);
     assert.match(output, /Accepted with --retire:.*Function "renamed" is removed or renamed/s);
     assert.doesNotMatch(readState(), /renamed-push/);
     assert.match(readState(), /"name": "new-name-push"/);

@@ -21,18 +21,19 @@ export const hasGcloudCredentials = (): boolean =>
   // gcloud creates this folder at the first login.
   existsSync(join(firstSet('CLOUDSDK_CONFIG') ?? defaultGcloudFolder(), 'legacy_credentials'));
 
+/** The file with the application default credentials, which Google's clients and the doctor use. */
+export function findDefaultCredentials(): string | undefined {
+  const login = join(defaultGcloudFolder(), 'application_default_credentials.json');
+  return firstSet('GOOGLE_APPLICATION_CREDENTIALS') ?? (existsSync(login) ? login : undefined);
+}
+
 /** Returns a function that gets an access token, or undefined if Terraform has no credentials. */
 export function findTerraformCredentials(): (() => Promise<string>) | undefined {
   const token = firstSet('GOOGLE_OAUTH_ACCESS_TOKEN');
   if (token !== undefined) return async () => token;
-  const login = join(defaultGcloudFolder(), 'application_default_credentials.json');
   const key =
-    firstSet(
-      'GOOGLE_CREDENTIALS',
-      'GOOGLE_CLOUD_KEYFILE_JSON',
-      'GCLOUD_KEYFILE_JSON',
-      'GOOGLE_APPLICATION_CREDENTIALS',
-    ) ?? (existsSync(login) ? login : undefined);
+    firstSet('GOOGLE_CREDENTIALS', 'GOOGLE_CLOUD_KEYFILE_JSON', 'GCLOUD_KEYFILE_JSON') ??
+    findDefaultCredentials();
   if (key === undefined) return undefined;
   return async () => {
     const auth = new GoogleAuth({

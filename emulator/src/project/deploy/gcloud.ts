@@ -6,7 +6,7 @@ import { hasGcloudCredentials } from './credentials.ts';
 import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
 import { checkGcloudSupport, gcloudArguments } from './gcloud-arguments.ts';
 import { compareLayouts, type Layout } from './losses.ts';
-import { runTool } from './tool.ts';
+import { print, runTool } from './tool.ts';
 
 export const GCLOUD: Deployer = {
   hasCredentials: hasGcloudCredentials,
@@ -175,7 +175,7 @@ async function deleteFunction(
 ): Promise<void> {
   const name = basename(each.name);
   const location = `--location=${regionOf(each)}`;
-  console.log(`Deleting the function ${name}…`);
+  print(`Deleting the function ${name}…`);
   for (const subscription of [`${name}-push`, `${name}-return`]) {
     if (subscriptions.has(subscription)) await gcloud('pubsub', 'subscriptions', 'delete', subscription);
   }

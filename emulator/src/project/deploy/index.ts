@@ -6,12 +6,13 @@ import { checkConfig, type Config, deriveTopology, loadConfig } from '../../conf
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';
+import { findDefaultCredentials } from './credentials.ts';
 import type { Deployed, Proposal, Target } from './deployer.ts';
 import { GCLOUD } from './gcloud.ts';
 import { type Loss, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
 import { TERRAFORM } from './terraform.ts';
-import { shortPath } from './tool.ts';
+import { print, shortPath } from './tool.ts';
 
 export type DeployOptions = Readonly<{
   config?: string;
@@ -58,12 +59,12 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   const retired = target.offline ? [] : requireNoLoss(proposal.losses, retire);
   printPlan(target, proposal, retired);
   if (options.dryRun) {
-    console.log('\nDry run: nothing was changed.');
+    print('\nDry run: nothing was changed.');
     if (target.offline) printNextSteps(config, obstacles);
     return 0;
   }
   if (!options.yes && proposal.summary.length > 0 && !(await confirm(target.config.project))) {
-    console.log('Cancelled. Nothing was changed.');
+    print('Cancelled. Nothing was changed.');
     return 1;
   }
   return report(await proposal.apply(), target, options);
@@ -86,7 +87,7 @@ function checkPlan(file: string, retire: readonly string[]): number {
   printRetired(requireNoLoss(findLosses(plan), retire));
   if (plan.errored === true)
     throw new Error('terraform plan failed, so this plan is incomplete. Fix its error first.');
-  console.log(`The plan loses no ${retire.length > 0 ? 'other ' : ''}messages.`);
+  print(`The plan loses no ${retire.length > 0 ? 'other ' : ''}messages.`);
   return 0;
 }
 
@@ -100,7 +101,7 @@ function createTarget(config: Config, offline: boolean): Target {
     folder,
     offline,
     writePackages: async () => {
-      console.log('Packaging…');
+      print('Packaging…');
       const out = join(folder, 'packages');
       rmSync(out, { recursive: true, force: true });
       return { folder: out, ...(await writeDeployment({ out, sagas: sagaFiles(config) })) };
@@ -114,19 +115,19 @@ function printPlan(
   retired: readonly Loss[],
 ): void {
   const place = `${config.project} in ${config.region}`;
-  console.log(
+  print(
     offline
       ? `\nPlan for an EMPTY project (${place}). Google was not contacted, so it is not compared with any deployment.`
       : `\nPlan for ${place}:`,
   );
-  console.log(summary.length === 0 ? '  No changes.' : summary.join('\n'));
-  console.log(`Full plan: ${shortPath(details)}`);
+  print(summary.length === 0 ? '  No changes.' : summary.join('\n'));
+  print(`Full plan: ${shortPath(details)}`);
   printRetired(retired);
 }
 
 function printRetired(losses: readonly Loss[]): void {
   if (losses.length === 0) return;
-  console.log(['\nAccepted with --retire:', ...losses.map(({ problem }) => `  ${problem}`)].join('\n'));
+  print(['\nAccepted with --retire:', ...losses.map(({ problem }) => `  ${problem}`)].join('\n'));
 }
 
 function printNextSteps(config: Config, obstacles: readonly string[]): void {
@@ -137,7 +138,7 @@ function printNextSteps(config: Config, obstacles: readonly string[]): void {
       'Delayed messages need an App Engine app. If the project has none, add "republisher: { createApp: true }". The app and its region are permanent.',
     );
   }
-  console.log(['\nBefore you deploy:', ...steps.map((step) => `  - ${step}`)].join('\n'));
+  print(['\nBefore you deploy:', ...steps.map((step) => `  - ${step}`)].join('\n'));
 }
 
 async function confirm(project: string): Promise<boolean> {
@@ -153,17 +154,24 @@ async function confirm(project: string): Promise<boolean> {
 async function report(deployed: Deployed, { folder }: Target, { doctor }: DeployOptions): Promise<number> {
   const description = join(folder, 'guarantees.json');
   writeFileSync(description, deployed.description);
-  const again = `pubsub-guarantees desk doctor --config ${shellWord(shortPath(description))}`;
-  console.log(`\nDeployed. Checking the result with: ${again}`);
-  const code = await doctor(description).catch((error: unknown) => {
-    console.error(`The doctor could not run: ${error instanceof Error ? error.message : String(error)}`);
+  const code = await runDoctor(doctor, description);
+  const account = deployed.serviceAccount === undefined ? '' : ` as ${deployed.serviceAccount}`;
+  print(`\nRun your own code${account} with these variables:`);
+  for (const [name, value] of Object.entries(deployed.environment)) print(`  ${name}=${shellWord(value)}`);
+  if (code !== 0) print('\nThe deployment was applied, but the doctor did not pass. See its report above.');
+  return code;
+}
+
+async function runDoctor(doctor: DeployOptions['doctor'], description: string): Promise<number> {
+  const command = `npx pubsub-guarantees desk doctor --config ${shellWord(shortPath(description))}`;
+  if (findDefaultCredentials() === undefined) {
+    print('\nDeployed. The doctor was skipped, because it needs application default credentials. To run it:');
+    print(`  gcloud auth application-default login\n  ${command}`);
+    return 0;
+  }
+  print(`\nDeployed. Checking the result with: ${command}`);
+  return doctor(description).catch((error: unknown) => {
+    print(`The doctor could not run: ${error instanceof Error ? error.message : String(error)}`);
     return 1;
   });
-  const account = deployed.serviceAccount === undefined ? '' : ` as ${deployed.serviceAccount}`;
-  console.log(`\nRun your own code${account} with these variables:`);
-  for (const [name, value] of Object.entries(deployed.environment))
-    console.log(`  ${name}=${shellWord(value)}`);
-  if (code !== 0)
-    console.error('\nThe deployment was applied, but the doctor did not pass. See its report above.');
-  return code;
 }

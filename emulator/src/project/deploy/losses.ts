@@ -120,7 +120,9 @@ function explain(remaining: readonly Loss[], all: readonly Loss[]): string {
   if (all.every(({ name }) => name !== undefined)) {
     const options = [...new Set(all.map(({ name }) => `--retire ${name}`))].join(' ');
     lines.push('', `Once these are drained, repeat the change with: ${options}`);
-    lines.push('That gives up any message that is still waiting in them.');
+    lines.push(
+      'That gives up any message that still waits in them. Terraform also deletes the dead letters of a removed name.',
+    );
   }
   return lines.join('\n');
 }

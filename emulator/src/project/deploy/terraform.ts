@@ -17,7 +17,7 @@ import {
   locateState,
   type StateLocation,
 } from './terraform-state.ts';
-import { runTool, shortPath } from './tool.ts';
+import { print, runTool, shortPath } from './tool.ts';
 
 const LOGIN =
   'Run `gcloud auth application-default login`, or set GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_OAUTH_ACCESS_TOKEN.';
@@ -54,7 +54,7 @@ async function propose(target: Target): Promise<Proposal> {
   writeRootModule(root, modules, config, projectNumber);
   writeFileSync(join(root, 'backend.tf'), offline ? localBackend('empty.tfstate') : state.backend);
 
-  console.log('Running terraform init and terraform plan…');
+  print('Running terraform init and terraform plan…');
   // Without the last run's backend settings, Terraform neither migrates a state nor remembers a deleted backend.
   rmSync(join(root, '.terraform/terraform.tfstate'), { force: true });
   await terraform(['init']);
@@ -84,7 +84,7 @@ async function propose(target: Target): Promise<Proposal> {
     await google?.checkConflicts(plan, state.name);
     await google?.checkAppEngine(plan);
   }
-  console.log(`\n${describeState(state, isEmpty && !offline).join('\n')}`);
+  print(`\n${describeState(state, isEmpty && !offline).join('\n')}`);
 
   const summary = summarize(plan);
   const apply = async (): Promise<Deployed> => {
@@ -93,7 +93,7 @@ async function propose(target: Target): Promise<Proposal> {
         throw new Error(explainFailedApply(root, state), { cause });
       },
     );
-    console.log(`\nThe Terraform state is in ${state.name}.`);
+    print(`\nThe Terraform state is in ${state.name}.`);
     return JSON.parse(await terraform(['output', '-json', 'deployed'])) as Deployed;
   };
   return { summary, losses, details, apply };

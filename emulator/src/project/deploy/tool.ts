@@ -1,8 +1,10 @@
-/** Runs terraform, gcloud and the deployment script. */
+/** Runs terraform, gcloud and the deployment script, and prints progress between their output. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { relative } from 'node:path';
 import { text } from 'node:stream/consumers';
+
+export const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /** A path as the user would type it. */
 export const shortPath = (path: string): string => relative(process.cwd(), path);
