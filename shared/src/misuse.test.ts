@@ -163,7 +163,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
     near: ['dept', 'depth'],
   },
   forward: { before: ['out'], valid: {}, near: ['maxByte', 'maxBytes'] },
-  guarantees: { before: [], valid: { project: projectId }, near: ['pubSub', 'pubsub'], end: closed },
+  guarantees: { before: [], valid: { projectId }, near: ['pubSub', 'pubsub'], end: closed },
   guarded: {
     before: [handler],
     valid: { publisher, deadLetterTopic: 'dead' },

@@ -11,7 +11,7 @@ import { until } from 'pubsub-guarantees-emulator';
 
 const CLI = join(import.meta.dirname, '../../../shared/src/cli.ts');
 
-export type Program = Readonly<{
+type Program = Readonly<{
   child: ChildProcess;
   /** The lines of standard output so far. */
   lines(): readonly string[];

@@ -32,6 +32,7 @@ const SUBSCRIBERS = `
   existing: { topic: existing }
   deposit: { topic: bank, later: true }
   withdraw: { topic: bank, later: true }
+  purged: { topic: purged, later: true }
   accounts: { topic: accounts }
 `;
 
@@ -299,6 +300,34 @@ test('two sagas share an orchestrator topic and a participant, and a timer resen
   await settled(2);
   await dev.advance('90s');
   assert.equal((await open(t).saga(define('withdraw')).result('a')).data, 90);
+});
+
+test('the sweeps recover a schedule and a saga timer from a purged queue', async (t) => {
+  const app = open(t);
+  const seen: unknown[] = [];
+  app.subscribe('reminders', (message) => seen.push(message.json()));
+  const definition = defineSaga<number>('purged', { version: 1 }).pivot('book', {
+    topic: 'accounts',
+    do: (amount) => amount,
+  });
+  const saga = app.saga(definition, {
+    book: {
+      call(_amount, context) {
+        if (context.saga.attempt === 1) throw new PermanentError('LOST', 'the first command is lost');
+      },
+    },
+  });
+  await app.publish('reminders', 'recovered', { scheduleKey: 'purged', delay: '1m' });
+  await saga.start('a', 1);
+  await takeDeadLetters('accounts', 1);
+  await until(async () => (await stackState()).unacked === 0, 'the tasks are created', 25);
+  const queue = 'projects/demo-project/locations/us-central1/queues/delay';
+  await fetch(`${dev.environment['LOCAL_STACK_CONTROL']}/v2/${queue}:purge`, { method: 'POST', body: '{}' });
+  await settled();
+  await dev.advance('2h');
+  assert.equal((await saga.result('a')).state, 'completed');
+  await until(() => seen.length > 0);
+  assert.deepEqual(seen, ['recovered']);
 });
 
 test('the example runs a three-step saga and a compensation in at most 35 lines', async (t) => {

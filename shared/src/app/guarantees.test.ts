@@ -45,7 +45,10 @@ function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees {
 
 const ignore = (): void => {};
 
-test('a missing variable is an error that names the command, even if a project is set', () => {
+test('a missing variable is an error that names the command, even if a project is set', (t) => {
+  const app = guarantees({ projectId: 'shop' });
+  t.after(() => app.close());
+  assert.throws(() => app.subscribe('billing', ignore), /PUBSUB_GUARANTEES is not set/);
   assert.throws(
     () => readSettings({ GOOGLE_CLOUD_PROJECT: 'production' }, {}),
     /PUBSUB_GUARANTEES is not set.*pubsub-guarantees dev -- COMMAND/,
@@ -69,9 +72,9 @@ test('options in code work without the variable, and a typo in them is rejected'
   const settings = readSettings({ GOOGLE_CLOUD_PROJECT: 'shop' }, { subscribers });
   assert.equal(settings.subscribers.get('billing')?.subscription, 'projects/shop/subscriptions/orders-sub');
   assert.equal(settings.database, '(default)');
-  assert.throws(() => readSettings({}, { subscribers }), /project is not set.*GOOGLE_CLOUD_PROJECT/);
+  assert.throws(() => readSettings({}, { subscribers }), /projectId is not set.*GOOGLE_CLOUD_PROJECT/);
   const misspelt = { billing: { deadLetterTopic: 'dead', inorder: true } };
-  assert.throws(() => guarantees({ project: 'shop', subscribers: misspelt }), /inOrder \(the nearest\)/);
+  assert.throws(() => guarantees({ projectId: 'shop', subscribers: misspelt }), /inOrder \(the nearest\)/);
 });
 
 test('later requires a return topic that is not the shared topic', () => {

@@ -30,7 +30,7 @@ export type GuaranteesOptions = Readonly<{
   /** Default: JSON lines on standard error. */
   log?: Log;
   /** The project ID (default: from PUBSUB_GUARANTEES, then from `pubsub`, then GOOGLE_CLOUD_PROJECT). */
-  project?: string;
+  projectId?: string;
   /** The prefix of collection names (default: from PUBSUB_GUARANTEES, or `pubsub-guarantees`). */
   prefix?: string;
   /** Existing subscriptions by subscriber name (default: only those in PUBSUB_GUARANTEES). */

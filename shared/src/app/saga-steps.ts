@@ -13,7 +13,7 @@ import type { Firestore, Transaction } from './firestore-stores.ts';
 import type { Runtime } from './runtime.ts';
 
 /** The context of `do` and `undo`. Build document references with `firestore` and use them in `transaction`. */
-export type TransactionContext = StepContext<Transaction> & Readonly<{ firestore: Firestore }>;
+type TransactionContext = StepContext<Transaction> & Readonly<{ firestore: Firestore }>;
 
 /**
  * The work of one step: either `do` and `undo`, or `call` and `refund`. Returning completes the step and throwing

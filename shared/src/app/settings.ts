@@ -1,5 +1,5 @@
 /** The settings of `guarantees()`: the variable PUBSUB_GUARANTEES, with options in code on top. */
-import { refused, refusedAs } from '../core/errors.ts';
+import { type ConfigError, refused, refusedAs } from '../core/errors.ts';
 import {
   type Check,
   checkOptions,
@@ -48,7 +48,7 @@ export type DelaySettings = Readonly<{
 export type FirestoreNames = Readonly<{ project: string; database: string; prefix: string }>;
 
 type Overrides = Readonly<{
-  project?: string;
+  projectId?: string;
   prefix?: string;
   subscribers?: Readonly<Record<string, SubscriberSettings>>;
   delay?: DelaySettings;
@@ -120,7 +120,7 @@ const delayOf = (object: ObjectCheck): Check =>
   });
 
 export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
-  project: text,
+  projectId: text,
   prefix: text,
   subscribers: subscribersOf(exactly),
   delay: delayOf(exactly),
@@ -136,6 +136,9 @@ const checkVariable = atLeast({
   subscribers: required(subscribersOf(atLeast)),
   delay: delayOf(atLeast),
 });
+
+const variableNotSet = (): ConfigError =>
+  refusedAs(VARIABLE, 'not set', `${WHERE_FROM}, or the options projectId and subscribers in code`);
 
 function readVariable(environment: Environment): Variable | undefined {
   const json = optional(environment, VARIABLE);
@@ -158,12 +161,12 @@ export function readSettings(
   clientProject?: string,
 ): Settings {
   const variable = readVariable(environment);
-  const named = overrides.project ?? variable?.project ?? clientProject;
+  const named = overrides.projectId ?? variable?.project ?? clientProject;
   if (named === undefined && overrides.subscribers === undefined) {
-    throw refusedAs(VARIABLE, 'not set', `${WHERE_FROM}, or the options project and subscribers in code`);
+    throw variableNotSet();
   }
   const project = named ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
-  if (project === undefined) throw refusedAs('project', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
+  if (project === undefined) throw refusedAs('projectId', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
   const entries = Object.entries({ ...variable?.subscribers, ...overrides.subscribers });
   return {
     project,
@@ -200,10 +203,11 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
 }
 
 /** Throws ConfigError for an unknown name. */
-export function findSubscriber({ subscribers }: Settings, name: string): Subscriber {
+export function findSubscriber({ subscribers, deployed }: Settings, name: string): Subscriber {
   text('subscriber', name);
   const subscriber = subscribers.get(name);
   if (subscriber !== undefined) return subscriber;
+  if (deployed === undefined && subscribers.size === 0) throw variableNotSet();
   const names = [...subscribers.keys()];
   const similar = nearest(name, names);
   const hint = similar === undefined ? '' : ` Did you mean "${similar}"?`;

@@ -85,6 +85,7 @@ export const CALL_CODES = {
 
 /** TransientError: it may succeed later. Whose fault it is, is in faults.ts. */
 export const TRANSIENT_CODES = {
+  CLOCK_UNREACHABLE: "the local stack's clock could not be read",
   COUNTER_MISSING: 'in order: the counter at which a stream begins is not there yet',
   DEAD_LETTER_UNPUBLISHED: 'a dead letter was not published; its cause says why',
   DELIVERY_ABORTED: 'the delivery was over before everything was published',
