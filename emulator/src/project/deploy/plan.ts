@@ -57,7 +57,9 @@ function describeRemoval(resource: ResourceChange): string {
 function ownerOf({ address }: ResourceChange): string | undefined {
   if (/\bmodule\.(queues|republisher)\[0\]/.test(address)) return 'republisher';
   if (/\bmodule\.desk\[0\]/.test(address)) return 'desk';
-  return /\bmodule\.(?:functions|subscribers|sweeps)\["([^"]+)"\]/.exec(address)?.[1];
+  return /\b(?:module\.(?:functions|subscribers|sweeps)|google_pubsub_topic\.return)\["([^"]+)"\]/.exec(
+    address,
+  )?.[1];
 }
 
 function lossOfRemoval(resource: ResourceChange): Loss {
