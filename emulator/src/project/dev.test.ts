@@ -60,7 +60,7 @@ function clientOf({ LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: id }: No
     pull,
     publish: (topic: string, data: string, attributes: object = {}) =>
       request(`v1/projects/${id}/topics/${topic}:publish`, { messages: [{ data: btoa(data), attributes }] }),
-    async receive(name: string, count: number): Promise<string[]> {
+    receive: async (name: string, count: number): Promise<string[]> => {
       const all: string[] = [];
       await until(async () => all.push(...(await pull(name))) >= count, `${count} messages are in ${name}`);
       return all;

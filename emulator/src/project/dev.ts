@@ -1,4 +1,5 @@
 /** `pubsub-guarantees dev`: runs the project of a config file on the local stack, with the user's command beside it. */
+import { Console } from 'node:console';
 import { relative } from 'node:path';
 import { checkConfig, type Config, loadConfig } from '../config/index.ts';
 import { shellWord } from '../input/index.js';
@@ -37,7 +38,7 @@ async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: De
   await checkConfig(config);
 
   // A command has standard output to itself.
-  const print = command.length > 0 ? console.error : console.log;
+  const terminal = new Console(command.length > 0 ? process.stderr : process.stdout);
   const nameWidth = Math.max(...['republisher', ...Object.keys(config.functions)].map((name) => name.length));
   let now: (() => number) | undefined;
   const stack = await startDevStack(config, {
@@ -45,7 +46,7 @@ async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: De
     log(line) {
       // Routine lines of the start are left out. If the start fails, its error quotes the program's last lines.
       if (now === undefined && readLogLine(line).severity === 'info') return;
-      print(terminalLine(line, now?.() ?? Date.now(), nameWidth));
+      terminal.log(terminalLine(line, now?.() ?? Date.now(), nameWidth));
     },
   });
   now = stack.clock.now;
@@ -54,11 +55,11 @@ async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: De
   // Desk runs in this process, and Google's clients prefer inherited variables to their options.
   Object.assign(process.env, environment);
   files.writeEnvironment(environment);
-  print(devSummary(stack, command.length > 0 ? undefined : shellWord(relative('.', files.envFile))));
+  terminal.log(devSummary(stack, command.length > 0 ? undefined : shellWord(relative('.', files.envFile))));
   return {
     environment,
     shutdown: [stack.close],
-    onCommandExit: (code) => print(`The command exited with code ${code}, so the local stack stops.`),
+    onCommandExit: (code) => terminal.log(`The command exited with code ${code}, so the local stack stops.`),
   };
 }
 

@@ -57,7 +57,7 @@ export async function runInForeground(
   // A terminal sends Ctrl-C to the command too.
   const code = (await running?.end(signal === 'SIGINT' && process.stdin.isTTY)) ?? 0;
   const problems = [...(problem === undefined ? [] : [problem]), ...(await attemptAll(started.shutdown))];
-  for (const each of problems) console.error(`error: ${each}`);
+  for (const each of problems) process.stderr.write(`error: ${each}\n`);
   return problems.length > 0 ? code || 1 : code;
 }
 
