@@ -1,16 +1,19 @@
 /**
- * How long a developer waits: for `npm start`, and for the servers alone until each has answered a call over its
+ * How long a developer waits: for `npm start` and `dev`, and for the servers alone until each has answered a call over its
  * socket, the local stack's three against the two that Google ships. The sides take turns, several times.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { median } from '../median.ts';
 import { officialEmulators } from '../servers/java.ts';
 import { type RunningServers, startEmbedded, startOfficial } from '../servers/start.ts';
 import { type Start, timeStart } from './toolkit.ts';
 
 const ROUNDS = 5;
+const START = ['start', '--'];
+const MAX_DEV_RATIO = 2;
 
 export async function ready(print: (line: string) => void, size: number): Promise<object> {
   const rounds = Math.ceil(ROUNDS * size);
@@ -20,12 +23,17 @@ export async function ready(print: (line: string) => void, size: number): Promis
 async function toolkit(print: (line: string) => void, rounds: number): Promise<object> {
   const cache = mkdtempSync(join(tmpdir(), 'ready-'));
   try {
-    const first = await timeStart([], cache);
+    const dev = devArguments(cache);
+    const first = await timeStart(START, cache);
+    // Fills the compile cache for the modules that only dev loads.
+    await timeStart(dev, cache);
+    const project: Start[] = [];
     const hosted: Start[] = [];
     const isolated: Start[] = [];
     for (let round = 0; round < rounds; round++) {
-      hosted.push(await timeStart([], cache));
-      isolated.push(await timeStart(['--isolate'], cache));
+      hosted.push(await timeStart(START, cache));
+      project.push(await timeStart(dev, cache));
+      isolated.push(await timeStart([...START, '--isolate'], cache));
     }
     const row = (name: string, starts: readonly Start[]): Start => {
       const readyMs = median(starts.map((start) => start.readyMs));
@@ -33,14 +41,29 @@ async function toolkit(print: (line: string) => void, rounds: number): Promise<o
       print(`${name.padEnd(28)} ready after ${readyMs} ms, ${residentMb ?? '?'} MB`);
       return { readyMs, residentMb };
     };
-    return {
+    const rows = {
       firstStart: row('npm start, the first time', [first]),
       start: row('npm start', hosted),
       isolated: row('npm start -- --isolate', isolated),
+      dev: row('pubsub-guarantees dev', project),
     };
+    const devRatio = Number((rows.dev.readyMs / rows.start.readyMs).toFixed(2));
+    const verdict = devRatio <= MAX_DEV_RATIO ? 'met' : 'missed';
+    print(`dev takes ${devRatio} times as long as npm start (goal: at most ${MAX_DEV_RATIO}, ${verdict})`);
+    return { ...rows, devRatio };
   } finally {
     rmSync(cache, { recursive: true, force: true });
   }
+}
+
+/** Writes a project with the five functions of `npm start`. Both commands are run through npm. */
+function devArguments(folder: string): readonly string[] {
+  const original = new URL('../../../emulator/src/stack/toolkit.yaml', import.meta.url);
+  const absolute = (_: string, module: string): string =>
+    `module: ${JSON.stringify(fileURLToPath(new URL(module, original)))}`;
+  const config = join(folder, 'pubsub-guarantees.yaml');
+  writeFileSync(config, readFileSync(original, 'utf8').replace(/module: (\S+)/, absolute));
+  return ['exec', '--no', '--', 'pubsub-guarantees', 'dev', '--config', config];
 }
 
 async function servers(print: (line: string) => void, rounds: number): Promise<object> {

@@ -1,4 +1,4 @@
-/** `npm start`, from the command to its line "ready". */
+/** Times `npm start` and `dev`, from the command to the line that says "ready". */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -7,10 +7,10 @@ import { residentMb } from '../servers/start.ts';
 
 export type Start = Readonly<{ readyMs: number; residentMb: number | undefined }>;
 
-/** `cache`: the folder of Node's compile cache; with an empty one the start is a first start. */
-export async function timeStart(flags: readonly string[], cache: string): Promise<Start> {
+/** `args`: those of npm. `cache`: the folder of Node's compile cache; with an empty one the start is a first start. */
+export async function timeStart(args: readonly string[], cache: string): Promise<Start> {
   const begun = performance.now();
-  const npm = spawn('npm', ['start', '--', '--port-base', '0', ...flags], {
+  const npm = spawn('npm', [...args, '--port-base', '0'], {
     cwd: new URL('../../../', import.meta.url),
     env: { ...process.env, NODE_COMPILE_CACHE: cache },
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -18,12 +18,12 @@ export async function timeStart(flags: readonly string[], cache: string): Promis
   const closed = once(npm, 'close');
   try {
     for await (const line of createInterface(npm.stdout)) {
-      if (line !== 'ready') continue;
+      if (!/^ready\b/i.test(line)) continue;
       const readyMs = Math.round(performance.now() - begun);
       const processes = await descendants(npm.pid ?? 0).catch(() => undefined);
       return { readyMs, residentMb: processes && (await residentMb(processes)) };
     }
-    throw new Error('npm start ended before it was ready');
+    throw new Error(`npm ${args.join(' ')} ended before it was ready`);
   } finally {
     npm.stdout.resume();
     npm.kill();
