@@ -52,8 +52,14 @@ const EXAMPLES: Readonly<Record<string, readonly [name: string, says: string, fi
 };
 const MOST_COPIES = 100;
 
+const isPrivate = (topic: string): boolean => /[-/]dead-letters$|-return$/.test(topic);
+
+/** Dead-letter and return topics come last, so that the form does not preselect them. */
 export function topicsOf({ looks }: Pick<DeskPorts, 'looks'>): readonly string[] {
-  return (looks.pubsub?.topics() ?? []).map(({ config }) => config.name).toSorted();
+  return (looks.pubsub?.topics() ?? [])
+    .map(({ config }) => config.name)
+    .toSorted()
+    .toSorted((a, b) => Number(isPrivate(a)) - Number(isPrivate(b)));
 }
 
 export function publishForm(topics: readonly string[], chosen: string | undefined, given?: Fields): Html {
