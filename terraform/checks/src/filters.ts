@@ -45,9 +45,10 @@ export function checkDashboard(json: Json): readonly string[] {
   return [...own, ...Object.values(json).flatMap(checkDashboard)];
 }
 
-/** Whether an entry of the log passes: comparisons for equality, of one value or one of several, joined by AND. */
+/** Whether an entry of the log passes: comparisons for equality, of one value or one of several, with NOT and AND. */
 export function passesLogFilter(filter: string, entry: Json): boolean {
   return filter.split(' AND ').every((comparison) => {
+    if (comparison.startsWith('NOT ')) return !passesLogFilter(comparison.slice('NOT '.length), entry);
     const [, path, one, several] = /^([\w.]+) = (?:"([^"]*)"|\(([^()]*)\))$/.exec(comparison) ?? [];
     if (path === undefined) throw new Error(`a comparison that is not understood here: ${comparison}`);
     const value = path.split('.').reduce<Json | undefined>((inner, name) => objectOf(inner)[name], entry);

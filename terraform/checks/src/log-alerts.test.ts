@@ -286,6 +286,15 @@ test('a blocked stream raises an alert, in every function with streams', async (
     assert.deepEqual(await alertsOf(onCloudRun(service), poison('block')), ['blocked']);
 });
 
+test('a subscriber that needs an operator raises an alert wherever it runs, and a function does not raise it', async () => {
+  const ofStack = filtersOf((await readPlan('stack')).resources);
+  for (const line of [poison('block'), oldGap, passed('permanent'), sagaLine('parked')]) {
+    assert.deepEqual(await alertsOf({ type: 'k8s_container' }, line, ofStack), ['subscribers']);
+    assert.deepEqual(await alertsOf(onCloudRun('signups-once'), line, ofStack), []);
+  }
+  assert.deepEqual(await alertsOf(onCloudRun('shop'), poison('skip'), ofStack), []);
+});
+
 test('alerts that filter on the deprecated events order_halted and outbox_halted still fire', async () => {
   const deprecated = new Map(
     [...filters].map(([name, filter]) => [name, filter.replace('_blocked"', '_halted"')]),

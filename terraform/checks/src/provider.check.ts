@@ -11,7 +11,7 @@ import type { AddressInfo } from 'node:net';
 import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
 import { CASES, outputOf, runPlan } from './plans.ts';
-import { terraform } from './terraform.ts';
+import { reasonToSkip, terraform } from './terraform.ts';
 
 const PROJECT = 'projects/demo-project';
 const subscription = { topic: `${PROJECT}/topics/orders`, filter: '' };
@@ -39,11 +39,7 @@ const there = await terraform(
   ),
 );
 const init = await there?.run('examples/minimal', 'init', '-backend=false', '-no-color');
-const skip =
-  init === undefined
-    ? 'terraform is not on the path'
-    : /could not\s+connect|no such\s+host/.test(init.output) &&
-      'the google provider cannot be fetched; TERRAFORM_PLUGINS may name a folder that has it';
+const skip = reasonToSkip(init);
 after(async () => {
   apis.close();
   await there?.close();

@@ -108,7 +108,7 @@ const PLANTED: Readonly<Record<string, Planted>> = {
   },
   'a subscription without dead letters': {
     file: GUARANTEE,
-    from: '  dead_letter_policy {\n    dead_letter_topic     = google_pubsub_topic.dead_letters.id\n    max_delivery_attempts = local.limits.max_delivery_attempts\n  }\n',
+    from: '  dead_letter_policy {\n    dead_letter_topic     = local.dead_letter_topic\n    max_delivery_attempts = local.limits.max_delivery_attempts\n  }\n',
     to: '',
     finds: /it must have a dead_letter_policy/,
   },

@@ -70,6 +70,13 @@ export async function terraform(
   };
 }
 
+/** Takes the result of `init`, or undefined if Terraform is missing. */
+export const reasonToSkip = (init: Run | undefined): string | false =>
+  init === undefined
+    ? 'terraform is not on the path'
+    : /could not\s+connect|no such\s+host/.test(init.output) &&
+      'the google provider cannot be fetched; TERRAFORM_PLUGINS may name a folder that has it';
+
 /** Without what a user's own `init` and `apply` have left in an example. */
 export async function copySources(folder: string): Promise<void> {
   for (const part of ['modules', 'examples']) {

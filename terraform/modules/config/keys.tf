@@ -1,5 +1,5 @@
 # Every key of the file and the values that it accepts. A typed variable would not do: Terraform drops unknown attributes
-# and converts between strings, numbers and booleans without a word.
+# and silently converts between strings, numbers and booleans.
 
 locals {
   # Each pattern is matched against the value as JSON, which also checks its type.
@@ -8,7 +8,7 @@ locals {
   topic    = { pattern = "\"${local.topic_id}\"", expected = "a topic ID: 3 to 255 letters, digits and -._~+%, beginning with a letter" }
   duration = { pattern = "\"[0-9]{1,9}[smhd]\"", expected = "a duration such as 90s, 15m, 12h or 8d" }
   integer  = { pattern = "\"?[1-9][0-9]{0,14}\"?", expected = "a whole number from 1" }
-  text     = { pattern = "\".+\"|[0-9]+", expected = "a string" }
+  text     = { pattern = "\"\\S(.*\\S)?\"|-?[0-9.]+", expected = "a string" }
 
   topic_id = "[A-Za-z][A-Za-z0-9._~+%-]{2,254}"
 
@@ -67,7 +67,7 @@ locals {
       "functions.*.from"   = local.topic
       "functions.*.to"     = local.topic
       "functions.*.steps"  = { pattern = "\\[(\"${local.topic_id}\",?)+\\]", expected = "a list of topic IDs" }
-      "functions.*.module" = { pattern = "\".+\"", expected = "the path of the file with the saga definitions" }
+      "functions.*.module" = { pattern = "\".*\\.[cm]?[jt]s\"", expected = "the path of a TypeScript or JavaScript file" }
       "functions.*.env"    = local.mapping
 
       "functions.*.env.COUNTER_SCOPE"            = local.text

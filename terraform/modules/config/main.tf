@@ -42,15 +42,25 @@ locals {
   derived_topics        = flatten([[for name in local.names : ["${name}-dead-letters", "${name}-return"]], "republisher-dead-letters"])
   derived_subscriptions = concat(local.derived_topics, [for name in keys(local.functions) : "${name}-push"])
 
-  # Variables that only some kinds of function read, by prefix.
+  # Variables that only some kinds of function read, by pattern.
   kinds_of_variables = {
-    DEDUP_             = ["dedup", "pipeline", "saga"]
-    ORDER_             = ["fifo", "pipeline"]
-    DELAY_LEDGER       = ["delay", "pipeline", "saga"]
-    DELAY_PAYLOADS     = ["delay", "pipeline", "saga"]
-    DELAY_SPREAD       = ["pipeline", "saga"]
-    REPUBLISHER_OUTAGE = ["pipeline", "saga"]
+    "DEDUP_(LEASE|RETENTION|ON_CONFLICT)" = ["dedup", "pipeline", "saga"]
+    "DEDUP_ON_STORE_UNAVAILABLE"          = ["dedup", "pipeline"]
+    "DELAY_(LEDGER|PAYLOADS)"             = ["delay", "pipeline", "saga"]
+    "DELAY_SPREAD|REPUBLISHER_OUTAGE"     = ["pipeline", "saga"]
+    "ORDER_.*"                            = ["fifo", "pipeline"]
+    "OUTBOX"                              = ["dedup", "delay", "fifo", "pipeline"]
   }
+
+  # The functions that a function's output reaches within 1, 2, 4, 8 and 16 hops.
+  reach1 = {
+    for name, function in local.functions :
+    name => [for next, other in local.functions : next if contains(flatten([function.to, function.steps]), other.from)]
+  }
+  reach2  = { for name, near in local.reach1 : name => setunion(near, [for next in near : local.reach1[next]]...) }
+  reach4  = { for name, near in local.reach2 : name => setunion(near, [for next in near : local.reach2[next]]...) }
+  reach8  = { for name, near in local.reach4 : name => setunion(near, [for next in near : local.reach4[next]]...) }
+  reach16 = { for name, near in local.reach8 : name => setunion(near, [for next in near : local.reach8[next]]...) }
 
   function_problems = [for name, function in local.functions : [
     [
@@ -61,27 +71,29 @@ locals {
       for key in function.kind == "saga" ? ["to"] : ["steps", "module"] :
       "functions.${name}.${key} does not apply to kind ${function.kind}. Remove it." if can(local.file.functions[name][key])
     ],
-    contains(flatten([function.to, function.steps]), function.from) ? ["functions.${name} publishes to ${function.from}, the topic that it reads. Use another topic."] : [],
+    contains(local.reach16[name], name) ? ["functions.${name} is in a loop: its output comes back to ${function.from}. Publish to another topic."] : [],
+    [
+      for next, other in local.functions : "The sagas ${name} and ${next} both read ${function.from}. Give each a topic of its own."
+      if next != name && function.kind == "saga" && other.kind == "saga" && other.from == function.from
+    ],
     [
       for path, topic in local.sources :
       "${path} reads ${topic}, where the pipeline ${name} receives its delayed messages again. Give the pipeline a topic of its own."
       if function.kind == "pipeline" && topic == function.from && path != "functions.${name}"
     ],
-    [for prefix, kinds in local.kinds_of_variables : [
+    [for pattern, kinds in local.kinds_of_variables : [
       for key in keys(function.env) : "functions.${name}.env.${key} applies only to ${join(", ", kinds)}. Remove it."
-      if startswith(key, prefix) && !contains(kinds, function.kind)
+      if can(regex("^(${pattern})$", key)) && !contains(kinds, function.kind)
     ]],
     [
       for key in ["OUTBOX_SHARDS", "OUTBOX_RETENTION"] : "functions.${name}.env.${key} needs OUTBOX: \"on\"."
       if contains(keys(function.env), key) && function.kind != "saga" && lookup(function.env, "OUTBOX", "off") == "off"
     ],
-    function.kind == "saga" && lookup(function.env, "OUTBOX", "on") == "off" ? ["functions.${name}.env.OUTBOX cannot be off for a saga. Remove it."] : [],
     lookup(function.seconds, "HANDLER_TIMEOUT", 60) > 570 ? ["functions.${name}.env.HANDLER_TIMEOUT must be at most 570s, because the ack deadline is 30 s longer."] : [],
   ]]
 
   problems = length(local.key_problems) > 0 ? local.key_problems : flatten([
     [for key in ["project", "region"] : "${key} is required for a deployment." if !can(local.file[key])],
-    length(local.names) == 0 ? ["The file has no functions and no subscribers. Add at least one."] : [],
     [
       for name in local.names : "The name ${name} must have 3 to 20 lower-case letters, digits and hyphens, begin with a letter and not end with a hyphen."
       if !can(regex("^[a-z][a-z0-9-]{1,18}[a-z0-9]$", name))
@@ -94,10 +106,7 @@ locals {
     [for name in keys(local.topics) : "The topic ${name} must be ${local.topic.expected}." if !can(regex("^${local.topic_id}$", name))],
     [for name in keys(local.topics) : "The topic name ${name} is reserved. Choose another." if contains(local.derived_topics, name) || startswith(name, "goog")],
     local.republisher.createApp && local.republisher.service != "default" ? ["republisher.service must be default with createApp, because an app's first service has that name."] : [],
-    [
-      for key in ["service", "createApp"] : "republisher.${key} is for App Engine, but republisher.image selects Cloud Run. Remove one of them."
-      if local.republisher.image != null && can(local.file.republisher[key])
-    ],
+    local.republisher.image != null && local.republisher.service != "republisher" ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
     local.function_problems,
   ])
 }

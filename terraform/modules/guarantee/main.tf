@@ -37,6 +37,9 @@ locals {
   limits = module.policy.limits
   size   = module.policy.service
 
+  # Unlike the topic's id, this is known at plan time.
+  dead_letter_topic = "projects/${var.project_id}/topics/${google_pubsub_topic.dead_letters.name}"
+
   is_redis    = var.redis != null
   is_postgres = var.postgres != null
   is_saga     = var.function == "saga"
@@ -377,7 +380,7 @@ resource "google_pubsub_topic" "dead_letters" {
 resource "google_pubsub_subscription" "dead_letters" {
   project                    = var.project_id
   name                       = local.names.dead_letter_subscription
-  topic                      = google_pubsub_topic.dead_letters.id
+  topic                      = local.dead_letter_topic
   labels                     = var.labels
   ack_deadline_seconds       = 60
   message_retention_duration = "2678400s"
@@ -410,7 +413,7 @@ resource "google_pubsub_subscription" "push" {
   }
 
   dead_letter_policy {
-    dead_letter_topic     = google_pubsub_topic.dead_letters.id
+    dead_letter_topic     = local.dead_letter_topic
     max_delivery_attempts = local.limits.max_delivery_attempts
   }
 

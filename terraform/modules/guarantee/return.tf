@@ -24,7 +24,7 @@ resource "google_pubsub_subscription" "return" {
 
   project                    = var.project_id
   name                       = google_pubsub_topic.return[0].name
-  topic                      = google_pubsub_topic.return[0].id
+  topic                      = "projects/${var.project_id}/topics/${google_pubsub_topic.return[0].name}"
   labels                     = var.labels
   ack_deadline_seconds       = local.limits.ack_deadline_seconds
   message_retention_duration = module.policy.retry.message_retention
@@ -39,7 +39,7 @@ resource "google_pubsub_subscription" "return" {
   }
 
   dead_letter_policy {
-    dead_letter_topic     = google_pubsub_topic.dead_letters.id
+    dead_letter_topic     = local.dead_letter_topic
     max_delivery_attempts = local.limits.max_delivery_attempts
   }
 

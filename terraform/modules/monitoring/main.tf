@@ -12,8 +12,7 @@ locals {
     { for name in local.pull_subscriptions : name => { function = null, subscription = name, oldest_age_seconds = 600 } },
   )
 
-  pull_subscriptions      = flatten([for subscriber in var.subscribers : [subscriber.subscription, subscriber.return_subscription]])
-  subscriber_dead_letters = { for name, subscriber in var.subscribers : name => subscriber.dead_letter_subscription }
+  pull_subscriptions = flatten([for subscriber in var.subscribers : [subscriber.subscription, subscriber.return_subscription]])
 
   # Where the republisher's lines come from.
   republisher = {
@@ -171,8 +170,7 @@ resource "google_monitoring_alert_policy" "backlog" {
 }
 
 resource "google_monitoring_alert_policy" "dead_letters" {
-  # Desk does not store the dead letters of subscribers.
-  for_each = merge(var.desk == null ? var.dead_letter_subscriptions : {}, local.subscriber_dead_letters)
+  for_each = var.desk == null ? var.dead_letter_subscriptions : {}
 
   project               = var.project_id
   display_name          = "${var.name}: dead letters of ${each.key}"
@@ -552,7 +550,7 @@ resource "google_monitoring_dashboard" "dashboard" {
     name          = var.name
     functions     = coalesce(join("|", sort(keys(var.functions))), "none")
     subscriptions = join("|", sort(concat([for function in values(var.functions) : function.subscription], local.pull_subscriptions)))
-    dead_letters  = join("|", sort(concat(values(var.dead_letter_subscriptions), values(local.subscriber_dead_letters))))
+    dead_letters  = join("|", sort(values(var.dead_letter_subscriptions)))
     queues        = join("|", concat(sort([for queue in values(local.queues) : queue.name]), length(local.queues) == 0 ? ["none"] : []))
   })
 }

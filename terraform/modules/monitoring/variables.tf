@@ -23,11 +23,10 @@ variable "functions" {
 }
 
 variable "subscribers" {
-  description = "Your own subscribers by name: `names` of the subscriber module. An alert opens on a backlog older than 10 minutes and on dead letters. If they log to Cloud Logging, it also opens on blocked streams, old gaps and parked sagas."
+  description = "Your own subscribers by name: `names` of the subscriber module. An alert opens on a backlog older than 10 minutes. If they log to Cloud Logging, it also opens on blocked streams, old gaps and parked sagas."
   type = map(object({
-    subscription             = string
-    return_subscription      = string
-    dead_letter_subscription = string
+    subscription        = string
+    return_subscription = string
   }))
   default = {}
 }

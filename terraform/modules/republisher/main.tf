@@ -92,7 +92,7 @@ resource "google_pubsub_topic" "dead_letters" {
 resource "google_pubsub_subscription" "dead_letters" {
   project                    = var.project_id
   name                       = "${var.name}-dead-letters"
-  topic                      = google_pubsub_topic.dead_letters.id
+  topic                      = "projects/${var.project_id}/topics/${google_pubsub_topic.dead_letters.name}"
   labels                     = var.labels
   ack_deadline_seconds       = 60
   message_retention_duration = "2678400s"

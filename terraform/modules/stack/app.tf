@@ -17,6 +17,27 @@ resource "google_service_account" "app" {
   depends_on = [module.project, google_project_service.services]
 }
 
+# Not in the subscriber module, because the republisher depends on these topics. All its dependencies inherit
+# create_before_destroy from its App Engine version, and a subscription cannot be created twice under one name.
+resource "google_pubsub_topic" "return" {
+  for_each = local.subscribers
+
+  project      = local.project
+  name         = "${each.key}-return"
+  labels       = var.labels
+  kms_key_name = var.kms_key
+
+  dynamic "message_storage_policy" {
+    for_each = length(var.storage_regions) == 0 ? [] : [var.storage_regions]
+
+    content {
+      allowed_persistence_regions = message_storage_policy.value
+    }
+  }
+
+  depends_on = [module.project, google_project_service.services]
+}
+
 module "subscribers" {
   source   = "../subscriber"
   for_each = local.subscribers
@@ -28,6 +49,7 @@ module "subscribers" {
   storage_regions = var.storage_regions
   name            = each.key
   topic           = each.value.topic
+  return_topic    = google_pubsub_topic.return[each.key].name
   service_account = local.app_email
 
   depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]

@@ -23,10 +23,11 @@ locals {
   on_cloud_run  = local.delays && local.config.republisher.image != null
   on_app_engine = local.delays && !local.on_cloud_run
   builds        = length(local.functions) > 0 || local.config.desk || local.on_app_engine
+  alerts        = local.config.alerts.enabled && length(local.functions) + length(local.subscribers) > 0
 
   services = toset(concat(
     [for api in ["cloudresourcemanager", "firestore", "iam", "pubsub"] : "${api}.googleapis.com"],
-    local.config.alerts.enabled ? ["logging.googleapis.com", "monitoring.googleapis.com"] : [],
+    local.alerts ? ["logging.googleapis.com", "monitoring.googleapis.com"] : [],
     local.on_cloud_run ? ["cloudtasks.googleapis.com", "run.googleapis.com"] : [],
     local.on_app_engine ? ["appengine.googleapis.com"] : [],
   ))
@@ -40,7 +41,7 @@ resource "terraform_data" "topology" {
     database    = local.config.database.name
     prefix      = local.config.database.prefix
     republisher = local.on_cloud_run ? "Cloud Run" : local.on_app_engine ? "App Engine service ${local.config.republisher.service}" : null
-    functions   = { for name, function in local.functions : name => { kind = function.kind, from = function.from } }
+    functions   = { for name, function in local.functions : name => { kind = function.kind, from = function.from, to = function.to } }
     subscribers = local.subscribers
   }
 }
@@ -125,7 +126,7 @@ module "republisher" {
   firestore       = module.store.firestore
   allowed_topics = concat(
     [for function in local.delaying_functions : function.kind == "delay" ? function.to : function.from],
-    [for name in local.delaying_subscribers : module.subscribers[name].names.return_topic],
+    [for name in local.delaying_subscribers : google_pubsub_topic.return[name].name],
   )
   cloud_run = local.on_cloud_run ? { region = local.region, image = local.config.republisher.image } : null
   app_engine = local.on_app_engine ? {

@@ -12,8 +12,12 @@ locals {
     ]
   })
 
-  # Modules whose dead letters Desk can relaunch.
-  services_with_dead_letters = merge(module.functions, { for republisher in module.republisher : "republisher" => republisher })
+  # Each dead-letter topic has a subscription of the same name.
+  dead_letters = merge(
+    { for name, function in module.functions : name => function.dead_letter_subscription.name },
+    { for name, subscriber in module.subscribers : name => subscriber.names.dead_letter_subscription },
+    { for republisher in module.republisher : "republisher" => republisher.dead_letter_subscription.name },
+  )
 }
 
 module "desk" {
@@ -29,7 +33,7 @@ module "desk" {
   bundle                = { bucket = module.project[0].bucket.name, zip = "${local.packages}/functions.zip" }
   description           = local.description
   firestore             = module.store.firestore
-  dead_letter_topics    = { for name, service in local.services_with_dead_letters : name => service.dead_letter_topic.name }
+  dead_letter_topics    = local.dead_letters
   topics                = flatten([for function in module.functions : tolist(function.topics)])
 
   depends_on = [module.project, google_pubsub_topic.topics]
@@ -37,14 +41,14 @@ module "desk" {
 
 module "monitoring" {
   source = "../monitoring"
-  count  = local.config.alerts.enabled ? 1 : 0
+  count  = local.alerts ? 1 : 0
 
   project_id                = local.project
   labels                    = var.labels
   notification_channels     = local.config.alerts.channels
   functions                 = { for name, function in module.functions : name => { subscription = function.subscription.name } }
   subscribers               = { for name, subscriber in module.subscribers : name => subscriber.names }
-  dead_letter_subscriptions = { for name, service in local.services_with_dead_letters : name => service.dead_letter_subscription.name }
+  dead_letter_subscriptions = local.dead_letters
   queues                    = merge(module.queues[*].ids...)
   republisher               = one(module.republisher[*].service)
   desk                      = one(module.desk[*].worker)

@@ -5,24 +5,12 @@ locals {
   pubsub_agent = "serviceAccount:service-${var.project_number}@gcp-sa-pubsub.iam.gserviceaccount.com"
   app          = "serviceAccount:${var.service_account}"
 
+  # Unlike the topic's id, this is known at plan time.
+  dead_letter_topic = "projects/${var.project_id}/topics/${google_pubsub_topic.dead_letters.name}"
+
   subscriptions = {
     main   = { name = var.name, topic = var.topic }
-    return = { name = google_pubsub_topic.return.name, topic = google_pubsub_topic.return.name }
-  }
-}
-
-resource "google_pubsub_topic" "return" {
-  project      = var.project_id
-  name         = "${var.name}-return"
-  labels       = var.labels
-  kms_key_name = var.kms_key
-
-  dynamic "message_storage_policy" {
-    for_each = length(var.storage_regions) == 0 ? [] : [var.storage_regions]
-
-    content {
-      allowed_persistence_regions = message_storage_policy.value
-    }
+    return = { name = "${var.name}-return", topic = var.return_topic }
   }
 }
 
@@ -37,7 +25,7 @@ resource "google_pubsub_subscription" "pull" {
   message_retention_duration = "604800s"
 
   dead_letter_policy {
-    dead_letter_topic     = google_pubsub_topic.dead_letters.id
+    dead_letter_topic     = local.dead_letter_topic
     max_delivery_attempts = 20
   }
 
@@ -74,7 +62,7 @@ resource "google_pubsub_topic" "dead_letters" {
 resource "google_pubsub_subscription" "dead_letters" {
   project                    = var.project_id
   name                       = google_pubsub_topic.dead_letters.name
-  topic                      = google_pubsub_topic.dead_letters.id
+  topic                      = local.dead_letter_topic
   labels                     = var.labels
   ack_deadline_seconds       = 60
   message_retention_duration = "2678400s"

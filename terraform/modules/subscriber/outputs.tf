@@ -2,7 +2,7 @@ output "names" {
   description = "IDs of the subscriber's topics and subscriptions."
   value = {
     subscription             = google_pubsub_subscription.pull["main"].name
-    return_topic             = google_pubsub_topic.return.name
+    return_topic             = var.return_topic
     return_subscription      = google_pubsub_subscription.pull["return"].name
     dead_letter_topic        = google_pubsub_topic.dead_letters.name
     dead_letter_subscription = google_pubsub_subscription.dead_letters.name

@@ -18,6 +18,11 @@ variable "topic" {
   type        = string
 }
 
+variable "return_topic" {
+  description = "ID of a topic that no other subscriber reads, where delayed messages come back."
+  type        = string
+}
+
 variable "service_account" {
   description = "E-mail address of the account that your code runs as."
   type        = string
@@ -30,7 +35,7 @@ variable "labels" {
 }
 
 variable "kms_key" {
-  description = "Full name of the Cloud KMS key for the dead-letter and return topics. Null uses Google's key."
+  description = "Full name of the Cloud KMS key for the dead-letter topic. Null uses Google's key."
   type        = string
   default     = null
 }

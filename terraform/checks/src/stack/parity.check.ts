@@ -1,0 +1,176 @@
+/**
+ * Local equals deployed. For each file in configs/, a running `dev`, the plan of Google's own provider and the dry run of
+ * deploy/gcloud.sh have the same variables and subscription settings.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdtemp, readFile, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { loadConfig } from '../../../../emulator/src/config/index.ts';
+import { gcloudArguments } from '../../../../emulator/src/project/deploy/gcloud-arguments.ts';
+import { factsOfDryRun } from '../facts/of-commands.ts';
+import { factsOfPlan } from '../facts/of-plan.ts';
+import { SCRIPT } from '../gcloud-project/project.ts';
+import type { JsonObject } from '../module.ts';
+import { reasonToSkip, terraform } from '../terraform.ts';
+import { initRoot, planStack } from './root.ts';
+import { compare, type Settings, settingsOfApp, settingsOfDev, settingsOfFacts } from './settings.ts';
+
+/** The only values that may differ. */
+const ADDRESSES = [
+  // The emulators, and the switch that stops Google's clients from looking for a metadata server.
+  /: (PUBSUB_EMULATOR_HOST|FIRESTORE_EMULATOR_HOST|CLOUD_TASKS_EMULATOR_HOST|LOCAL_STACK_CONTROL|METADATA_SERVER_DETECTION)$/,
+  // A function's URL, and the account that calls it.
+  /^subscription .*: (endpoint|audience|account)$/,
+  /^function .*: (WAKE_URL|WAKE_SERVICE_ACCOUNT)$/,
+  // A path on disk, or in the zip.
+  /^function .*: SAGA_MODULE$/,
+  // App Engine sets these itself.
+  /^republisher: (PORT|GAE_ENV|GAE_APPLICATION|GOOGLE_CLOUD_PROJECT)$/,
+];
+/** With `republisher.image`, the republisher is on Cloud Run. `dev` always addresses it as an App Engine service. */
+const CLOUD_RUN_ADDRESSES =
+  /: (REPUBLISHER_(SERVICE|URL|SERVICE_ACCOUNT)|GAE_SERVICE|OIDC_\w+|delay\.republisher\.\w+)$/;
+
+const SAGAS = `import { defineSaga } from 'pubsub-guarantees/sagas';
+export default [
+  defineSaga('order', { version: 1 })
+    .pivot('stock', { topic: 'stock', do: () => ({}) })
+    .retriable('ship', { topic: 'couriers', do: () => ({}) }),
+];
+`;
+
+const there = await terraform('real');
+const skip = reasonToSkip(there && (await initRoot(there)));
+const skipUnlessEvery =
+  skip || (process.env['TEST_EVERY'] === undefined && 'TEST_EVERY=1 compares this file too');
+after(async () => there?.close());
+
+const run = promisify(execFile);
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
+const readConfig = async (name: string): Promise<string> =>
+  readFile(pathOf(`../../configs/${name}.yaml`), 'utf8');
+
+/** Returns the path of the config file in a new project folder. */
+async function writeProject(config: string): Promise<string> {
+  const folder = await mkdtemp(join(there!.folder, 'project-'));
+  await symlink(pathOf('../../../../node_modules'), join(folder, 'node_modules'));
+  await writeFile(join(folder, 'sagas.ts'), SAGAS);
+  await writeFile(join(folder, 'pubsub-guarantees.yaml'), config);
+  return join(folder, 'pubsub-guarantees.yaml');
+}
+
+async function underDev(config: string): Promise<Settings> {
+  const dev = [
+    pathOf('../../../../shared/src/cli.ts'),
+    'dev',
+    '--config',
+    await writeProject(config),
+    '--port-base',
+    '0',
+  ];
+  const command = ['--', process.execPath, pathOf('observe-dev.ts')];
+  const { stdout } = await run(process.execPath, ['--conditions=source', ...dev, ...command], {
+    timeout: 180_000,
+  });
+  return settingsOfDev(JSON.parse(stdout) as JsonObject);
+}
+
+async function inPlan(config: string): Promise<Settings> {
+  const { resources, outputs } = await planStack(there!, config);
+  const compared = resources.filter(
+    ({ type, values }) =>
+      /_(function|subscription|app_version|v2_service)$/.test(type) && values['name'] !== 'desk-worker',
+  );
+  return new Map([...settingsOfFacts(factsOfPlan(compared)), ...settingsOfApp(outputs['environment'])]);
+}
+
+async function inDryRun(config: string): Promise<Settings> {
+  const options = gcloudArguments(loadConfig(await writeProject(config)), there!.folder);
+  const { stdout } = await run('bash', [SCRIPT, ...options, '--dry-run'], {
+    env: { PATH: process.env['PATH'] },
+  });
+  return settingsOfFacts(factsOfDryRun(stdout));
+}
+
+/** Desk's worker is not a function of the file. Under `dev`, it runs inside the stack's process. */
+const isSetting = (key: string): boolean =>
+  !key.startsWith('function desk-worker: ') && !ADDRESSES.some((pattern) => pattern.test(key));
+
+/** `dev` always runs Desk. Without `desk: true`, a deployment lacks the subscriptions that only Desk needs. */
+function compareWithDev(dev: Settings, deployed: Settings, isCompared = isSetting): string[] {
+  const hasDesk = [...deployed.keys()].some((key) => key.includes('-dead-letters-store: '));
+  const isForDesk = (key: string): boolean =>
+    key.includes('-dead-letters-store: ') ||
+    dev.has(`function ${/^subscription (.*)-return: /.exec(key)?.[1]}: CONSUMER`);
+  return compare(dev, deployed, (key) => isCompared(key) && (hasDesk || !isForDesk(key)));
+}
+
+/** The script does not deploy the user's code. */
+const isOfScript = (key: string): boolean => isSetting(key) && !key.startsWith('app: ');
+
+for (const name of ['defaults', 'variables']) {
+  test(`${name}.yaml is the same under dev, in the plan and in the dry run`, {
+    skip: skipUnlessEvery,
+  }, async (t) => {
+    const config = await readConfig(name);
+    const [dev, plan, dryRun] = await Promise.all([underDev(config), inPlan(config), inDryRun(config)]);
+    assert.deepEqual(compareWithDev(dev, plan), []);
+    assert.deepEqual(compareWithDev(dev, dryRun, isOfScript), []);
+    assert.deepEqual(compare(plan, dryRun, isOfScript), []);
+    t.diagnostic(`${[...plan.keys()].filter(isSetting).length} settings`);
+  });
+}
+
+test('subscribers.yaml is the same in all three, and a planted difference is found', { skip }, async (t) => {
+  const config = await readConfig('subscribers');
+  const withoutSubscribers = config.slice(0, config.indexOf('subscribers:'));
+  const [dev, plan, dryRun] = await Promise.all([
+    underDev(config),
+    inPlan(config),
+    inDryRun(withoutSubscribers),
+  ]);
+  assert.deepEqual(compareWithDev(dev, plan), []);
+  t.diagnostic(`${[...plan.keys()].filter(isSetting).length} settings`);
+
+  // The script cannot deploy subscribers, so its republisher has no return topic to allow.
+  const isOfFunctions = (key: string): boolean =>
+    isOfScript(key) && !/^subscription (billing|audit|mail)\b/.test(key);
+  const expected = ['republisher: ALLOWED_TOPICS is billing-return,reminders-due or reminders-due'];
+  assert.deepEqual(compareWithDev(dev, dryRun, isOfFunctions), expected);
+  assert.deepEqual(compare(plan, dryRun, isOfFunctions), expected);
+
+  const planted = [
+    ['subscriber/main.tf', 'max_delivery_attempts = 20', 'max_delivery_attempts = 21'],
+    ['stack/functions.tf', '"LOG_LEVEL", "info"', '"LOG_LEVEL", "debug"'],
+    ['stack/outputs.tf', 'subscriber.names.return_topic', 'subscriber.names.dead_letter_topic'],
+  ] as const;
+  for (const [file, from, to] of planted) {
+    const path = join(there!.folder, 'modules', file);
+    const original = await readFile(path, 'utf8');
+    t.after(async () => writeFile(path, original));
+    await writeFile(path, original.replace(from, to));
+  }
+  const found = compareWithDev(dev, await inPlan(config));
+  assert.deepEqual(
+    found.filter((line) => !/audit|mail/.test(line)),
+    [
+      'app: subscribers.billing.returnTopic is "billing-return" or "billing-dead-letters"',
+      'function reminders: LOG_LEVEL is absent or debug',
+      'subscription billing-return: attempts is 20 or 21',
+      'subscription billing: attempts is 20 or 21',
+    ],
+  );
+});
+
+test('terraform-only.yaml is the same under dev and in the plan', { skip: skipUnlessEvery }, async () => {
+  const config = await readConfig('terraform-only');
+  const [dev, plan] = await Promise.all([underDev(config), inPlan(config)]);
+  assert.deepEqual(
+    compareWithDev(dev, plan, (key) => isSetting(key) && !CLOUD_RUN_ADDRESSES.test(key)),
+    [],
+  );
+});

@@ -1,0 +1,126 @@
+/** The stack creates only what the file needs, gives the user's code few rights, and keeps what holds messages. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { parseDescription } from 'pubsub-guarantees/desk';
+import { factsOfPlan } from '../facts/of-plan.ts';
+import { text } from '../facts/values.ts';
+import { outputOf } from '../plans.ts';
+import { terraform } from '../terraform.ts';
+import { applyStack, initRoot, planStack, runStackPlan, type StackPlan } from './root.ts';
+
+const there = await terraform();
+const skip = there === undefined && 'terraform is not on the path';
+if (there !== undefined) outputOf(await initRoot(there));
+after(async () => there?.close());
+
+const HEAD = 'project: demo-project\nregion: europe-west1\n';
+
+const typesOf = ({ resources }: StackPlan): string[] =>
+  [...new Set(resources.map(({ type }) => type.replace('google_', '')))]
+    .filter((type) => !type.endsWith('_iam_member'))
+    .toSorted();
+
+const grantsOf = ({ resources }: StackPlan, account: string): string[] =>
+  [
+    ...factsOfPlan(
+      resources.filter(
+        ({ values }) => text(values['member']).startsWith(`serviceAccount:${account}@`) && 'role' in values,
+      ),
+    ).keys(),
+  ]
+    .map((grant) => grant.replace(/^grant on (.*) to .*/, '$1'))
+    .toSorted();
+
+async function errorsOf(config: string): Promise<string> {
+  const { code, output } = await runStackPlan(there!, HEAD + config);
+  assert.equal(code, 1, output);
+  return output.replaceAll(/\s+/g, ' ');
+}
+
+test('a subscriber without later needs no queue, republisher, bucket or build', { skip }, async () => {
+  const plan = await planStack(
+    there!,
+    `${HEAD}subscribers: { billing: { topic: orders, once: true, inOrder: true } }`,
+  );
+  assert.deepEqual(typesOf(plan), [
+    'firestore_database',
+    'firestore_field',
+    'monitoring_alert_policy',
+    'monitoring_dashboard',
+    'project_service',
+    'pubsub_subscription',
+    'pubsub_topic',
+    'service_account',
+    'terraform_data',
+  ]);
+  assert.deepEqual(grantsOf(plan, 'guarantees-app'), [
+    'project: roles/datastore.user',
+    'subscription billing-return: roles/pubsub.subscriber',
+    'subscription billing: roles/pubsub.subscriber',
+    'topic billing-dead-letters: roles/pubsub.publisher',
+    'topic orders: roles/pubsub.publisher',
+  ]);
+  assert.deepEqual(parseDescription(text(plan.outputs['desk'])).functions, []);
+});
+
+test('existing resources are not created, and later on Cloud Run adds two grants', { skip }, async () => {
+  const plan = await planStack(
+    there!,
+    `${HEAD}topics: { orders: { existing: true } }
+subscribers: { billing: { topic: orders, later: true } }
+database: { existing: true }
+republisher: { image: registry.example/republisher }
+serviceAccount: shop@demo-project.iam.gserviceaccount.com
+alerts: false`,
+  );
+  assert.deepEqual(typesOf(plan), [
+    'cloud_run_v2_service',
+    'cloud_tasks_queue',
+    'firestore_field',
+    'project_service',
+    'pubsub_subscription',
+    'pubsub_topic',
+    'service_account',
+    'terraform_data',
+  ]);
+  const facts = factsOfPlan(plan.resources);
+  assert.ok(!facts.has('topic orders') && !facts.has('account guarantees-app'));
+  assert.deepEqual(
+    grantsOf(plan, 'shop').filter((grant) => !/pubsub|datastore/.test(grant)),
+    [
+      'account republisher-caller@demo-project.iam.gserviceaccount.com: roles/iam.serviceAccountUser',
+      'queue delay: roles/cloudtasks.enqueuer',
+    ],
+  );
+});
+
+test('conflicting retention periods stop the plan', { skip }, async () => {
+  assert.match(
+    await errorsOf('functions: { once: { kind: dedup, from: aaa, to: bbb, env: { DEDUP_RETENTION: 1d } } }'),
+    /dedup_retention_seconds must be at least limits\.message_retention_seconds/,
+  );
+});
+
+test('after an apply, the same file changes nothing and a lossy change is rejected', { skip }, async () => {
+  const config = `topics: { orders: {} }
+functions: { once: { kind: dedup, from: signups, to: unique } }
+subscribers: { billing: { topic: orders, later: true } }
+republisher: { createApp: true }
+desk: true`;
+  const { resources } = await planStack(there!, HEAD + config);
+  const app = resources.find(({ type }) => type === 'google_app_engine_application');
+  assert.equal(app?.values['location_id'], 'europe-west');
+  await applyStack(there!);
+  assert.match(outputOf(await runStackPlan(there!, HEAD + config)), /No changes/);
+
+  for (const [from, to, address] of [
+    ['once:', 'renamed:', 'functions["once"].google_pubsub_subscription.push'],
+    ['topic: orders', 'topic: unique', 'subscribers["billing"].google_pubsub_subscription.pull["main"]'],
+    ['to: unique', 'to: other', 'google_pubsub_topic.topics["unique"]'],
+  ] as const) {
+    const errors = await errorsOf(config.replace(from, to));
+    assert.ok(errors.includes(`${address} has lifecycle.prevent_destroy`), `${address}: ${errors}`);
+    // Pub/Sub would reject the new subscription while the old one has its name.
+    assert.doesNotMatch(errors, /\+\/- resource "google_pubsub_subscription"/);
+  }
+});
