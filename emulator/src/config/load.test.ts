@@ -89,6 +89,16 @@ subscribers:
     /^11: Pub\/Sub reserves names that start with goog/,
   ));
 
+test('rejects a subscriber that would shuffle the output of an ordering function', () =>
+  assertProblems(
+    `functions:
+  ledger: { kind: fifo, from: entries, to: sorted }
+subscribers:
+  books: { topic: sorted, inOrder: true }
+  mail: { topic: sorted }`,
+    /^5: mail would lose the order in which ledger publishes to sorted/,
+  ));
+
 test('rejects a second reader that would receive messages meant for the first', async () => {
   await assertProblems(
     'functions:\n  all: { kind: pipeline, from: orders, to: done }\nsubscribers:\n  mail: { topic: orders }',

@@ -1,12 +1,14 @@
 /** Finds mistakes that involve several keys of a config file. */
 import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
 import { deriveTopology } from './derive.ts';
+import { ORDERING } from './function-settings.ts';
 
 export const wiringProblems = (config: Config): Problem[] => [
   ...reservedNames(config),
   ...collisions(config),
   ...loops(config),
   ...sharedSources(config),
+  ...lostOrder(config),
   ...republisherConflicts(config),
 ];
 
@@ -115,6 +117,19 @@ function* sharedSources({ functions, subscribers }: Config): Generator<Problem> 
     yield {
       keys: ['functions', name, 'from'],
       text: `${name} and ${other.name} both read ${from}: ${reason}. Give ${name} its own topic`,
+    };
+  }
+}
+
+/** A subscriber handles messages concurrently, which would undo a function's ordering without any error. */
+function* lostOrder({ functions, subscribers }: Config): Generator<Problem> {
+  const ordering = Object.entries(functions).filter(([, { kind }]) => ORDERING.includes(kind));
+  for (const [name, { topic, inOrder }] of Object.entries(subscribers)) {
+    const [source] = ordering.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
+    if (source === undefined || inOrder) continue;
+    yield {
+      keys: ['subscribers', name],
+      text: `${name} would lose the order in which ${source} publishes to ${topic}. Add inOrder: true`,
     };
   }
 }
