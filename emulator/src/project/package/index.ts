@@ -99,7 +99,11 @@ export async function runPackage({ config, out, sagas, postgres, mongodb }: Pack
     postgres,
     mongodb,
   });
-  for (const packaged of Object.values(deployables)) console.log(describeZip(packaged));
-  console.log(`Terraform modules: ${relative('.', modules)}\ngcloud script: ${relative('.', script)}`);
+  const lines = [
+    ...Object.values(deployables).map(describeZip),
+    `Terraform modules: ${relative('.', modules)}`,
+    `gcloud script: ${relative('.', script)}`,
+  ];
+  process.stdout.write(`${lines.join('\n')}\n`);
   return 0;
 }

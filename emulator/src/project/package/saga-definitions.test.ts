@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { packDefinitions } from './saga-definitions.ts';
@@ -29,9 +29,12 @@ test('definitions of another project are packed whole, with the library, and the
   const packed = await packDefinitions(here);
   assert.deepEqual(packed, await packDefinitions(there));
 
-  // Beside nothing: what it needs is inside.
+  // It needs only OpenTelemetry's API, which every function has.
   const scratch = await mkdtemp(join(tmpdir(), 'packed-'));
   t.after(() => rm(scratch, { recursive: true }));
+  const api = 'node_modules/@opentelemetry/api';
+  await mkdir(dirname(join(scratch, api)), { recursive: true });
+  await symlink(join(import.meta.dirname, '../../../..', api), join(scratch, api));
   const file = join(scratch, 'sagas.mjs');
   await writeFile(file, packed);
   const { default: list } = (await import(pathToFileURL(file).href)) as { default: readonly object[] };

@@ -1,5 +1,5 @@
 /**
- * Bundles a user's sagas into one file for the function `saga`. The file contains everything that the definitions
+ * Bundles a user's sagas into one file for the function `saga`. The file contains the packages that the definitions
  * import, including the library, because the function's own copy is inside its bundle.
  *
  * The same sources give the same bytes wherever they are: without whitespace there are no comments with paths.
@@ -47,6 +47,10 @@ function librarySources(): Plugin {
   return {
     name: 'library-sources',
     setup(esbuild) {
+      // The function has this package at a locked version. A bundled copy would vary with the project's lock file.
+      esbuild.onResolve({ filter: /^@opentelemetry\/api$/ }, ({ importer }) =>
+        importer.startsWith(join(folder, 'src')) ? { external: true } : undefined,
+      );
       esbuild.onResolve({ filter: /^pubsub-guarantees($|\/)/ }, ({ path }) => {
         const built = exports[path.replace('pubsub-guarantees', '.')]?.default;
         if (built === undefined) return { errors: [{ text: `The library has no entry point "${path}".` }] };
