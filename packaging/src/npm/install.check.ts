@@ -37,7 +37,7 @@ const CLIENTS = ['@google-cloud/firestore', '@google-cloud/pubsub'].map(
   (name) => `${name}@${lockedVersion(lock, name)}`,
 );
 
-/** The arguments of each `npm` call that installs the toolkit. */
+/** The install commands of the README and docs/first-project.md, as arguments of `npm`. */
 const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
   'tarballs-npm': async () => {
     const [library, emulator] = await tarballs();
@@ -49,14 +49,17 @@ const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
   'tarballs-pnpm': async () => {
     const [library, emulator] = await tarballs();
     return [
-      [...PNPM, 'add', '--allow-build=protobufjs', library!, ...CLIENTS],
+      [...PNPM, 'add', '--allow-build=protobufjs', library!],
       [...PNPM, 'add', '--save-dev', '--allow-build=esbuild', emulator!],
     ];
   },
-  'git-npm': async () => [['install', '--allow-git=root', await gitUrl(), ...CLIENTS]],
+  'git-npm': async () => [['install', '--allow-git=root', await gitUrl()]],
   'git-pnpm': async () => {
     const url = await gitUrl();
-    return [[...PNPM, 'add', `--allow-build=pubsub-guarantees@${url},esbuild,protobufjs`, url, ...CLIENTS]];
+    const allowed = [`pubsub-guarantees@${url}`, 'esbuild', 'protobufjs'].map(
+      (name) => `--allow-build=${name}`,
+    );
+    return [[...PNPM, 'add', ...allowed, url]];
   },
 };
 
