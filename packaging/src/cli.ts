@@ -30,7 +30,7 @@ if (given.length > 0 && (option !== '--sagas' || file === undefined || rest.leng
 async function definitions(path: string): Promise<Files> {
   const whole = resolve(process.env['INIT_CWD'] ?? '.', path);
   try {
-    return new Map([[DEFINITIONS_FILE, await packDefinitions(whole)]]);
+    return new Map([[DEFINITIONS_FILE, await packDefinitions(whole, { forZip: true })]]);
   } catch (error) {
     console.error(`error: --sagas ${path}: ${error instanceof Error ? error.message : String(error)}`);
     return process.exit(1);

@@ -116,7 +116,7 @@ test('fifo loads no Redis and no Cloud Tasks', async (t) => {
 test('saga runs the definitions that are packed beside it, and loads no Redis', async (t) => {
   const sagas = join(out, 'functions', DEFINITIONS_FILE);
   const file = join(ROOT, 'examples/src/sagas/definitions.ts');
-  await writeFile(sagas, await packDefinitions(file));
+  await writeFile(sagas, await packDefinitions(file, { forZip: true }));
   const running = await run('saga', { TARGET_TOPIC: '', SAGA_TOPIC: 'incoming', SAGA_MODULE: sagas });
   t.after(running.close);
   const order = JSON.stringify({ id: 'o1', total: 1, to: 'here', dish: 'rice' });

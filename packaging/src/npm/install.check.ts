@@ -211,7 +211,7 @@ async function checkGuarantees(t: TestContext, project: string): Promise<void> {
 async function checkPackage(project: string): Promise<void> {
   await run(project, 'npm', [...COMMAND, 'package', '--out', 'infra', '--postgres', '--sagas', 'sagas.mts']);
   const expected = join(project, 'expected');
-  const sagas = await packDefinitions(join(project, 'sagas.mts'));
+  const sagas = await packDefinitions(join(project, 'sagas.mts'), { forZip: true });
   for (const deployable of [...DEPLOYABLES, DESK]) {
     const files = new Map(await deployedFiles(ROOT, deployable, ['--postgres']));
     if (deployable.name === 'functions') files.set('sagas.js', sagas).set('sagas-trips.js', sagas);

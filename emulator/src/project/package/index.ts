@@ -66,7 +66,7 @@ async function packSagas(sagas: Readonly<Record<string, string>>): Promise<Files
   const files = new Map<string, Uint8Array>();
   for (const [name, source] of Object.entries(sagas)) {
     if (!existsSync(source)) throw new Error(`The saga module ${source} does not exist.`);
-    files.set(name, await packDefinitions(source));
+    files.set(name, await packDefinitions(source, { forZip: true }));
   }
   return files;
 }
@@ -89,6 +89,8 @@ type PackageOptions = Readonly<{
 
 /** The config file is optional: the other Terraform modules and the script work without it. */
 export async function runPackage({ config, out, sagas, postgres, mongodb }: PackageOptions): Promise<number> {
+  // An unset shell variable would otherwise fill the current folder.
+  if (out === '') throw new Error('--out is empty. Name a folder, such as infra.');
   const hasConfig = config !== undefined || existsSync(CONFIG_FILE);
   const { deployables, modules, script } = await writeDeployment({
     out: resolve(out),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { packDefinitions } from './saga-definitions.ts';
@@ -18,7 +18,11 @@ async function project(t: TestContext, text: string): Promise<string> {
   t.after(() => rm(scratch, { recursive: true }));
   const folder = join(scratch, 'shop/src');
   await mkdir(folder, { recursive: true });
-  await writeFile(join(folder, 'topics.ts'), "export const topic = 'letters';\n");
+  await writeFile(join(folder, 'topics.ts'), "export { topic } from './common.cjs';\n");
+  await writeFile(
+    join(folder, 'common.cjs'),
+    "exports.topic = require('node:path').basename('a/letters');\n",
+  );
   await writeFile(join(folder, 'sagas.ts'), text);
   return join(folder, 'sagas.ts');
 }
@@ -29,12 +33,9 @@ test('definitions of another project are packed whole, with the library, and the
   const packed = await packDefinitions(here);
   assert.deepEqual(packed, await packDefinitions(there));
 
-  // It needs only OpenTelemetry's API, which every function has.
+  // The bundle runs in a folder without packages.
   const scratch = await mkdtemp(join(tmpdir(), 'packed-'));
   t.after(() => rm(scratch, { recursive: true }));
-  const api = 'node_modules/@opentelemetry/api';
-  await mkdir(dirname(join(scratch, api)), { recursive: true });
-  await symlink(join(import.meta.dirname, '../../../..', api), join(scratch, api));
   const file = join(scratch, 'sagas.mjs');
   await writeFile(file, packed);
   const { default: list } = (await import(pathToFileURL(file).href)) as { default: readonly object[] };

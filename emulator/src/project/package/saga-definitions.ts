@@ -5,17 +5,25 @@
  * The same sources give the same bytes wherever they are: without whitespace there are no comments with paths.
  */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { libraryFolder } from '../../assets.ts';
 
 /** The default of `SAGA_MODULE`. */
 export const DEFINITIONS_FILE = 'sagas.js';
 
-/** `file` is absolute. Rejects with esbuild's own errors, and if the file has no default export. */
-export async function packDefinitions(file: string): Promise<Uint8Array> {
+/** A bundled CommonJS package needs `require` for Node's own modules. */
+const REQUIRE = "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);";
+
+/**
+ * `file` is absolute. The bundle runs in any folder, unless it is for functions.zip. Rejects with esbuild's own errors,
+ * and if the file has no default export.
+ */
+export async function packDefinitions(file: string, { forZip } = { forZip: false }): Promise<Uint8Array> {
   const { build } = await import('esbuild');
   const { outputFiles, metafile } = await build({
+    // The wrappers of CommonJS modules contain paths, which are relative to this folder.
+    absWorkingDir: dirname(file),
     entryPoints: [file],
     outdir: 'out',
     write: false,
@@ -25,11 +33,12 @@ export async function packDefinitions(file: string): Promise<Uint8Array> {
     platform: 'node',
     // The oldest runtime that is deployed to.
     target: 'node22',
+    banner: { js: REQUIRE },
     minifyWhitespace: true,
     legalComments: 'none',
     charset: 'utf8',
     logLevel: 'silent',
-    plugins: [librarySources()],
+    plugins: [librarySources(forZip)],
   });
   const [output] = outputFiles;
   const exported = Object.values(metafile.outputs).flatMap(({ exports }) => exports);
@@ -41,15 +50,15 @@ export async function packDefinitions(file: string): Promise<Uint8Array> {
 type Exports = Readonly<Record<string, Readonly<{ default: string }>>>;
 
 /** Resolves the library to its sources, which a clone and an installed package both have. */
-function librarySources(): Plugin {
+function librarySources(forZip: boolean): Plugin {
   const folder = libraryFolder();
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { exports: Exports };
   return {
     name: 'library-sources',
     setup(esbuild) {
-      // The function has this package at a locked version. A bundled copy would vary with the project's lock file.
+      // The zip has this package at a locked version. A bundled copy would vary with the project's lock file.
       esbuild.onResolve({ filter: /^@opentelemetry\/api$/ }, ({ importer }) =>
-        importer.startsWith(join(folder, 'src')) ? { external: true } : undefined,
+        forZip && importer.startsWith(join(folder, 'src')) ? { external: true } : undefined,
       );
       esbuild.onResolve({ filter: /^pubsub-guarantees($|\/)/ }, ({ path }) => {
         const built = exports[path.replace('pubsub-guarantees', '.')]?.default;
