@@ -81,6 +81,11 @@ locals {
       "${path} reads ${topic}, where the pipeline ${name} receives its delayed messages again. Give the pipeline a topic of its own."
       if function.kind == "pipeline" && topic == function.from && path != "functions.${name}"
     ],
+    [
+      for reader, subscriber in local.subscribers :
+      "subscribers.${reader} needs inOrder: true, or it loses the order that ${name} gives ${subscriber.topic}."
+      if contains(["fifo", "pipeline"], function.kind) && subscriber.topic == function.to && !subscriber.inOrder
+    ],
     [for pattern, kinds in local.kinds_of_variables : [
       for key in keys(function.env) : "functions.${name}.env.${key} applies only to ${join(", ", kinds)}. Remove it."
       if can(regex("^(${pattern})$", key)) && !contains(kinds, function.kind)

@@ -62,6 +62,10 @@ const MISTAKES: readonly (readonly [string, string])[] = [
     `${withFunction('kind: pipeline, from: aaa, to: bbb')}\nsubscribers: { two: { topic: aaa } }`,
     'subscribers.two reads aaa, where the pipeline one receives its delayed messages',
   ],
+  [
+    `${withFunction('kind: fifo, from: aaa, to: bbb')}\nsubscribers: { two: { topic: bbb } }`,
+    'subscribers.two needs inOrder: true',
+  ],
   [`functions: { one: { ${SAGA} }, two: { ${SAGA} } }`, 'The sagas one and two both read aaa'],
   [
     `functions: { one: { ${DEDUP} }, two: { kind: fifo, from: bbb, to: ccc }, six: { kind: delay, from: ccc, to: aaa } }`,
