@@ -38,10 +38,10 @@ async function look() {
 // One look at a time, however slow the answer.
 async function keepLooking() {
   if (document.querySelector('[data-live]') !== null) await look();
-  setTimeout(keepLooking, EVERY_MS);
+  setTimeout(() => void keepLooking(), EVERY_MS);
 }
 
-setTimeout(keepLooking, EVERY_MS);
+setTimeout(() => void keepLooking(), EVERY_MS);
 document.addEventListener('visibilitychange', () => void look());
 
 // The server does not know the reader's time zone.
