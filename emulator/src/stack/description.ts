@@ -5,7 +5,7 @@ import { SWEEP_EVERY_MS } from './sweeping.ts';
 import { type LocalSubscription, urlOfFunction } from './topology.ts';
 
 export function describeToolkit(settings: ChildSettings) {
-  const { project, republisher, functions } = settings.topology;
+  const { project, republisher, functions, app } = settings.topology;
   return {
     version: 1,
     project,
@@ -17,6 +17,7 @@ export function describeToolkit(settings: ChildSettings) {
       },
     }),
     functions: functions.map((each) => describeFunction(each, settings)),
+    ...(Object.keys(app.subscribers).length > 0 && { app }),
   };
 }
 

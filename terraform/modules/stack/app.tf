@@ -5,6 +5,28 @@ locals {
   app       = "serviceAccount:${local.app_email}"
 
   app_delays = length(local.delaying_subscribers) > 0
+
+  app_settings = merge(
+    {
+      version   = 1
+      project   = local.project
+      firestore = { database = module.store.firestore.database, prefix = module.store.firestore.collection_prefix }
+      subscribers = {
+        for name, subscriber in module.subscribers : name => merge(local.subscribers[name], {
+          subscription       = subscriber.names.subscription
+          deadLetterTopic    = subscriber.names.dead_letter_topic
+          returnTopic        = subscriber.names.return_topic
+          returnSubscription = subscriber.names.return_subscription
+        })
+      }
+    },
+    {
+      for target in module.republisher[*].target : "delay" => {
+        queues      = values(module.queues[0].ids)
+        republisher = local.on_cloud_run ? { url = target.url, serviceAccount = target.caller.email } : { service = target.app_engine_service }
+      }
+    },
+  )
 }
 
 resource "google_service_account" "app" {

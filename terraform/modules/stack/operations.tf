@@ -10,6 +10,7 @@ locals {
       for name, function in module.functions :
       merge(function.description, { sweep = contains(keys(module.sweeps), name) ? module.sweeps[name].description : null })
     ]
+    app = length(local.subscribers) > 0 ? merge(local.app_settings, { account = local.app_email }) : null
   })
 
   # Each dead-letter topic has a subscription of the same name.
@@ -34,7 +35,11 @@ module "desk" {
   description           = local.description
   firestore             = module.store.firestore
   dead_letter_topics    = local.dead_letters
-  topics                = flatten([for function in module.functions : tolist(function.topics)])
+  topics = flatten([
+    [for function in module.functions : tolist(function.topics)],
+    # Not a subscriber's own topic: other subscribers would receive what Desk sends there.
+    [for subscriber in module.subscribers : [subscriber.names.return_topic, subscriber.names.dead_letter_topic]],
+  ])
 
   depends_on = [module.project, google_pubsub_topic.topics]
 }

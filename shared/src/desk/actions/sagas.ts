@@ -21,13 +21,15 @@ import { link, links, nextPage, onThisPage } from '../core/view.ts';
 const ORCHESTRATING = consumersAmong(({ description: { functions, orchestrators } }) => [
   ...functions.filter((described) => described.kind === 'saga'),
   ...orchestrators,
+  // Only the user's code knows which of these run a saga.
+  ...functions.filter(({ kind, delays }) => kind === 'subscriber' && delays !== undefined),
 ]);
 
 function sagasOf(desk: Desk, described: DescribedFunction | Orchestrator): Sagas {
   const { publisher, clock } = desk;
   const [store, topic] =
     'kind' in described
-      ? [desk.storesOf(described).sagas, described.sourceTopic]
+      ? [desk.storesOf(described).sagas, described.delays?.topic ?? described.sourceTopic]
       : [desk.sagasOf(described), described.topic];
   return sagas(store, { consumer: described.consumer, topic, publisher, clock, answerTimeout: '10s' });
 }

@@ -4,7 +4,9 @@ import { type Desk, functionOf } from './desk.ts';
 import * as parameter from './parameters.ts';
 import { link, links, type Values } from './view.ts';
 
-export const CONSUMER = parameter.text('the function, where the deployment has several of this kind');
+export const CONSUMER = parameter.text(
+  'the function or subscriber, where the deployment has several of this kind',
+);
 
 type Named = Readonly<{ consumer: string | undefined }>;
 

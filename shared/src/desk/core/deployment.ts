@@ -5,7 +5,7 @@
 import type { Clock } from '../../core/clock.ts';
 import type { Duration } from '../../core/duration.ts';
 import { duration } from '../../environment/index.ts';
-import { codeOf, PermanentError } from '../../core/errors.ts';
+import { codeOf, PermanentError, refused } from '../../core/errors.ts';
 import { isMongoError } from '../../core/faults.ts';
 import { oneOf } from '../../core/options.ts';
 import type { CounterStart } from '../../order/options.ts';
@@ -86,6 +86,8 @@ export const unrecognised = (what: string): PermanentError =>
 /** The function of that consumer, or all of them. Throws ConfigError for a consumer that is not described. */
 export function functionsOf({ functions }: Description, consumer?: string): readonly DescribedFunction[] {
   if (consumer === undefined) return functions;
+  if (functions.length === 0)
+    throw refused('consumer', consumer, 'none, because the description has no function or subscriber');
   oneOf(...functions.map((each) => each.consumer))('consumer', consumer);
   return functions.filter((each) => each.consumer === consumer);
 }

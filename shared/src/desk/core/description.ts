@@ -11,6 +11,7 @@ import { ConfigError, refused, refusedAs } from '../../core/errors.ts';
 import { InputError, parseJsonDocument } from '../../input/index.ts';
 import * as is from '../../core/options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
+import { type AppEntry, checkApp, describeSubscribers } from './subscribers.ts';
 
 const KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
 type Variables = Readonly<Record<string, string>>;
@@ -63,6 +64,7 @@ type DescriptionFile = Readonly<{
   project: string;
   projectNumber?: string;
   functions: readonly FunctionEntry[];
+  app?: AppEntry;
   orchestrators?: readonly Orchestrator[];
   republisher?: Service;
   /** The control address of the local stack, which then answers in place of Google's admin APIs. */
@@ -71,9 +73,10 @@ type DescriptionFile = Readonly<{
   thresholds?: Readonly<{ backlog?: number; wait?: Duration }>;
 }>;
 
-/** An entry of the file with what its variables say. Topics, subscriptions and queues have their full names. */
-export type DescribedFunction = FunctionEntry &
+/** A function with what its variables say, or a subscriber. Topics, subscriptions and queues have their full names. */
+export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
   Readonly<{
+    kind: FunctionEntry['kind'] | 'subscriber';
     consumer: string;
     /** The subscription, which scopes claims, streams and schedules. */
     source: string;
@@ -90,8 +93,8 @@ export type DescribedFunction = FunctionEntry &
     hasOutbox: boolean;
   }>;
 
-/** What is deployed, as `parseDescription` reads it from `guarantees.json`. */
-export type Description = Omit<DescriptionFile, 'functions' | 'orchestrators'> &
+/** What is deployed, as `parseDescription` reads it from `guarantees.json`. `functions` includes the subscribers. */
+export type Description = Omit<DescriptionFile, 'functions' | 'app' | 'orchestrators'> &
   Readonly<{ functions: readonly DescribedFunction[]; orchestrators: readonly Orchestrator[] }>;
 
 /**
@@ -105,7 +108,7 @@ export function parseDescription(text: string): Description {
   is.anyText('description', text);
   const parsed = parseJson(text);
   is.checkOptions<DescriptionFile>(parsed, FILE, 'description');
-  const file = parsed as DescriptionFile;
+  const { app, ...file } = parsed as DescriptionFile;
   const functions = file.functions.map((entry, index) => {
     try {
       return describeFunction(file.project, entry);
@@ -114,6 +117,7 @@ export function parseDescription(text: string): Description {
       throw error;
     }
   });
+  if (app !== undefined) functions.push(...describeSubscribers(file.project, app));
   const orchestrators = (file.orchestrators ?? []).map((entry, index) => ({
     ...entry,
     topic: variable.fullName(
@@ -251,6 +255,7 @@ const FILE: is.Shape<Required<DescriptionFile>> = {
   project: is.required(resource(/^[\w:.-]+$/, 'the project ID')),
   projectNumber: resource(/^\d+$/, 'the project number, as a text'),
   functions: is.required(is.listOf(is.objectOf<FunctionEntry>(FUNCTION))),
+  app: checkApp,
   orchestrators: is.listOf(orchestrator),
   republisher: is.objectOf<Service>(SERVICE),
   localStack: is.text,

@@ -40,6 +40,17 @@ export const CHECKS: Checks = {
   },
 };
 
+/** A subscriber pulls, sweeps in its own process and has no described service. */
+const FUNCTIONS_ONLY = new Set([
+  'subscription.push',
+  'topic.return',
+  'function.serving',
+  'function.variables',
+  'sweep.running',
+  'iam.invoke',
+  'iam.callers',
+]);
+
 export const STATUSES = ['fail', 'warn', 'skipped', 'ok'] as const;
 
 /** Of one consumer, or of all. Rejects only with ConfigError, for a consumer that is not described. */
@@ -48,13 +59,15 @@ export async function diagnose(given: Deployment, consumer?: string): Promise<Di
   const functions = functionsOf(deployment.description, consumer);
   const judged = await Promise.all(
     Object.entries(CHECKS).flatMap(([check, run]) =>
-      functions.map(async (described) =>
-        (await collect(run(described, deployment))).map((judgement) => ({
-          check,
-          ...judgement,
-          consumers: [described.consumer],
-        })),
-      ),
+      functions
+        .filter(({ kind }) => kind !== 'subscriber' || !FUNCTIONS_ONLY.has(check))
+        .map(async (described) =>
+          (await collect(run(described, deployment))).map((judgement) => ({
+            check,
+            ...judgement,
+            consumers: [described.consumer],
+          })),
+        ),
     ),
   );
   const equal = Map.groupBy(judged.flat(), ({ check, status, text }) => `${check} ${status} ${text}`);

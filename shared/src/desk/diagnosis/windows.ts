@@ -53,6 +53,7 @@ export async function proveWindows(
 ): Promise<Proof> {
   const live: Live = isLive ? await readLive(deployment, described) : {};
   const { consumer, environment, claims, delays } = described;
+  const isPulled = described.kind === 'subscriber';
   const subscription = {
     ...(live.subscription ?? planned(described)),
     hasSnapshots: live.hasSnapshots ?? false,
@@ -60,6 +61,7 @@ export async function proveWindows(
   const comparisons = [
     ...compareWindows({
       subscription,
+      ...(isPulled && { deliveryType: 'pull' }),
       handlerTimeout: settingOf(described, 'HANDLER_TIMEOUT'),
       ...declaredWindows(environment, delays !== undefined),
       ...(claims && {
@@ -89,7 +91,7 @@ export async function proveWindows(
     ...(!rest.holds && remedyOf({ ...rest, left, right, text })),
   }));
   const { unread = [] } = live;
-  if (inequalities.length === 0 && !isLive)
+  if (inequalities.length === 0 && !isLive && !isPulled)
     unread.push({ text: `the description lacks subscription.ackDeadline of ${consumer}`, isOutage: false });
   const unbroken = unread.length > 0 ? 'unknown' : 'fit';
   const verdict = inequalities.every(({ holds }) => holds) ? unbroken : 'broken';

@@ -60,7 +60,11 @@ test('a subscriber without later needs no queue, republisher, bucket or build', 
     'topic billing-dead-letters: roles/pubsub.publisher',
     'topic orders: roles/pubsub.publisher',
   ]);
-  assert.deepEqual(parseDescription(text(plan.outputs['desk'])).functions, []);
+  const { functions } = parseDescription(text(plan.outputs['desk']));
+  assert.deepEqual(
+    functions.map(({ kind, consumer }) => `${kind} ${consumer}`),
+    ['subscriber billing'],
+  );
 });
 
 test('existing resources are not created, and later on Cloud Run adds two grants', { skip }, async () => {
@@ -107,8 +111,12 @@ functions: { once: { kind: dedup, from: signups, to: unique } }
 subscribers: { billing: { topic: orders, later: true } }
 republisher: { createApp: true }
 desk: true`;
-  const { resources } = await planStack(there!, HEAD + config);
-  const app = resources.find(({ type }) => type === 'google_app_engine_application');
+  const plan = await planStack(there!, HEAD + config);
+  assert.deepEqual(
+    grantsOf(plan, 'desk-worker').filter((grant) => /^topic (billing|orders)/.test(grant)),
+    ['topic billing-dead-letters: roles/pubsub.publisher', 'topic billing-return: roles/pubsub.publisher'],
+  );
+  const app = plan.resources.find(({ type }) => type === 'google_app_engine_application');
   assert.equal(app?.values['location_id'], 'europe-west');
   await applyStack(there!);
   assert.match(outputOf(await runStackPlan(there!, HEAD + config)), /No changes/);

@@ -123,10 +123,11 @@ export const MESSAGING: Checks = {
       : ok(`No dead letter has waited long in ${idOf(source)}.`);
   },
 
-  async *'topic.ordering'({ streams, targetTopic }, { cloud }) {
+  async *'topic.ordering'({ streams, targetTopic }, { cloud, description }) {
     if (streams === undefined || targetTopic === undefined) return;
     for (const name of (await cloud.read('subscriptions', targetTopic))?.subscriptions ?? []) {
-      yield (await cloud.read('subscription', name))?.enableMessageOrdering === true
+      const restoresOrder = description.functions.some((each) => each.source === name && each.streams);
+      yield restoresOrder || (await cloud.read('subscription', name))?.enableMessageOrdering === true
         ? ok(`The subscription ${idOf(name)} keeps the order of ${idOf(targetTopic)}.`)
         : warn(
             `The subscription ${idOf(name)} loses the order in which ${idOf(targetTopic)} is published.`,

@@ -1,0 +1,81 @@
+/** Desk's API against the subscribers of a config file under `pubsub-guarantees dev`. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { guarantees, PermanentError } from 'pubsub-guarantees/app';
+import { until } from 'pubsub-guarantees-emulator';
+import { startDev } from './dev-stack.ts';
+
+const CONFIG = `
+functions:
+  sorter: { kind: fifo, from: raw, to: sorted }
+subscribers:
+  billing: { topic: orders, once: true, inOrder: true, later: true }
+  bystander: { topic: orders }
+  reader: { topic: sorted, inOrder: true }
+`;
+
+test('Desk looks up, skips and relaunches the messages of a subscriber', async (t) => {
+  const dev = await startDev(CONFIG);
+  Object.assign(process.env, dev.environment);
+  const app = guarantees({ log: { info() {}, warn() {}, error() {} } });
+  t.after(async () => {
+    await app.close();
+    await dev.close();
+    for (const name of Object.keys(dev.environment)) delete process.env[name];
+  });
+  const api = `${dev.environment['LOCAL_STACK_CONTROL']}/desk/api/v1`;
+  const read = async (path: string): Promise<string> => (await fetch(`${api}/${path}`)).text();
+  const shows = async (path: string, expected: RegExp): Promise<void> => {
+    let text = '';
+    await until(
+      async () => expected.test((text = await read(path))),
+      () => `${path}: ${text}`,
+      50,
+    );
+  };
+  const post = async (path: string, input: object): Promise<string> => {
+    const headers = { 'content-type': 'application/json' };
+    const response = await fetch(`${api}/${path}`, { method: 'POST', headers, body: JSON.stringify(input) });
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text;
+  };
+  const applyPlan = async (path: string, input: object): Promise<void> => {
+    const { id } = JSON.parse(await post(path, input));
+    await post('plans/apply', { id, reason: 'test' });
+  };
+
+  const broken = new Set(['poison', 'repaired']);
+  const billed: string[] = [];
+  const seen: string[] = [];
+  app.subscribe('billing', (message) => {
+    const body = message.json<string>();
+    if (broken.has(body)) throw new PermanentError('DECLINED', 'The card was declined.');
+    billed.push(body);
+  });
+  app.subscribe('bystander', (message) => void seen.push(message.json()));
+  await app.publish('orders', 'paid', { dedupId: 'paid' });
+  await app.publish('orders', 'repaired', { dedupId: 'repaired' });
+  await app.publish('orders', 'poison', { sequenceKey: 'c7', sequence: 1 });
+  await app.publish('orders', 'second', { sequenceKey: 'c7', sequence: 2 });
+
+  await shows('lookup?dedupId=paid', /"consumer":"billing","state":"done"/);
+  await shows('lookup?sequenceKey=c7&number=1&consumer=billing', /"state":"blocked"/);
+  await shows('overview', /"blockedStreams":1/);
+  assert.deepEqual(JSON.parse(await read('overview')).problems, []);
+  await shows('windows', /"fit":true/);
+  await shows('schedules/list', /"consumer":"billing"/);
+  await shows('sagas/list', /"consumer":"billing"/);
+
+  await shows('dead-letters/list', /DECLINED/);
+  broken.delete('repaired');
+  await applyPlan('dead-letters/relaunch', { consumer: 'billing' });
+  await until(() => billed.includes('repaired'), 'the relaunch arrives');
+  assert.deepEqual(billed, ['paid', 'repaired']);
+
+  await applyPlan('streams/skip', { keys: ['c7'], consumer: 'billing' });
+  await dev.advance('2m');
+  await until(() => billed.includes('second'), 'the stream continues');
+  assert.deepEqual(billed, ['paid', 'repaired', 'second']);
+  assert.deepEqual(seen.toSorted(), ['paid', 'poison', 'repaired', 'second']);
+});
