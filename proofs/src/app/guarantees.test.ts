@@ -29,6 +29,7 @@ const SUBSCRIBERS = `
   flaky: { topic: flaky, inOrder: true }
   killed: { topic: killed, once: true, inOrder: true, later: true }
   draining: { topic: draining, once: true }
+  logged: { topic: logged, inOrder: true }
   existing: { topic: existing }
   deposit: { topic: bank, later: true }
   withdraw: { topic: bank, later: true }
@@ -255,6 +256,33 @@ test('a publish-only script exits by itself, and SIGTERM waits for the running h
   await settled();
 });
 
+test('under dev the default log is readable, with a whole stack and no deprecated event', async (t) => {
+  const written = t.mock.method(console, 'error', () => {});
+  const log = (): string => written.mock.calls.map((call) => call.arguments[0]).join('\n');
+  const app = guarantees();
+  t.after(() => app.close());
+  app.subscribe('logged', (message) => {
+    throw message.json() === 'bug' ? new Error('broken\u001b[2J') : new PermanentError('POISON', 'never');
+  });
+  await app.publish('logged', 'early', { sequenceKey: 'a', sequence: 2 });
+  await app.publish('logged', 'bug', { sequenceKey: 'b', sequence: 1 });
+  await app.publish('logged', 'poison', { sequenceKey: 'c', sequence: 1 });
+  const expected = [
+    /logged +ahead of its turn/,
+    /\n {2}Error: broken\\u001b\[2J\n +at /,
+    /ERROR .*order_blocked/,
+  ];
+  await until(() => expected.every((line) => line.test(log())), log);
+  assert.doesNotMatch(log(), /order_halted|"severity"/);
+});
+
+test('a publish to a missing topic says where to declare it', async (t) => {
+  await assert.rejects(open(t).publish('typo', {}), {
+    name: 'TransientError',
+    message: /typo.*under "topics" in pubsub-guarantees\.yaml/,
+  });
+});
+
 test('options in code replace the variable, and close leaves the given clients open', async (t) => {
   const firestore = new Firestore({ projectId: 'demo-project' });
   t.after(() => firestore.terminate());
@@ -343,7 +371,7 @@ test('the example runs a three-step saga and a compensation in at most 35 lines'
     'book: completed (reserve done, charge done, ship done)',
     'yacht: compensated (reserve undone, charge refused, ship idle)',
   ]);
-  assert.doesNotMatch(example.stderr(), /"severity":"(?:WARNING|ERROR)"/);
+  assert.doesNotMatch(example.stderr(), /WARNING|ERROR/);
   const firestore = new Firestore({ projectId: 'demo-project', databaseId: 'pubsub-guarantees' });
   t.after(() => firestore.terminate());
   const reserved = await firestore.collection('reserved').get();

@@ -6,7 +6,7 @@ import { propertyOf } from '../core/shown-value.ts';
 import { sameFirestore } from '../firestore/copy.ts';
 import type { Saga, SagaDefinition } from '../sagas/definition.ts';
 import type { Firestore } from './firestore-stores.ts';
-import { composeMessage, type PublishOptions } from './publish.ts';
+import { composeMessage, explainMissingTopic, type PublishOptions } from './publish.ts';
 import { projectOfClient, type PubSub } from './pubsub-transport.ts';
 import { Runtime } from './runtime.ts';
 import { type AppSaga, sagaClient } from './saga-client.ts';
@@ -27,7 +27,7 @@ export type GuaranteesOptions = Readonly<{
   pubsub?: PubSub;
   /** Your Firestore client, which `close` leaves open. `later` requires the republisher's database (default: a new client). */
   firestore?: Firestore;
-  /** Default: JSON lines on standard error. */
+  /** Default: JSON lines on standard error, or readable lines under `dev`. */
   log?: Log;
   /** The project ID (default: from PUBSUB_GUARANTEES, then from `pubsub`, then GOOGLE_CLOUD_PROJECT). */
   projectId?: string;
@@ -92,7 +92,9 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
     },
     publish: (topic, body, publishOptions = {}) =>
       runtime.track(
-        composeMessage(topic, body, publishOptions, runtime.clock).then(runtime.transport.publish),
+        composeMessage(topic, body, publishOptions, runtime.clock)
+          .then(runtime.transport.publish)
+          .catch(explainMissingTopic),
       ),
     saga(definition, steps) {
       const versions = toVersions(definition);

@@ -1,7 +1,9 @@
 /** Turns a body and its options into an outgoing message. */
 import { type BodySchema, standardSchema, validateBody } from '../body-schema.ts';
+import { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { anything, checkOptions } from '../core/options.ts';
+import { propertyOf } from '../core/shown-value.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { jsonOf } from '../sagas/json.ts';
 import type { AppClock } from './time.ts';
@@ -40,4 +42,18 @@ export async function composeMessage<Body>(
   // The schema's output is not sent, because the subscriber applies the same transformations.
   if (schema !== undefined) await validateBody(schema, message.data);
   return message;
+}
+
+/** https://grpc.io/docs/guides/status-codes/ */
+const NOT_FOUND = 5;
+
+/** Rethrows the error of a publish, with advice if its topic does not exist. */
+export function explainMissingTopic(error: unknown): never {
+  if (!(error instanceof TransientError) || propertyOf(error.cause, 'code') !== NOT_FOUND) throw error;
+  const advice =
+    'Check the name, or declare it under "topics" in pubsub-guarantees.yaml, then restart `dev` or deploy again.';
+  // The messages of one request share their error, so it is copied.
+  const { code, message, cause, retryAfterMs } = error;
+  const options = { cause, ...(retryAfterMs !== undefined && { retryAfterMs }) };
+  throw new TransientError(code, `${message.replace(/\.$/, '')}. ${advice}`, options);
 }

@@ -3,9 +3,10 @@ import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
 import { ConfigError, textOf } from '../core/errors.ts';
 import { compose, type Handler, type Middleware } from '../core/handler.ts';
 import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
-import { emulators, type Environment } from '../environment/index.ts';
+import { emulators, type Environment, optional } from '../environment/index.ts';
 import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
 import { Background, type Task } from './background.ts';
+import { devLog } from './dev-log.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
 import type { Settings, Subscriber } from './settings.ts';
@@ -23,6 +24,8 @@ export type Consumer = Readonly<{
 
 type Given = Readonly<{ pubsub?: PubSub; firestore?: Firestore; log?: Log }>;
 
+const DEV_VARIABLES = ['PUBSUB_GUARANTEES', 'LOCAL_STACK_CONTROL', 'PUBSUB_EMULATOR_HOST'];
+
 export class Runtime {
   readonly settings: Settings;
   readonly clock: AppClock;
@@ -30,7 +33,8 @@ export class Runtime {
   readonly transport: Transport;
   readonly stores: Stores;
   readonly background: Background;
-  readonly #givenLog: Log | undefined;
+  /** The caller's log or that of `dev`. Undefined if the defaults apply. */
+  readonly #logFor: (source: string) => Log | undefined;
   readonly #consumers = new Map<string, Consumer>();
   readonly #receivers: Receiver[] = [];
   readonly #calls = new Set<Promise<unknown>>();
@@ -43,8 +47,9 @@ export class Runtime {
     const clock = appClock(environment);
     this.settings = settings;
     this.clock = clock;
-    this.#givenLog = log;
-    this.log = withoutIdentifiers(log ?? consoleLog());
+    const isDev = DEV_VARIABLES.every((name) => optional(environment, name) !== undefined);
+    this.#logFor = (source) => log ?? (isDev ? devLog(source, clock.now) : undefined);
+    this.log = withoutIdentifiers(this.#logFor('app') ?? consoleLog());
     this.transport = new Transport({
       settings,
       emulators: emulators(environment),
@@ -109,11 +114,11 @@ export class Runtime {
     const handler = compose(consumer.handler, [syncClock]);
     // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
     const options = { ...consumer.options, consumer: name, source: subscription };
-    const log = this.#givenLog;
+    const log = this.#logFor(name);
     this.#receivers.push(this.transport.receive(subscription, handler, { ...options, ...(log && { log }) }));
     if (returnSubscription !== undefined) {
       this.#receivers.push(
-        this.transport.receive(returnSubscription, handler, { ...options, log: this.log }),
+        this.transport.receive(returnSubscription, handler, { ...options, log: log ?? this.log }),
       );
     }
     this.#consumers.set(name, consumer);

@@ -140,7 +140,8 @@ const checkVariable = atLeast({
 const variableNotSet = (): ConfigError =>
   refusedAs(VARIABLE, 'not set', `${WHERE_FROM}, or the options projectId and subscribers in code`);
 
-function readVariable(environment: Environment): Variable | undefined {
+/** Throws ConfigError if the variable is set and invalid. */
+export function readVariable(environment: Environment): Variable | undefined {
   const json = optional(environment, VARIABLE);
   if (json === undefined) return undefined;
   let value: unknown;
