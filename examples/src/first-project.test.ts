@@ -138,7 +138,20 @@ suite('getting started', { concurrency: true }, () => {
     const [publish] = commandsOf('pubsub-guarantees publish');
     await Promise.all([run(publish), run(publish)]);
     await untilAcknowledged();
-    assert.deepEqual(await printed(2), ['published', 'hello']);
+    assert.deepEqual(await printed(2, /Z {2}billing +a duplicate: .*dedupId=hello-1/), [
+      'published',
+      'hello',
+    ]);
+    const lookup = 'pubsub-guarantees desk lookup --dedup-id hello-1';
+    const [found] = await Promise.all([
+      // With the shell's prefix, the command would fail.
+      run(`COLLECTION_PREFIX=not/valid ${lookup}`),
+      assert.rejects(
+        run(`${lookup} --config pubsub-guarantees.yaml`),
+        /needs a deployment's guarantees\.json/,
+      ),
+    ]);
+    assert.match(found.stdout, /hello-1/);
     await call('/clock/advance', '{"by":"5m"}');
     assert.deepEqual(await printed(3), ['published', 'hello', '{"id":17}']);
   });

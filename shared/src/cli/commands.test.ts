@@ -80,3 +80,22 @@ test('a mistake gets a plain message, with a suggestion if a name is close', () 
   ] as const)
     assert.throws(() => parse(line), { name: 'CommandLineError', message }, line);
 });
+
+test('PUBSUB_GUARANTEES supplies the database and prefix of its project, unless something else does', () => {
+  const firestore = { database: 'declared', prefix: 'own' };
+  const PUBSUB_GUARANTEES = JSON.stringify({ version: 1, project: 'shop', firestore, subscribers: {} });
+  const locate = (line: string, variables = {}): string => {
+    const environment = { ...ENVIRONMENT, CONSUMER: 'c', PUBSUB_GUARANTEES, ...variables };
+    const { database, collection, rows } = readCommandLine<Record<string, string>>(split(line), environment);
+    return `${database} ${collection ?? rows}`;
+  };
+  for (const line of ['streams list', 'outbox list', 'sagas list', 'erase --dedup-id d --subscription sub'])
+    assert.match(locate(line), /^declared own-/, line);
+  assert.equal(locate('streams list --database flag'), 'flag own-order');
+  assert.equal(
+    locate('streams list', { FIRESTORE_DATABASE: 'other', COLLECTION_PREFIX: 'old' }),
+    'other old-order',
+  );
+  assert.equal(locate('streams list --project another'), '(default) pubsub-guarantees-order');
+  assert.equal(locate('streams list', { PUBSUB_GUARANTEES: undefined }), '(default) pubsub-guarantees-order');
+});

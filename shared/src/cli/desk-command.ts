@@ -21,7 +21,7 @@ type ReadFile = (path: string) => Buffer;
 const COMMON = {
   config: {
     ...string(
-      "the deployment description (default: the local stack's at LOCAL_STACK_CONTROL, or guarantees.json)",
+      "the deployment description (default: the local stack's at LOCAL_STACK_CONTROL, guarantees.json, or the running dev's)",
     ),
     placeholder: 'FILE',
   },

@@ -2,6 +2,7 @@
  * `pubsub-guarantees desk` over Google's clients. The command needs no server: it uses the caller's own credentials, so IAM
  * decides what it may do, and the audit has the name that the caller's machine gives.
  */
+import { existsSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Description, parseDescription } from '../desk/core/description.ts';
@@ -17,8 +18,11 @@ import {
 } from '../input/index.ts';
 import type { Command } from './command.ts';
 import { type DeskLine, deskCommands } from './desk-command.ts';
+import { readDevEnvironment } from './pubsub-target.ts';
 import { runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
+
+const DEFAULT_FILE = 'guarantees.json';
 
 export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFirestore);
 
@@ -27,7 +31,8 @@ export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFi
  * client still repeats a call, and if it is closed then, it throws where nothing can catch it.
  */
 async function runInFirestore(line: DeskLine): Promise<number> {
-  const { stdout, env: environment } = process;
+  const { stdout } = process;
+  const environment = await chooseEnvironment(line.config);
   const description = await readDescription(line.config, environment);
   const { openDesk } = await import('../desk/firestore.ts');
   const desk = openDesk(description, { environment, clock: await clockOf(description.localStack) });
@@ -37,6 +42,18 @@ async function runInFirestore(line: DeskLine): Promise<number> {
     write: (content) => void stdout.write(content),
     progress: (text) => void process.stderr.write(`${text}\n`),
   });
+}
+
+/** Without any description, the running `dev` replaces the shell's variables, which may name real databases. */
+async function chooseEnvironment(file: string | undefined): Promise<Environment> {
+  const isDescribed =
+    file !== undefined ||
+    optional(process.env, 'LOCAL_STACK_CONTROL') !== undefined ||
+    existsSync(DEFAULT_FILE);
+  const dev = isDescribed ? undefined : await readDevEnvironment();
+  // Google's clients prefer the variables of the process to their options.
+  Object.assign(process.env, dev);
+  return dev ?? process.env;
 }
 
 /** The clock of a local stack may have been moved, and drafts and records expire by it. */
@@ -58,7 +75,7 @@ function userName(): string {
 
 async function readDescription(file: string | undefined, environment: Environment): Promise<Description> {
   const control = file === undefined ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
-  const place = control === undefined ? (file ?? 'guarantees.json') : `${control}/guarantees.json`;
+  const place = control === undefined ? (file ?? DEFAULT_FILE) : `${control}/guarantees.json`;
   let text: string;
   let document: Document;
   try {
@@ -69,10 +86,14 @@ async function readDescription(file: string | undefined, environment: Environmen
     document = parseJsonDocument(text, place);
     if (document.value === undefined) throw new InputError(place, 1, 'the file is empty');
   } catch (error) {
+    if (/\.ya?ml$/.test(place))
+      throw new CommandLineError(
+        `--config needs a deployment's guarantees.json, not ${place}. "deploy" writes it under .pubsub-guarantees/deploy/. To use the running "dev", leave out --config.`,
+      );
     if (error instanceof InputError && error.line !== undefined) throw new CommandLineError(error.message);
     const cause = error instanceof InputError ? error.problem : textOf(error);
     throw new CommandLineError(
-      `${place} cannot be read (${cause}); accepted: --config FILE, or the variables that the local stack prints`,
+      `${place} cannot be read (${cause}); accepted: --config FILE, a running "dev", or the variables that the local stack prints`,
     );
   }
   try {

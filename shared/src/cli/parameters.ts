@@ -1,8 +1,9 @@
 /** Parameter types that the command line adds to Desk's, and the parameters that several commands share. */
+import { readVariable } from '../app/settings.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
 import { flag, withDefault } from '../desk/core/parameters.ts';
-import { type Environment, firestoreNames, project } from '../environment/index.ts';
+import { type Environment, firestoreNames, optional, project } from '../environment/index.ts';
 import type { CommandParameter } from './command.ts';
 
 type Optional<Value> = CommandParameter<Value | undefined>;
@@ -72,14 +73,24 @@ export const FIRESTORE = {
   json: JSON_OUTPUT,
 };
 
-/** Validates the project, the database and the collection prefix by the same rules as a deployed function. */
+/**
+ * Validates the project, the database and the collection prefix by the same rules as a deployed function.
+ * PUBSUB_GUARANTEES supplies the default database and prefix of its own project.
+ */
 export function readFirestore(
   input: Readonly<{ project: string | undefined; database: string | undefined }>,
   environment: Environment,
 ): Readonly<{ project: string; database: string; prefix: string }> {
-  const merged = { ...environment, GOOGLE_CLOUD_PROJECT: input.project, FIRESTORE_DATABASE: input.database };
   if (input.project === undefined)
     throw new Error('Missing --project. Pass it, or set GOOGLE_CLOUD_PROJECT.');
+  const variable = readVariable(environment);
+  const defaults = variable?.project === input.project ? variable.firestore : undefined;
+  const merged = {
+    ...environment,
+    GOOGLE_CLOUD_PROJECT: input.project,
+    FIRESTORE_DATABASE: input.database ?? defaults?.database,
+    ...(defaults && { COLLECTION_PREFIX: optional(environment, 'COLLECTION_PREFIX') ?? defaults.prefix }),
+  };
   const { database, collectionPrefix } = firestoreNames(merged);
   return { project: project(merged), database, prefix: collectionPrefix };
 }

@@ -28,6 +28,15 @@ test('dev leaves everything after "--" to the program', () => {
   );
 });
 
+type Deploy = Readonly<{ doctor: (descriptionFile: string) => Promise<number> }>;
+
+test("the doctor of deploy drops the shell's emulators before it reads the description", async (t) => {
+  process.env['FIRESTORE_EMULATOR_HOST'] = 'emulator.invalid:1';
+  const { doctor } = readCommandLine<Deploy>(['deploy'], {});
+  await assert.rejects(doctor(join(createFolder(t), 'guarantees.json')), /cannot be read/);
+  assert.equal(process.env['FIRESTORE_EMULATOR_HOST'], undefined);
+});
+
 test('init writes only the files that are missing', (t) => {
   const folder = createFolder(t, { 'pubsub-guarantees.yaml': 'mine' });
   assert.deepEqual(runInit(folder).lines.slice(0, 2), [

@@ -11,6 +11,8 @@ const runInEmulator = (name: 'runDev' | 'runDeploy' | 'runPackage') => async (op
 
 /** Runs `desk doctor` on a guarantees.json and returns its exit code. */
 async function runDoctor(descriptionFile: string): Promise<number> {
+  // Google's clients read these variables themselves, and would check an emulator instead of the deployed project.
+  for (const name of Object.keys(process.env)) if (name.endsWith('_EMULATOR_HOST')) delete process.env[name];
   const { DESK_COMMANDS } = await import('./firestore-desk.ts');
   const parsed = parseCommandLine(
     DESK_COMMANDS,

@@ -33,19 +33,17 @@ export type Target = Readonly<{
 
 /** Throws CommandError if there is no project and no running stack. */
 export async function openTarget({ topic, project }: TopicRequest): Promise<Target> {
-  const file = project === undefined && !optional(process.env, HOST) ? findDevEnv(process.cwd()) : undefined;
-  const environment: Environment = file === undefined ? process.env : parseEnv(readText(file));
+  const dev = project === undefined && !optional(process.env, HOST) ? await readDevEnvironment() : undefined;
+  const environment = dev ?? process.env;
   const emulatorHost = optional(environment, HOST);
   if (emulatorHost === undefined && project === undefined)
     throw new CommandError(
       `No local stack is running for this folder. ${START}, or pass --project to use Google Cloud.`,
     );
   if (emulatorHost !== undefined) {
-    if (!(await isListening(emulatorHost)))
+    if (dev === undefined && !(await isListening(emulatorHost)))
       throw new CommandError(
-        file === undefined
-          ? `No local stack is running at ${emulatorHost} (${HOST}). ${START}, or unset the variable.`
-          : `The local stack at ${emulatorHost} has stopped and left ${file} behind. ${START}.`,
+        `No local stack is running at ${emulatorHost} (${HOST}). ${START}, or unset the variable.`,
       );
     // Google's client would otherwise wait for a metadata server, although an emulator needs no credentials.
     process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -64,6 +62,17 @@ export async function openTarget({ topic, project }: TopicRequest): Promise<Targ
     notFound: `There is no topic ${label}. ${advice}`,
     hasStopped: async () => emulatorHost !== undefined && !(await isListening(emulatorHost)),
   };
+}
+
+/** Returns undefined if no `dev` has left its file. Throws CommandError if that `dev` has stopped. */
+export async function readDevEnvironment(): Promise<Environment | undefined> {
+  const file = findDevEnv(process.cwd());
+  if (file === undefined) return undefined;
+  const environment = parseEnv(readText(file));
+  const host = optional(environment, HOST);
+  if (host === undefined) return undefined;
+  if (await isListening(host)) return environment;
+  throw new CommandError(`The local stack at ${host} has stopped and left ${file} behind. ${START}.`);
 }
 
 function findDevEnv(folder: string): string | undefined {

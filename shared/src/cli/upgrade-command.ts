@@ -43,6 +43,8 @@ export const UPGRADE_COMMAND: Command = command({
     const { prefix, ...firestore } = p.readFirestore(input, {
       ...environment,
       COLLECTION_PREFIX: input.prefix,
+      // The data to upgrade is older than any deployment that sets this variable.
+      PUBSUB_GUARANTEES: undefined,
     });
     const {
       schedules,
