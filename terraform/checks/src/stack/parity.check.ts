@@ -146,7 +146,7 @@ test('subscribers.yaml is the same in all three, and a planted difference is fou
   const planted = [
     ['subscriber/main.tf', 'max_delivery_attempts = 20', 'max_delivery_attempts = 21'],
     ['stack/functions.tf', '"LOG_LEVEL", "info"', '"LOG_LEVEL", "debug"'],
-    ['stack/outputs.tf', 'subscriber.names.return_topic', 'subscriber.names.dead_letter_topic'],
+    ['stack/app.tf', 'subscriber.names.return_topic', 'subscriber.names.dead_letter_topic'],
   ] as const;
   for (const [file, from, to] of planted) {
     const path = join(there!.folder, 'modules', file);
