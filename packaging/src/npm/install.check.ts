@@ -3,33 +3,20 @@
  * from the registry. `npm run test:install` runs every case; `-- tarballs-pnpm git-npm` selects some.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import {
-  appendFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
-import { delimiter, dirname, join, resolve } from 'node:path';
-import { after, suite, test, type TestContext } from 'node:test';
+import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite, test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { parseArgs, parseEnv, promisify } from 'node:util';
+import { parseArgs, parseEnv } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
 import { type Files, inFolder, readFolder, sha256Of } from '../../../emulator/src/project/package/files.ts';
 import { packDefinitions } from '../../../emulator/src/project/package/saga-definitions.ts';
 import { DEPLOYABLES, DESK } from '../deployables.ts';
 import { deployedFiles, writePackage } from '../package.ts';
 import { type Lock, lockedVersion } from '../pruned-lock.ts';
-import { packTarballs } from './pack.ts';
+import { env, installOrSkip, ROOT, run, tarballs, temporaryFolder } from '../projects/project.ts';
 import { startProgram } from './program.ts';
-import { noRegistry } from './published.ts';
 
-const ROOT = resolve(import.meta.dirname, '../../..');
 const COMMAND = ['exec', '--no', '--', 'pubsub-guarantees'];
 const PNPM = ['exec', '--yes', '--', 'pnpm@12.30.1'];
 const lock = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as Lock;
@@ -40,17 +27,17 @@ const CLIENTS = ['@google-cloud/firestore', '@google-cloud/pubsub'].map(
 /** The install commands of the README and docs/first-project.md, as arguments of `npm`. */
 const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
   'tarballs-npm': async () => {
-    const [library, emulator] = await tarballs();
+    const { library, emulator } = await tarballs();
     return [
-      ['install', library!, ...CLIENTS],
-      ['install', '--save-dev', emulator!],
+      ['install', library, ...CLIENTS],
+      ['install', '--save-dev', emulator],
     ];
   },
   'tarballs-pnpm': async () => {
-    const [library, emulator] = await tarballs();
+    const { library, emulator } = await tarballs();
     return [
-      [...PNPM, 'add', '--allow-build=protobufjs', library!],
-      [...PNPM, 'add', '--save-dev', '--allow-build=esbuild', emulator!],
+      [...PNPM, 'add', '--allow-build=protobufjs', library],
+      [...PNPM, 'add', '--save-dev', '--allow-build=esbuild', emulator],
     ];
   },
   'git-npm': async () => [['install', '--allow-git=root', await gitUrl()]],
@@ -86,45 +73,12 @@ await app.close();
 `;
 const STEPS = ['step 1', 'step 2', 'step 3', 'step 4', 'step 5'];
 
-const scratch = mkdtempSync(join(tmpdir(), 'install-'));
-after(() => rmSync(scratch, { recursive: true, force: true }));
-
-/** Without the variables and tools that `npm run` adds, which would hide a missing dependency. */
-const env: NodeJS.ProcessEnv = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:npm_|INIT_CWD$)/.test(name))),
-  PATH: [
-    dirname(process.execPath),
-    ...process.env['PATH']!.split(delimiter).filter((path) => !path.endsWith('.bin')),
-  ].join(delimiter),
-  METADATA_SERVER_DETECTION: 'none',
-  npm_config_prefer_offline: 'true',
-  npm_config_audit: 'false',
-};
-
-async function run(cwd: string, command: string, args: readonly string[]): Promise<string> {
-  try {
-    return (await promisify(execFile)(command, args, { cwd, env, timeout: 900_000 })).stdout;
-  } catch (cause) {
-    const { message, stdout } = cause as Error & { stdout: string };
-    throw new Error(`${message}\n${stdout}`, { cause });
-  }
-}
+const scratch = temporaryFolder('install');
 
 function memoize<T>(create: () => Promise<T>): () => Promise<T> {
   let created: Promise<T> | undefined;
   return () => (created ??= create());
 }
-
-const tarballs = memoize(async () => {
-  await run(ROOT, process.execPath, [
-    'node_modules/typescript/bin/tsc',
-    '-b',
-    'shared',
-    'emulator',
-    '--noCheck',
-  ]);
-  return (await packTarballs(ROOT, join(scratch, 'tarballs'))).map(({ path }) => path);
-});
 
 /** A repository with one commit of the working tree, so that uncommitted changes are tested too. */
 const gitUrl = memoize(async () => {
@@ -237,13 +191,7 @@ suite('an empty folder', { concurrency: 2 }, () => {
       const project = join(scratch, name);
       mkdirSync(project);
       await run(project, 'npm', ['init', '-y']);
-      try {
-        for (const args of await commands()) await run(project, 'npm', args);
-      } catch (error) {
-        const reason = noRegistry(String(error));
-        if (reason === undefined) throw error;
-        return t.skip(`no package registry (${reason})`);
-      }
+      if (!(await installOrSkip(t, project, await commands()))) return;
       await run(project, 'npm', [...COMMAND, 'init']);
       const config = join(project, 'pubsub-guarantees.yaml');
       const [, schema = ''] = /\$schema=(\S+)/.exec(readFileSync(config, 'utf8')) ?? [];
