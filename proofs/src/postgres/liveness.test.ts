@@ -7,6 +7,7 @@ import { Client, Pool } from 'pg';
 import { until } from 'pubsub-guarantees-emulator';
 import { silent } from '../../../shared/src/core/log.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
+import { backendReaper, tagStatement } from '../../../shared/src/postgres/abandoned.ts';
 import { connectionsOf } from '../../../shared/src/postgres/connection.ts';
 import { listening } from '../../../shared/src/postgres/listen.ts';
 import { inTransaction } from '../../../shared/src/postgres/transaction.ts';
@@ -132,6 +133,21 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
       await until(async () => (await waiting()) === 0, 'no backend waits');
     });
   }
+
+  test('an idle backend that a pooler has taken back from an abandoned client is left alone', async () => {
+    const pooled = await admin.connect();
+    // Behind a pooler, the client's process ID is not the backend's.
+    const abandoned = { processID: 1 };
+    await pooled.query(tagStatement(abandoned, 'select 1'));
+    const terminated = Promise.withResolvers();
+    const query = (text, values) => admin.query(text, values).then(terminated.resolve, terminated.reject);
+    backendReaper(query, 1_000, () => false).abandon(abandoned);
+    try {
+      assert.deepEqual((await terminated.promise).rows, []);
+    } finally {
+      pooled.release(true);
+    }
+  });
 
   test('connections that are accepted but never answered give up their pool slots', async (t) => {
     let [isSilent, silenced] = [true, 0];

@@ -14,12 +14,14 @@ const MAX_PENDING = 200;
 
 /**
  * The process ID alone is not proof, because a new primary may have given it to another session. A commit that waits for a
- * synchronous standby is left alone: ending that wait would make unreplicated rows visible.
+ * synchronous standby is left alone: ending that wait would make unreplicated rows visible. An idle backend behind a pooler
+ * still shows its last client's comment, but it already belongs to the next client.
  */
 const TERMINATE = `select pg_terminate_backend(pid) from pg_stat_activity
   where usename = session_user and datname = current_database() and pid <> pg_backend_pid()
     and wait_event is distinct from 'SyncRep'
     and (substring(query from '/[*] (client [0-9a-f]{16}) [*]/') = any ($1::text[])
+        and (state <> 'idle' or pid = any ($2::bigint[]))
       or pid = any ($2::bigint[]) and query in ('', 'commit', 'rollback')
         and state_change < clock_timestamp() - $3::float8 * interval '1 ms')`;
 
