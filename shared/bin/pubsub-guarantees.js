@@ -18,6 +18,11 @@ const isInstalled = import.meta.url.includes('/node_modules/');
 const isSource = process.features.typescript && !isInstalled;
 const runs = [...(isSource ? [source] : []), built].find((file) => existsSync(file));
 
+function resolveToSources(specifier, context, next) {
+  const isOurs = specifier.startsWith('pubsub-guarantees');
+  return next(specifier, isOurs ? { ...context, conditions: ['source', ...context.conditions] } : context);
+}
+
 function explain() {
   const node = `Node ${process.versions.node}`;
   if (major < OLDEST) return `${node} is too old; accepted: ${OLDEST} or later`;
@@ -32,5 +37,7 @@ if (major < OLDEST || runs === undefined) {
 } else {
   // Most of a command's time is the loading of Google's clients. Node 22.8 and later keep what they compile.
   module.enableCompileCache?.();
+  // Some commands load other workspaces, which import the library by name and must get its sources too.
+  if (runs === source) module.registerHooks({ resolve: resolveToSources });
   await import(runs.href);
 }
