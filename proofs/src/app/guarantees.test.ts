@@ -268,7 +268,7 @@ test('under dev the default log is readable, with a whole stack and no deprecate
   await app.publish('logged', 'bug', { sequenceKey: 'b', sequence: 1 });
   await app.publish('logged', 'poison', { sequenceKey: 'c', sequence: 1 });
   const expected = [
-    /logged +ahead of its turn/,
+    /logged +held until its stream continues/,
     /\n {2}Error: broken\\u001b\[2J\n +at /,
     /ERROR .*order_blocked/,
   ];

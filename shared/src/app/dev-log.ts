@@ -5,12 +5,14 @@ import { escapeControls } from '../core/shown-value.ts';
 /** The acknowledgements that explain why a handler did not run. */
 const OUTCOMES: Readonly<Record<string, string>> = {
   duplicate: 'a duplicate: acknowledged without a run',
-  held: 'ahead of its turn: held',
+  held: 'held until its stream continues',
   stale: 'stale: acknowledged without a run',
 };
 
 /** These events repeat the previous line, for alerts that filter on the old name. */
 const DEPRECATED_EVENTS = new Set<unknown>(['order_halted', 'dedup_foreign']);
+const UNBLOCK_HINT =
+  'Resume or skip it in Desk, or with `pubsub-guarantees desk streams`. The stream then continues within a minute.';
 const HIDDEN_FIELDS = new Set(['outcome', 'stack_trace', 'traceId', 'spanId', 'traceSampled']);
 
 export function devLog(source: string, now: () => number): Log {
@@ -22,6 +24,7 @@ export function devLog(source: string, now: () => number): Log {
     const time = `${new Date(now()).toISOString().slice(0, 19)}Z`;
     const line = [time, `${source.padEnd(11)} ${text}`, ...pairs].join('  ');
     const stack = fields['stack_trace']?.toString().split('\n') ?? [];
+    if (fields['event'] === 'order_blocked') stack.push(UNBLOCK_HINT);
     // oxlint-disable-next-line no-console -- unlike a write to the stream, it ignores a closed pipe
     console.error([line, ...stack.map((frame) => `  ${frame}`)].map(escapeControls).join('\n'));
   }
