@@ -1,12 +1,21 @@
 /** The `outbox` commands. */
 import { required } from '../desk/core/parameters.ts';
+import { optional } from '../environment/index.ts';
 import { type Command, commandGroup } from './command.ts';
+import { checkPostgresUrl, parseIdentifier, readDatabase } from './database-options.ts';
+import { OUTBOX_RELAY_COMMAND } from './outbox-relay-command.ts';
 import * as p from './parameters.ts';
 import type { OutboxCommand } from './run-outbox.ts';
 
 const command = commandGroup({
   isLenient: true,
   parameters: {
+    url: p.custom(
+      'use the outbox in this Postgres database (default: $DATABASE_URL)',
+      checkPostgresUrl,
+      'URL',
+    ),
+    schema: p.custom('use the outbox in this Postgres schema (default: outbox)', parseIdentifier, 'NAME'),
     collection: p.collection('outbox', 'the collection name before -rows and -streams'),
     counters: p.collection('counters', "the collection of the publishers' counters"),
     counterScope: p.string("the scope of the publishers' counters", 'COUNTER_SCOPE'),
@@ -15,6 +24,15 @@ const command = commandGroup({
     pageSize: p.IGNORED,
   },
   read(input, operation: OutboxCommand, environment) {
+    const variable = optional(environment, 'DATABASE_URL');
+    const hasPostgres = /^postgres/.test(variable ?? '') || optional(environment, 'PGHOST') !== undefined;
+    // A project selects Firestore even if DATABASE_URL is set, because that database may hold only jobs.
+    if ((input.url ?? input.schema) !== undefined || (hasPostgres && input.project === undefined)) {
+      if ((input.collection ?? input.counters) !== undefined)
+        throw new Error('--collection and --counters work only with Firestore.');
+      const url = input.url ?? (variable && checkPostgresUrl(variable, 'DATABASE_URL'));
+      return { ...readDatabase({ url, schema: input.schema ?? 'outbox' }, environment), command: operation };
+    }
     const { prefix, ...firestore } = p.readFirestore(input, environment);
     const collection = p.checkCollection('--collection', input.collection ?? `${prefix}-outbox`);
     return {
@@ -24,9 +42,16 @@ const command = commandGroup({
       streams: `${collection}-streams`,
       counters: p.checkCollection('--counters', input.counters ?? `${prefix}-counters`),
       ...p.defined({ scope: input.counterScope }),
+      hasPostgres,
     };
   },
-  run: async (line) => (await import('./firestore-outbox.ts')).runInFirestore(line),
+  async run(request) {
+    if ('schema' in request) return (await import('./postgres-outbox.ts')).runInPostgres(request);
+    const { hasPostgres, ...line } = request;
+    if (hasPostgres)
+      process.stderr.write('Using the outbox in Firestore. For Postgres, pass --schema outbox.\n');
+    return (await import('./firestore-outbox.ts')).runInFirestore(line);
+  },
 });
 
 const STREAM = {
@@ -43,6 +68,7 @@ const LIST = command({
 });
 
 export const OUTBOX_COMMANDS: readonly Command[] = [
+  OUTBOX_RELAY_COMMAND,
   LIST,
   { ...LIST, name: 'outbox troubled', deprecation: '`outbox troubled` is deprecated; use `outbox list`' },
   command({

@@ -8,6 +8,7 @@ export {
   type OutboxSlot,
   type SlotOptions,
 } from './outbox.ts';
+export type { OutboxTail } from './loop.ts';
 export type { OutboxStore, RelayStore, OutboxFailures } from './outbox-store.ts';
 export type { OutboxSwept } from './pass.ts';
 export type { PassContext } from './pass-work.ts';

@@ -7,7 +7,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
-import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { codeOf, refused, textOf } from '../core/errors.ts';
 import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
@@ -15,6 +15,7 @@ import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { drain } from './drain.ts';
 import { type GapRepair, gapRepair } from './gap-repair.ts';
+import { type OutboxTail, runPasses } from './loop.ts';
 import { publishUnordered, publishOwn } from './unordered-rows.ts';
 import { resume, skip } from './operations.ts';
 import type { RelayStore, OutboxFailures } from './outbox-store.ts';
@@ -71,6 +72,8 @@ export type RelayOptions = Readonly<{
    * two.
    */
   interval?: Duration;
+  /** Makes `run` start a pass as soon as a row commits, for example `postgresTail()`. Default: `run` only polls. */
+  tail?: OutboxTail;
   /**
    * How long after its commit a row is left to its writer when `tailRow` gets it (default `500ms`, at most `30s`):
    * above what a publish takes, or copies go out. `0ms` where no writer publishes itself.
@@ -141,8 +144,9 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     ...DRAIN_SHAPE,
     interval: durationFrom('1ms'),
     grace: durationFrom('0ms', '30s'),
+    tail: port(['watch'], 'a log tail, for example postgresTail({ connection })'),
   });
-  const { interval = '5s', grace = '500ms', ...rest } = options;
+  const { interval = '5s', grace = '500ms', tail: logTail, ...rest } = options;
   const ports = portsOf(store, publisher, rest);
   const { clock, log } = ports;
   const intervalMs = toMilliseconds(interval, 'interval');
@@ -205,15 +209,12 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     },
     async run(signal) {
       aSignal('signal', signal);
-      while (!signal.aborted) {
-        let isBehind = false;
-        await quietly({}, async () => {
-          const { swept, hasBacklog } = await passOver(ports, { signal }, waiting, { isLoop: true });
-          // Where rows were committed during the pass, others may be waiting already.
-          isBehind = hasBacklog || swept.done > swept.due;
-        });
-        if (!isBehind) await sleep(clock, intervalMs, signal);
-      }
+      const pass = async (): Promise<boolean> => {
+        const { swept, hasBacklog } = await passOver(ports, { signal }, waiting, { isLoop: true });
+        // If rows were committed during the pass, more may be waiting already.
+        return hasBacklog || swept.done > swept.due;
+      };
+      await runPasses(() => quietly({}, pass), { clock, log, intervalMs, tail: logTail }, signal);
     },
     async listFailures(limit = 100) {
       whole(1)('limit', limit);
@@ -242,7 +243,7 @@ const someRows = listOf(holding({ id: text }), 'a list of rows');
 const someIds = listOf(text, 'a list of IDs of rows');
 
 /** What passes and repairs of gaps have in common. */
-type DrainOptions = Omit<RelayOptions, 'interval' | 'grace'>;
+type DrainOptions = Omit<RelayOptions, 'interval' | 'grace' | 'tail'>;
 
 /** One check for each option. */
 const DRAIN_SHAPE: Shape<Required<DrainOptions>> = {

@@ -4,6 +4,7 @@
  * Postgres has no longest transaction, so no time below which everything was seen: a pass reads the index of what is
  * pending from its first entry each time, and only what is pending is in it. The bound is kept, and not asked.
  */
+import { SHARDS } from '../../core/shards.ts';
 import { jsonOf } from '../../postgres/connection.ts';
 import type { Schema } from '../../postgres/schema.ts';
 import type {
@@ -63,7 +64,8 @@ export function postgresRelay(s: string, { query, storable }: Schema, shards: nu
   };
 
   return {
-    shards,
+    // SQL writers always use the default number of shards.
+    shards: Math.max(shards, SHARDS),
     async readStream({ key, epoch }) {
       const text = `select json_build_object('nowMs', ${NOW}, 'version', t.version::text, 'state', case when t.key is not null then
           json_build_object('sent', t.sent, 'owner', t.owner, 'untilMs', t.until_ms, 'attempts', t.attempts,

@@ -1,0 +1,12 @@
+/** Runs an `outbox` command in Postgres. Nothing here publishes. */
+import { postgresOutboxAdmin } from '../outbox/postgres/admin.ts';
+import { closeAfter } from './closing.ts';
+import type { Database } from './database-options.ts';
+import { openDatabase } from './postgres-jobs.ts';
+import { type OutboxCommand, runOutbox } from './run-outbox.ts';
+import type { Printed } from './usage.ts';
+
+export async function runInPostgres(line: Database & Readonly<{ command: OutboxCommand }>): Promise<Printed> {
+  const { pool, close } = await openDatabase(line, 2);
+  return closeAfter(runOutbox(postgresOutboxAdmin(pool, line.schema), line.command), close);
+}

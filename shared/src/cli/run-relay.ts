@@ -1,0 +1,62 @@
+/** Runs `outbox relay`. A killed relay loses nothing: the next relay takes over its rows when their leases expire. */
+import { inTime } from '../async/time-limit.ts';
+import { systemClock } from '../core/clock.ts';
+import type { Duration } from '../core/duration.ts';
+import { fullConsoleLog } from '../core/log.ts';
+import { postgresOutbox } from '../outbox/postgres/index.ts';
+import { postgresTail } from '../outbox/postgres/tail.ts';
+import { relay } from '../outbox/relay.ts';
+import { pubsubClient, pubsubPublisher } from '../publish/pubsub.ts';
+import type { Database } from './database-options.ts';
+import { defined } from './parameters.ts';
+import { openDatabase } from './postgres-jobs.ts';
+import { serveProbes } from './probes.ts';
+
+export type RelayRequest = Readonly<{
+  database: Database;
+  projectId: string;
+  emulatorHost: string | undefined;
+  interval: Duration | undefined;
+  tail: boolean;
+  directUrl: string | undefined;
+  port: number | undefined;
+  host: string | undefined;
+  metrics: boolean;
+  retention: Duration | undefined;
+  shards: number | undefined;
+}>;
+
+const CONNECTIONS = 8;
+/** Cloud Run sends SIGKILL 10 s after SIGTERM. */
+const STOP_TIMEOUT_MS = 8_000;
+
+/** Returns the exit code: 1 if the stop timed out or a second signal cut it short. */
+export async function runRelay(request: RelayRequest): Promise<number> {
+  const { database, projectId, emulatorHost, interval, port, host, metrics, retention, shards } = request;
+  const { schema } = database;
+  const log = fullConsoleLog();
+  // Google's client would otherwise wait for a metadata server, although an emulator needs no credentials.
+  if (emulatorHost !== undefined) process.env['METADATA_SERVER_DETECTION'] ??= 'none';
+  const { pool, close } = await openDatabase(database, CONNECTIONS);
+  const store = postgresOutbox(pool, { projectId, schema, log, ...defined({ retention, shards }) });
+  const connection = request.directUrl ?? database.url;
+  const tail = request.tail ? postgresTail({ schema, ...defined({ connection }) }) : undefined;
+  const publisher = pubsubPublisher(pubsubClient({ projectId, emulatorHost }), { log });
+  const messages = relay(store, publisher, { log, ...defined({ interval, tail }) });
+  const checkStore = (): Promise<unknown> => store.countBlocked();
+  // A wrong URL or a missing migration fails the start. Later failures are logged and retried.
+  await checkStore();
+  const listening = port === undefined ? undefined : await serveProbes({ port, host, metrics }, checkStore);
+
+  const [stop, force] = [new AbortController(), new AbortController()];
+  const stopping = new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
+  for (const name of ['SIGTERM', 'SIGINT'])
+    process.on(name, () => (stop.signal.aborted ? force : stop).abort());
+  log.info('The relay has started.', { event: 'outbox_relay_started', schema, port: listening });
+  const finished = messages.run(stop.signal).then(() => Promise.all([publisher.close(), close()]));
+  await Promise.race([stopping, finished]);
+  const isClean = (await inTime(systemClock(), STOP_TIMEOUT_MS, force.signal, finished)) !== undefined;
+  if (isClean) log.info('The relay has stopped.');
+  else log.warn('The relay stopped with unfinished work. The next relay retries it when the leases expire.');
+  return isClean ? 0 : 1;
+}
