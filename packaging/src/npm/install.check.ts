@@ -11,10 +11,19 @@ import { parseArgs, parseEnv } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
 import { type Files, inFolder, readFolder, sha256Of } from '../../../emulator/src/project/package/files.ts';
 import { packDefinitions } from '../../../emulator/src/project/package/saga-definitions.ts';
+import { OLDEST, toSpecs } from '../clients/versions.ts';
 import { DEPLOYABLES, DESK } from '../deployables.ts';
 import { deployedFiles, writePackage } from '../package.ts';
 import { type Lock, lockedVersion } from '../pruned-lock.ts';
-import { env, installOrSkip, ROOT, run, tarballs, temporaryFolder } from '../projects/project.ts';
+import {
+  copyWorkingTree,
+  env,
+  installOrSkip,
+  ROOT,
+  run,
+  tarballs,
+  temporaryFolder,
+} from '../projects/project.ts';
 import { startProgram } from './program.ts';
 
 const COMMAND = ['exec', '--no', '--', 'pubsub-guarantees'];
@@ -41,6 +50,8 @@ const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
     ];
   },
   'git-npm': async () => [['install', '--allow-git=root', await gitUrl()]],
+  // The emulator and its functions share the project's clients here.
+  'git-oldest': async () => [['install', '--allow-git=root', ...toSpecs(OLDEST), await gitUrl()]],
   'git-pnpm': async () => {
     const url = await gitUrl();
     const allowed = [`pubsub-guarantees@${url}`, 'esbuild', 'protobufjs'].map(
@@ -83,9 +94,7 @@ function memoize<T>(create: () => Promise<T>): () => Promise<T> {
 /** A repository with one commit of the working tree, so that uncommitted changes are tested too. */
 const gitUrl = memoize(async () => {
   const repository = join(scratch, 'repository');
-  const listed = await run(ROOT, 'git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
-  for (const file of listed.split('\0').filter((name) => name !== '' && existsSync(join(ROOT, name))))
-    cpSync(join(ROOT, file), join(repository, file));
+  await copyWorkingTree(repository);
   const identity = [
     '-c',
     'user.name=test',

@@ -1,6 +1,6 @@
 /** Projects in temporary folders that install the packed packages as a user would. Dependencies come from the registry. */
 import { execFile } from 'node:child_process';
-import { cpSync, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -45,6 +45,13 @@ export function temporaryFolder(name: string): string {
   const folder = mkdtempSync(join(tmpdir(), `${name}-`));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   return folder;
+}
+
+/** Copies the repository's files, including uncommitted changes. */
+export async function copyWorkingTree(folder: string): Promise<void> {
+  const listed = await run(ROOT, 'git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
+  for (const file of listed.split('\0').filter((name) => name !== '' && existsSync(join(ROOT, name))))
+    cpSync(join(ROOT, file), join(folder, file));
 }
 
 type Tarballs = Readonly<{ library: string; emulator: string }>;

@@ -1,0 +1,107 @@
+/**
+ * `npm run test:oldest [-- CASE… FILE…]`: runs the adapters' test suites on older clients, in a copy of the working
+ * tree. The clients come from the registry. Test files given as arguments replace each case's own list.
+ */
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { parseArgs } from 'node:util';
+import { copyWorkingTree, installOrSkip, ROOT, run, temporaryFolder } from '../projects/project.ts';
+import { MIDDLE, OLDEST, toSpecs } from './versions.ts';
+
+const FIRESTORE = '@google-cloud/firestore';
+const suites = (...names: readonly string[]): readonly string[] =>
+  names.map((name) => `proofs/src/${name}.test.ts`);
+
+const STORES = suites(
+  ...['dedup', 'order', 'outbox', 'payload', 'sagas', 'schedules', 'sequence'].map(
+    (area) => `${area}/firestore`,
+  ),
+  'dedup/firestore-inbox',
+);
+const GOOGLE = [
+  ...STORES,
+  ...suites('publish/pubsub', 'receive/pubsub', 'receive/pubsub-process', 'receive/pubsub-windows'),
+  ...suites('app/guarantees', 'credentials', 'servers/firestore-resilience'),
+];
+
+type Case = Readonly<{
+  versions: Readonly<Record<string, string>>;
+  files: readonly string[];
+  /** Only this workspace gets the versions. The library keeps the versions of the lock file. */
+  workspace?: string;
+}>;
+
+const CASES: Readonly<Record<string, Case>> = {
+  oldest: {
+    versions: OLDEST,
+    files: [...GOOGLE, ...suites('dedup/redis', 'dedup/redis-connection', 'jobs/mongodb')],
+  },
+  middle: { versions: MIDDLE, files: GOOGLE },
+  'two-copies': { versions: { [FIRESTORE]: OLDEST[FIRESTORE]! }, files: STORES, workspace: 'proofs' },
+};
+
+const listPackages = (modules: string): readonly string[] =>
+  readdirSync(modules).flatMap((name) =>
+    name.startsWith('@') ? readdirSync(join(modules, name)).map((inner) => `${name}/${inner}`) : name,
+  );
+
+function link(target: string, path: string): void {
+  mkdirSync(dirname(path), { recursive: true });
+  symlinkSync(target, path);
+}
+
+/** Links the repository's packages into `tree`. The links to workspaces are relative, so they lead to the copies. */
+function linkDependencies(tree: string, except: readonly string[]): void {
+  const modules = join(ROOT, 'node_modules');
+  for (const name of listPackages(modules).filter((each) => !except.includes(each))) {
+    const path = join(modules, name);
+    link(name.startsWith('pubsub-guarantees') ? readlinkSync(path) : path, join(tree, 'node_modules', name));
+  }
+}
+
+const versionIn = (folder: string): string =>
+  JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version;
+
+const { positionals } = parseArgs({ allowPositionals: true });
+const givenFiles = positionals.filter((arg) => arg.endsWith('.ts'));
+const givenCases = positionals.filter((arg) => !arg.endsWith('.ts'));
+
+for (const name of givenCases.length > 0 ? givenCases : ['oldest']) {
+  test(name, async (t) => {
+    const { versions, files, workspace } =
+      CASES[name] ?? assert.fail(`Unknown case. Choose from: ${Object.keys(CASES).join(', ')}`);
+    const clients = temporaryFolder('clients');
+    writeFileSync(join(clients, 'package.json'), '{}');
+    if (!(await installOrSkip(t, clients, [['install', '--ignore-scripts', ...toSpecs(versions)]]))) return;
+
+    const tree = temporaryFolder('tree');
+    await copyWorkingTree(tree);
+    linkDependencies(tree, workspace === undefined ? Object.keys(versions) : []);
+    for (const client of Object.keys(versions))
+      link(join(clients, 'node_modules', client), join(tree, workspace ?? '', 'node_modules', client));
+
+    const record = join(clients, 'loaded.txt');
+    const runner = ['--conditions=source', 'proofs/src/runner/cli.ts', '--slowest'];
+    const report = await run(
+      tree,
+      process.execPath,
+      [...runner, ...(givenFiles.length > 0 ? givenFiles : files)],
+      {
+        NODE_OPTIONS: `--import=${import.meta.resolve('./record-loaded.ts')}`,
+        LOADED_PACKAGES_FILE: record,
+      },
+    );
+    t.diagnostic(report.slice(report.lastIndexOf(' seconds ')));
+
+    const folders = [...new Set(readFileSync(record, 'utf8').split('\n'))];
+    for (const [client, version] of Object.entries(versions)) {
+      const loaded = folders.filter((folder) => folder.endsWith(`/node_modules/${client}`)).map(versionIn);
+      t.diagnostic(`${client} loaded: ${loaded.join(', ') || 'none'}`);
+      if (givenFiles.length > 0 && loaded.length === 0) continue;
+      const locked = workspace === undefined ? [] : [versionIn(join(ROOT, 'node_modules', client))];
+      assert.deepEqual(new Set(loaded), new Set([version, ...locked]), client);
+    }
+  });
+}

@@ -1,0 +1,16 @@
+/** Client versions that the tests cover, besides those in the lock file. */
+type Versions = Readonly<Record<string, string>>;
+
+/** The lower bounds of the peer ranges. */
+export const OLDEST: Versions = {
+  '@google-cloud/firestore': '7.11.0',
+  '@google-cloud/pubsub': '4.11.0',
+  ioredis: '5.0.0',
+  mongodb: '6.0.0',
+};
+
+/** The first releases of the majors between the oldest and the newest. */
+export const MIDDLE: Versions = { '@google-cloud/firestore': '8.0.0', '@google-cloud/pubsub': '5.0.0' };
+
+export const toSpecs = (versions: Versions): readonly string[] =>
+  Object.entries(versions).map(([name, version]) => `${name}@${version}`);
