@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createSign, generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
 import { authentication, type Callers } from './auth.ts';
-import type { KeyReader } from './google-keys.ts';
+import type { KeyReader } from 'pubsub-guarantees/internal/google-token';
 
 const AUDIENCE = 'https://republisher.example';
 const ACCOUNT = 'caller@p.iam.gserviceaccount.com';

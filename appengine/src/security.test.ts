@@ -8,7 +8,7 @@ import { memoryPublisher, virtualClock } from 'pubsub-guarantees/testing';
 import type { TaskQueue } from 'pubsub-guarantees/tasks';
 import { authentication } from './auth.ts';
 import { readConfig } from './config.ts';
-import type { KeyReader } from './google-keys.ts';
+import type { KeyReader } from 'pubsub-guarantees/internal/google-token';
 import { startServer } from './server.ts';
 
 const AUDIENCE = 'https://republisher.example';

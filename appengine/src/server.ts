@@ -11,7 +11,7 @@ import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { republish } from 'pubsub-guarantees/delay';
 import type { BytesInFlight } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
-import type { Verdict } from './auth.ts';
+import type { Verdict } from 'pubsub-guarantees/internal/google-token';
 
 /** What runs one task. */
 export type Republish = ReturnType<typeof republish>;

@@ -17,7 +17,7 @@ import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { authentication } from './auth.ts';
 import type { Config } from './config.ts';
-import { googleKeys, type KeyReader } from './google-keys.ts';
+import { googleKeys, type KeyReader } from 'pubsub-guarantees/internal/google-token';
 import { type Running, startServer } from './server.ts';
 import { shutdownLimits } from './shutdown.ts';
 

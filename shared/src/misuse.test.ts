@@ -169,6 +169,16 @@ const OPTIONS: Readonly<Record<string, Case>> = {
     valid: { publisher, deadLetterTopic: 'dead' },
     near: ['onse', 'once'],
   },
+  cloudEventHandler: {
+    before: [handler],
+    valid: { consumer: 'c', clock, log: silent, handlerTimeout: '1s' },
+    near: ['consumr', 'consumer'],
+  },
+  fetchHandler: {
+    before: [handler],
+    valid: { consumer: 'c', handlerTimeout: '1s', token: { audience: 'a', serviceAccount: 's' } },
+    near: ['tokens', 'token'],
+  },
   httpEndpoint: {
     before: [handler],
     valid: { consumer: 'c', clock, log: silent, handlerTimeout: '1s' },

@@ -1,14 +1,10 @@
 import { createAdaptorServer, type ServerType } from '@hono/node-server';
 import { Hono } from 'hono';
-import type { Endpoint } from './push-endpoint.ts';
+import type { Handler } from 'pubsub-guarantees';
+import { fetchHandler, type PushTokenOptions } from 'pubsub-guarantees/receive/fetch';
 
-export function honoServer(endpoint: Endpoint): ServerType {
-  const app = new Hono().post('/push', async ({ req }) => {
-    const rawBody = new Uint8Array(await req.arrayBuffer());
-    const { status, body } = await endpoint({ method: req.method, headers: req.header(), rawBody });
-    // A Response with status 204 may have no body, not even an empty one.
-    return new Response(body || null, { status, headers: { 'content-type': 'application/json' } });
-  });
-  // An unwrapped push carries up to 126 KiB of attributes as headers. Node's default limit is 16 KiB.
+export function honoServer(handler: Handler, token: PushTokenOptions): ServerType {
+  const push = fetchHandler(handler, { consumer: 'billing', handlerTimeout: '60s', token });
+  const app = new Hono().post('/push', ({ req }) => push(req.raw));
   return createAdaptorServer({ fetch: app.fetch, serverOptions: { maxHeaderSize: 160 * 1024 } });
 }

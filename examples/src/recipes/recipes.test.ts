@@ -11,7 +11,6 @@ import { startToolkit, until } from 'pubsub-guarantees-emulator';
 import { customerEvents } from './customer-events.ts';
 import { pushEndpoint } from './push-endpoint.ts';
 import { expressServer } from './push-express.ts';
-import { honoServer } from './push-hono.ts';
 import { plainServer } from './push-plain.ts';
 import { cancelReminder, nextTuesday, remindAt } from './reminders.ts';
 import { withRetries } from './retry-policy.ts';
@@ -51,7 +50,7 @@ async function listen(t: TestContext, server: Server): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/push`;
 }
 
-for (const serverOf of [expressServer, honoServer, plainServer]) {
+for (const serverOf of [expressServer, plainServer]) {
   test(`${serverOf.name}: a push that fails comes again, and a repeat of 200 KB is not handled`, async (t) => {
     const sizes: number[] = [];
     const handler: Handler = async ({ data }) => {

@@ -99,6 +99,7 @@ export const TRANSIENT_CODES = {
   LEDGER_MISSING: 'a task belongs to the ledger, and there is none',
   MEMORY_FULL: 'a payload does not fit beside what is in flight',
   NO_OUTCOME: 'the handler answered nothing',
+  NOT_ACKNOWLEDGED: 'the handler of an event-driven function failed, so the event needs a retry',
   OUTBOX_PENDING: 'a number is in the outbox and not published yet',
   OUTBOX_UNPUBLISHED: 'inbox: the work is done, and not all of its messages are published',
   PAYLOAD_STORE_MISSING: 'a message is in the payload store, and there is none',

@@ -8,7 +8,7 @@ import { decodeBase64, type Fields, invalidBody, isFields, parseJson, shown, typ
 import { type Headers, mediaType } from './http-request.ts';
 
 /** https://github.com/googleapis/google-cloudevents (`MessagePublishedData`). */
-const EVENT_TYPE = 'google.cloud.pubsub.topic.v1.messagePublished';
+export const EVENT_TYPE = 'google.cloud.pubsub.topic.v1.messagePublished';
 const STRUCTURED = 'application/cloudevents';
 
 export const isBinaryEvent = (headers: Headers): boolean =>

@@ -2,6 +2,7 @@
  * One delivery: makes the context, runs the handler, and ends at the deadline whatever the handler does. What a
  * handler does after the deadline may be repeated: its signal is aborted, its late answer is logged and ignored.
  */
+import { types } from 'node:util';
 import { onAbort } from '../async/on-abort.ts';
 import { contextFor } from '../core/context.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -12,6 +13,7 @@ import { type Log, type LogFields, withoutIdentifiers, consoleLog } from '../cor
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Message } from '../core/message.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
+import { propertyOf } from '../core/shown-value.ts';
 import { observeDelivery } from '../telemetry/stages.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { isPublished } from './settle.ts';
@@ -21,7 +23,6 @@ import {
   clock as aClock,
   durationFrom,
   flag,
-  isObject,
   log as aLog,
   name,
   required,
@@ -67,7 +68,8 @@ const SHAPE: Shape<Required<DeliverOptions>> = {
 };
 
 /**
- * Rejects with ConfigError for wrong arguments alone: whatever the handler does is an outcome.
+ * Rejects with ConfigError only for invalid arguments, such as an event in place of a Message. A failure of the handler
+ * is an outcome, which you must settle. In a function, use `cloudEventHandler`, which does that for you.
  *
  * @example
  * const outcome = await deliver(handler, message, { consumer: 'billing', handlerTimeout: '60s' });
@@ -75,7 +77,7 @@ const SHAPE: Shape<Required<DeliverOptions>> = {
  */
 export async function deliver(handler: Handler, message: Message, options: DeliverOptions): Promise<Outcome> {
   callable('handler', handler);
-  isObject('message', message);
+  checkMessage(message);
   checkOptions<DeliverOptions>(options, SHAPE);
   checkTimeout(handler, options.handlerTimeout);
   const {
@@ -100,6 +102,24 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
     callReport(options, outcome, log);
     return outcome;
   });
+}
+
+/** The usual mistake is to pass a function's event, whose failures would then be acknowledged. */
+function checkMessage(message: unknown): void {
+  const attributes = propertyOf(message, 'attributes');
+  const fields = {
+    id: typeof propertyOf(message, 'id') === 'string',
+    data: types.isUint8Array(propertyOf(message, 'data')),
+    attributes: typeof attributes === 'object' && attributes !== null,
+    publishTime: types.isDate(propertyOf(message, 'publishTime')),
+  };
+  const invalid = Object.entries(fields).flatMap(([field, isValid]) => (isValid ? [] : [field]));
+  if (invalid.length === 0) return;
+  throw new ConfigError(
+    'INVALID_OPTION',
+    `message is not a Message (missing or invalid: ${invalid.join(', ')}). ` +
+      'Use cloudEventHandler for the event of a function, and fetchHandler or httpEndpoint for a push request.',
+  );
 }
 
 /** An error in the log is no reason for another delivery. */

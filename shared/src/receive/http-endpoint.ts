@@ -25,6 +25,7 @@ import {
   name,
   publisher as aPublisher,
   required,
+  type Shape,
   signal,
   text,
 } from '../core/options.ts';
@@ -68,6 +69,17 @@ export type HttpEndpointOptions = Readonly<{
   stop?: AbortSignal;
 }>;
 
+export const ENDPOINT_SHAPE: Shape<Required<HttpEndpointOptions>> = {
+  consumer: required(name),
+  source: name,
+  clock: aClock,
+  log: aLog,
+  handlerTimeout: required(durationFrom('1ms')),
+  stop: signal,
+  publisher: aPublisher,
+  deadLetterTopic: text,
+};
+
 /**
  * A handler that returns no outcome is answered 503 each time, with a warning of code `NO_OUTCOME`: the subscription's retry
  * policy spaces the deliveries, and its dead-letter policy ends them.
@@ -88,16 +100,7 @@ export function httpEndpoint(
   options: HttpEndpointOptions,
 ): (request: HttpRequest) => Promise<HttpResponse> {
   callable('handler', handler);
-  checkOptions<HttpEndpointOptions>(options, {
-    consumer: required(name),
-    source: name,
-    clock: aClock,
-    log: aLog,
-    handlerTimeout: required(durationFrom('1ms')),
-    stop: signal,
-    publisher: aPublisher,
-    deadLetterTopic: text,
-  });
+  checkOptions<HttpEndpointOptions>(options, ENDPOINT_SHAPE);
   const { clock = systemClock(), log = consoleLog() } = options;
   checkTimeout(handler, options.handlerTimeout);
   const { publisher, deadLetterTopic, ...rest } = options;

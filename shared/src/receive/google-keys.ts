@@ -4,7 +4,7 @@
  *
  * One reading is in flight at a time, and all tokens that need it share it. A failed reading is not repeated for each
  * request: the next one starts after a pause, doubled with each failure. Keys that are older than their reply allowed
- * count for a day more while no others can be read; after that tasks are answered 503 and stay in their queue.
+ * count for a day more while no others can be read; after that, requests get 503 and their sender retries them.
  */
 import { type Certificates, OAuth2Client } from 'google-auth-library';
 

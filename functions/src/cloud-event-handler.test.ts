@@ -1,0 +1,156 @@
+/** The library's `cloudEventHandler` behind the functions framework, over sockets. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { cloudEvent } from '@google-cloud/functions-framework';
+import { getTestServer } from '@google-cloud/functions-framework/testing';
+import {
+  ack,
+  compose,
+  guarded,
+  type Handler,
+  jsonLog,
+  type Message,
+  PermanentError,
+  retry,
+  silent,
+} from 'pubsub-guarantees';
+import { dedup } from 'pubsub-guarantees/dedup';
+import { cloudEventHandler, cloudEventOf, deliver } from 'pubsub-guarantees/receive';
+import { memoryClaims, memoryPublisher } from 'pubsub-guarantees/testing';
+
+const time = '2024-05-01T10:00:00.000Z';
+
+const published = (topic: string, subscription: string) => ({
+  id: crypto.randomUUID(),
+  type: 'google.cloud.pubsub.topic.v1.messagePublished',
+  source: `//pubsub.googleapis.com/projects/p/topics/${topic}`,
+  data: { message: { messageId: '7', data: btoa('order'), publishTime: time }, subscription },
+});
+
+const uploaded = (bucket: string, id: string) => ({
+  id,
+  type: 'google.cloud.storage.object.v1.finalized',
+  source: `//storage.googleapis.com/projects/_/buckets/${bucket}`,
+  subject: 'objects/a.png',
+  time,
+  data: { name: 'a.png' },
+});
+
+/** Returns the log lines, and a function that sends an event in binary mode, as Eventarc does. */
+async function serve(t: TestContext, consumer: string, handler: Handler) {
+  const lines: string[] = [];
+  cloudEvent(consumer, cloudEventHandler(handler, { consumer, log: jsonLog((line) => lines.push(line)) }));
+  const server = getTestServer(consumer);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => void server.close());
+  const send = async ({ data, ...fields }: Readonly<{ data: object }>): Promise<number> => {
+    const isBytes = data instanceof Uint8Array;
+    const headers = {
+      ...Object.fromEntries(Object.entries(fields).map(([name, value]) => [`ce-${name}`, String(value)])),
+      'ce-specversion': '1.0',
+      'content-type': isBytes ? 'application/protobuf' : 'application/json',
+      connection: 'close',
+    };
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    const response = await fetch(url, {
+      method: 'POST',
+      headers,
+      body: isBytes ? data : JSON.stringify(data),
+    });
+    await response.text();
+    return response.status;
+  };
+  return { send, lines };
+}
+
+function recorder() {
+  const seen: Message[] = [];
+  return { seen, handler: compose(async (message) => (seen.push(message), ack()), [dedup(memoryClaims())]) };
+}
+
+test('a message runs once per function and topic, even after its trigger is recreated', async (t) => {
+  const { seen, handler } = recorder();
+  const [book, mail] = [await serve(t, 'book', handler), await serve(t, 'mail', handler)];
+  assert.equal(await book.send(published('orders', 'eventarc-1')), 204);
+  assert.equal(await book.send(published('orders', 'eventarc-2')), 204);
+  assert.deepEqual(
+    seen.map(({ id, data }) => `${id} ${data.toString()}`),
+    ['7 order'],
+  );
+  await mail.send(published('orders', 'eventarc-3'));
+  await book.send(published('refunds', 'eventarc-4'));
+  assert.equal(seen.length, 3);
+});
+
+test('other events are identified by source and ID, and the handler can read the original', async (t) => {
+  const { seen, handler } = recorder();
+  const { send } = await serve(t, 'resize', handler);
+  const protobuf = { ...uploaded('a', '2'), data: Buffer.from([0xff, 0]) };
+  for (const event of [uploaded('a', '1'), uploaded('a', '1'), uploaded('b', '1'), protobuf, protobuf]) {
+    assert.equal(await send(event), 204);
+  }
+  const json = Buffer.from('{"name":"a.png"}');
+  assert.deepEqual(
+    seen.map(({ data }) => data),
+    [json, json, protobuf.data],
+  );
+  const event = cloudEventOf({ ...seen[0]! });
+  assert.deepEqual([event.subject, event.time, event.data], ['objects/a.png', time, { name: 'a.png' }]);
+  assert.deepEqual(seen[0]?.publishTime, new Date(time));
+});
+
+test('every nack is a logged 500 whose error mentions retries', async (t) => {
+  const printed = t.mock.method(console, 'error', () => {});
+  const failures: Record<string, Handler> = {
+    throws: () => Promise.reject(new Error('down')),
+    retries: async () => retry(new Error('down')),
+    'has-no-dead-letter-topic': () => Promise.reject(new PermanentError('BAD_ORDER', 'no total')),
+    'returns-nothing': async () => undefined as never,
+  };
+  for (const [name, handler] of Object.entries(failures)) {
+    const { send, lines } = await serve(t, name, handler);
+    assert.equal(await send(published('orders', 's')), 500, name);
+    assert.match(lines.join(), /"messageId":"7"/);
+    assert.match(String(printed.mock.calls.at(-1)?.arguments[0]), new RegExp(`${name} failed.*retry: true`));
+  }
+});
+
+test('a published dead letter is acknowledged and identifies its event', async (t) => {
+  const publisher = memoryPublisher();
+  const fail: Handler = () => Promise.reject(new PermanentError('BAD_IMAGE', 'not a PNG'));
+  const { send } = await serve(t, 'thumbnail', guarded(fail, { publisher, deadLetterTopic: 'dead' }));
+  assert.equal(await send(uploaded('a', '1')), 204);
+  assert.deepEqual(
+    publisher.published.map(({ attributes }) => attributes['ce-subject']),
+    ['objects/a.png'],
+  );
+});
+
+test('a snapshot whose read time differs between deliveries is still a duplicate', async () => {
+  class Snapshot {
+    readonly readTime = crypto.randomUUID();
+  }
+  const { seen, handler } = recorder();
+  const run = cloudEventHandler(handler, { consumer: 'audit', log: silent });
+  await run({ ...uploaded('a', '1'), data: new Snapshot() });
+  await run({ ...uploaded('a', '1'), data: new Snapshot() });
+  assert.equal(seen.length, 1);
+});
+
+test('the adapter rejects a message, and deliver rejects an event', async () => {
+  const { seen, handler } = recorder();
+  const event = published('orders', 's');
+  const options = { consumer: 'book', handlerTimeout: '50s', log: silent } as const;
+  await assert.rejects(cloudEventHandler(handler, options)(event.data.message as never), {
+    code: 'INVALID_BODY',
+  });
+  for (const wrong of [event, event.data, event.data.message]) {
+    await assert.rejects(deliver(handler, wrong as never, options), {
+      code: 'INVALID_OPTION',
+      message: /cloudEventHandler/,
+    });
+  }
+  assert.deepEqual(seen, []);
+});

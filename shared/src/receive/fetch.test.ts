@@ -1,0 +1,56 @@
+/** The body limits of `fetchHandler`. Tokens and sockets are tested with the Hono recipe. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { silent } from '../core/log.ts';
+import { ack } from '../core/outcome.ts';
+import { virtualClock } from '../testing/index.ts';
+import { fetchHandler } from './fetch.ts';
+
+const BODY = JSON.stringify({ message: { messageId: '1' }, subscription: 'projects/p/subscriptions/s' });
+const clock = virtualClock();
+const push = fetchHandler(async () => ack(), {
+  consumer: 'c',
+  handlerTimeout: '1s',
+  maxBodyBytes: BODY.length,
+  clock,
+  log: silent,
+});
+const post = (body: string | ReadableStream, headers = {}): Request =>
+  new Request('http://127.0.0.1/', { method: 'POST', body, headers, duplex: 'half' });
+
+test('a body at the limit is handled, and one more byte gets 413', async () => {
+  assert.equal((await push(post(BODY))).status, 204);
+  assert.equal((await push(post(`${BODY} `))).status, 413);
+});
+
+test('a declared length over the limit is rejected unread', async () => {
+  const request = post(BODY, { 'content-length': '1000' });
+  assert.equal((await push(request)).status, 413);
+  assert.equal(request.bodyUsed, false);
+});
+
+test('a long body without a length is not read past the limit', async () => {
+  let chunks = 0;
+  const body = new ReadableStream({
+    pull: (stream) => ((chunks += 1) > 1_000 ? stream.close() : stream.enqueue(new Uint8Array(50))),
+  });
+  assert.equal((await push(post(body))).status, 413);
+  assert.ok(chunks < 10, `${chunks} chunks were read`);
+});
+
+test('a stalled body gets 408, and a broken one 400', async () => {
+  const stalled = push(post(new ReadableStream()));
+  await setImmediate();
+  await clock.advance(60_000);
+  assert.equal((await stalled).status, 408);
+  const broken = new ReadableStream({ pull: (stream) => stream.error(new Error('reset')) });
+  assert.equal((await push(post(broken))).status, 400);
+});
+
+test('a consumed body and a wrapper in place of the Request are explained', async () => {
+  const request = post(BODY);
+  await request.text();
+  assert.match(await (await push(request)).text(), /already read/);
+  await assert.rejects(push({ raw: request } as never), { code: 'INVALID_OPTION', message: /c\.req\.raw/ });
+});

@@ -1,0 +1,113 @@
+/**
+ * Verifies the OIDC token that Google adds to a push or a task.
+ * https://cloud.google.com/pubsub/docs/authenticate-push-subscriptions
+ */
+import { type Certificates, OAuth2Client, type TokenPayload } from 'google-auth-library';
+import type { Clock } from '../core/clock.ts';
+import { type KeyReader, keptKeys } from './google-keys.ts';
+
+export { googleKeys, type KeyReader } from './google-keys.ts';
+
+/** A token must name one of the audiences and one of the accounts. */
+export type AcceptedTokens = Readonly<{ audiences: readonly string[]; serviceAccounts: readonly string[] }>;
+
+/**
+ * 401: the token is missing or invalid. 403: it belongs to another caller. 503: Google's keys are unavailable.
+ * `proof` separates requests without a token, which anyone can send, from those that may carry a waiting message.
+ */
+export type Verdict =
+  | Readonly<{ allowed: true }>
+  | Readonly<{
+      allowed: false;
+      status: 401 | 403 | 503;
+      reason: string;
+      proof: 'none' | 'refused' | 'not judged';
+    }>;
+
+/** Both are Google's (https://developers.google.com/identity/openid-connect/openid-connect#validatinganidtoken). */
+const ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
+/** What a clock may be off, as the library has it for `iat`. */
+const SKEW_MS = 300_000;
+
+/** Returns a function that checks the value of an Authorization header and never rejects. */
+export function tokenVerifier(
+  { audiences, serviceAccounts }: AcceptedTokens,
+  keys: KeyReader,
+  clock: Pick<Clock, 'now' | 'monotonic'>,
+): (authorization: string) => Promise<Verdict> {
+  const keysFor = keptKeys(keys, () => clock.monotonic());
+  return async (authorization) => {
+    const token = /^Bearer ([\w.~+/=-]+)$/i.exec(authorization)?.[1];
+    if (token === undefined)
+      return { allowed: false, status: 401, reason: 'the request has no bearer token', proof: 'none' };
+    const { alg, kid } = headerOf(token);
+    // Google signs with nothing else; whatever a token says of itself, no other way of checking it is tried.
+    if (alg !== 'RS256' || typeof kid !== 'string') {
+      return refused(401, 'the token is not signed with RS256 by a named key');
+    }
+    let certificates: Certificates;
+    try {
+      certificates = await keysFor(kid);
+    } catch {
+      return { allowed: false, status: 503, reason: "Google's keys cannot be read", proof: 'not judged' };
+    }
+    return verdictOn(await payloadOf(token, certificates, audiences), serviceAccounts, clock.now());
+  };
+}
+
+function headerOf(token: string): Readonly<{ alg?: unknown; kid?: unknown }> {
+  try {
+    const header: unknown = JSON.parse(Buffer.from(token.split('.', 1)[0] ?? '', 'base64url').toString());
+    return typeof header === 'object' && header !== null ? header : {};
+  } catch {
+    return {};
+  }
+}
+
+/** The payload of a token that is signed, of the right issuer, audience and time; undefined for every other. */
+async function payloadOf(
+  token: string,
+  certificates: Certificates,
+  audiences: readonly string[],
+): Promise<TokenPayload | undefined> {
+  try {
+    const ticket = await new OAuth2Client().verifySignedJwtWithCertsAsync(
+      token,
+      certificates,
+      [...audiences],
+      ISSUERS,
+    );
+    return ticket.getPayload();
+  } catch {
+    // Its error texts hold the token, which belongs into no log.
+    return undefined;
+  }
+}
+
+function verdictOn(
+  payload: TokenPayload | undefined,
+  serviceAccounts: readonly string[],
+  nowMs: number,
+): Verdict {
+  if (payload === undefined) {
+    return refused(401, 'the token is not signed by Google, for another audience, or out of its time');
+  }
+  // The library allows five minutes after the end; a token lives for an hour, so there is no need.
+  if (payload.exp * 1_000 <= nowMs) return refused(401, 'the token has expired');
+  const { nbf } = payload as Readonly<{ nbf?: unknown }>;
+  if (nbf !== undefined && !(typeof nbf === 'number' && nbf * 1_000 <= nowMs + SKEW_MS)) {
+    return refused(401, 'the token is not valid yet');
+  }
+  if (payload.email_verified !== true) return refused(403, 'the e-mail address of the token is not verified');
+  if (payload.email === undefined || !serviceAccounts.includes(payload.email)) {
+    return refused(403, 'the token is of another account');
+  }
+  return { allowed: true };
+}
+
+const refused = (status: 401 | 403, reason: string): Verdict => ({
+  allowed: false,
+  status,
+  reason,
+  proof: 'refused',
+});
