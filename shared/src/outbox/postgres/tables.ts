@@ -1,5 +1,5 @@
 /**
- * The tables of the outbox in Postgres. Version 1. Times are milliseconds since the epoch, by the server's clock.
+ * The tables of the outbox in Postgres. Times are milliseconds since the epoch, by the server's clock.
  *
  * State of a row: 0 pending, 1 sent, 2 failed for good. `due_ms` is set for what a pass is to find, and is what the index of
  * each shard has; a row that is sent, parked or failed is in none. `owner` begins with `writer/` for as long as the lease
@@ -7,8 +7,10 @@
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
+import { SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
 
-export const OUTBOX_VERSION = 1;
+/** Version 2 adds only the SQL writer, so the TypeScript store also runs on version 1. */
+export const OUTBOX_VERSION = 2;
 
 /** How the name of a lease begins that came with the commit. */
 export const WRITERS = 'writer/';
@@ -68,7 +70,10 @@ function outboxTables(name: string): readonly string[] {
 export const OUTBOX_TABLES: StoreTables = {
   defaultSchema: 'outbox',
   table: 'outbox_version',
-  migrations: (schema) => [{ version: OUTBOX_VERSION, statements: outboxTables(schema) }],
+  migrations: (schema) => [
+    { version: 1, statements: outboxTables(schema) },
+    { version: OUTBOX_VERSION, statements: sqlWriter(schema) },
+  ],
   privileges: {
     tables: {
       outbox_row: READ_WRITE,
@@ -77,5 +82,6 @@ export const OUTBOX_TABLES: StoreTables = {
       outbox_bound: READ_WRITE,
     },
     sequences: ['outbox_write'],
+    functions: SQL_WRITER_FUNCTIONS,
   },
 };

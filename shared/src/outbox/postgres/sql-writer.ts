@@ -1,0 +1,212 @@
+/**
+ * The outbox for writers in any language: the function `outbox_send`, and the view `outbox` with the standard columns.
+ *
+ * The function takes the same lock, moves the same counter and writes the same row as the TypeScript writer. It rejects
+ * every message that Pub/Sub would reject, because such a row would block its stream. It runs with the caller's rights.
+ *
+ * A topic ID is stored as it is, and the relay resolves it in its own project. The database therefore needs no settings,
+ * and one migration serves every environment.
+ *
+ * These statements are migration 2. After its release, a change to them or to an imported limit needs a new migration.
+ */
+import { PUBLISHED_ATTRIBUTES } from '../../core/attributes.ts';
+import { LIMITS } from '../../core/message.ts';
+import { SHARDS } from '../../core/shards.ts';
+import { quote } from '../../postgres/names.ts';
+
+/** As in the other stores, so that a message that fits one fits all. */
+export const MAX_MESSAGE_BYTES = 1_040_000;
+
+export const SQL_WRITER_FUNCTIONS = ['outbox_send', 'outbox_hash', 'outbox_check'];
+
+/** The caller's search path must not select the functions and operators that a body uses. */
+const FIXED_PATH = 'set search_path = pg_catalog, pg_temp';
+/** https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names */
+const TOPIC = '^(projects/[^/[:space:]]+/topics/)?(?![Gg][Oo][Oo][Gg])[A-Za-z][A-Za-z0-9_.~+%-]{2,254}$';
+const OWN_ATTRIBUTES = `'{dedupId,sequence,sequenceKey,sequenceEpoch}'::text[]`;
+/** A retry of the same message has another trace, and would get another number. */
+const VARYING_ATTRIBUTES = `'{sequence,sequenceEpoch,traceparent,tracestate}'::text[]`;
+
+const utf8Bytes = (text: string): string => `octet_length(convert_to(${text}, 'UTF8'))`;
+
+/** `hashOf` for two parts. */
+const hashFunction = (s: string): string => `
+create function ${s}.outbox_hash(kind text, name text) returns bytea language sql stable ${FIXED_PATH} as $$
+  select sha256(convert_to(${utf8Bytes('kind')} || ':' || kind || ${utf8Bytes('name')} || ':' || name, 'UTF8'))
+$$`;
+
+const checkFunction = (s: string): string => `
+create function ${s}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
+returns void language plpgsql stable ${FIXED_PATH} as $$
+declare
+  max_attributes integer := ${LIMITS.attributes} - case when sequence_key is null then 1 else 4 end;
+  problem text := case
+    when topic is null or topic !~ '${TOPIC}' then format(
+      'The topic (aggregate_type) is %L. Expected: a topic ID or projects/PROJECT/topics/ID. An ID has 3 to 255 letters, '
+      'digits or "-_.~+%%", starts with a letter, and does not start with "goog"', left(topic, 300))
+    when ${utf8Bytes('id')} not between 1 and ${LIMITS.attributeValueBytes}
+      then 'The id must have 1 to ${LIMITS.attributeValueBytes} bytes'
+    when ${utf8Bytes('sequence_key')} not between 1 and ${LIMITS.attributeValueBytes}
+      then 'The sequence key (aggregate_type:aggregate_id) must have 1 to ${LIMITS.attributeValueBytes} bytes'
+    when ${utf8Bytes('ordering_key')} not between 1 and ${LIMITS.orderingKeyBytes}
+      then 'The ordering key must have 1 to ${LIMITS.orderingKeyBytes} bytes'
+    when jsonb_typeof(attributes) <> 'object' then 'The attributes must be a JSON object of strings'
+  end;
+begin
+  if problem is null and (select count(*) from jsonb_object_keys(attributes)) > max_attributes then
+    problem := format('The message may have at most %s attributes besides those that the outbox adds', max_attributes);
+  end if;
+  if problem is null then
+    select format('The attribute %L %s', left(a.key, 80), a.fault) into problem from (
+      select e.key, case
+        when jsonb_typeof(e.value) <> 'string' then 'must be a string'
+        when ${utf8Bytes('e.key')} not between 1 and ${LIMITS.attributeKeyBytes}
+          then 'must have a name of 1 to ${LIMITS.attributeKeyBytes} bytes'
+        when ${utf8Bytes(`e.value #>> '{}'`)} > ${LIMITS.attributeValueBytes}
+          then 'may have at most ${LIMITS.attributeValueBytes} bytes'
+        when e.key ~ '^[Gg][Oo][Oo][Gg]' then 'starts with "goog", which Pub/Sub reserves'
+        when e.key = any (${OWN_ATTRIBUTES}) then 'is set by the outbox. Pass id or sequence_key instead'
+        when sequence_key is not null and e.key = any ('{${PUBLISHED_ATTRIBUTES.join(',')}}'::text[])
+          then 'cannot be combined with sequence_key, because a delayed message would block its stream'
+      end as fault from jsonb_each(attributes) e) a
+    where a.fault is not null limit 1;
+  end if;
+  if problem is not null then raise exception '%.', problem using errcode = 'invalid_parameter_value'; end if;
+end $$`;
+
+/** `anycompatible` accepts json, jsonb, text and bytea without a cast, and reads an untyped parameter as text. */
+const READ_PAYLOAD = `
+  if payload is null then
+    raise exception 'The payload is null. Pass an empty string for a message without data.'
+      using errcode = 'null_value_not_allowed';
+  elsif pg_typeof(payload) = 'bytea'::regtype then
+    data := payload;
+  elsif pg_typeof(payload) = any ('{json,jsonb,text,varchar}'::regtype[]) then
+    data := convert_to(payload::text, 'UTF8');
+  else
+    raise exception 'The payload has the type %. Expected: json, jsonb, text or bytea.', pg_typeof(payload)
+      using errcode = 'datatype_mismatch';
+  end if;`;
+
+/**
+ * TypeScript writers wait for the advisory lock. Under REPEATABLE READ, `for update` and `on conflict` turn a counter
+ * that is newer than the snapshot into a serialization failure, which callers already retry.
+ */
+const lockCounter = (name: string, s: string): string => `
+    perform pg_advisory_xact_lock(hashtextextended('${name} ' || sequence_key, 1));
+    insert into ${s}.outbox_counter (key, epoch, next, outboxed) values (sequence_key, gen_random_uuid(), 1, 0)
+      on conflict (key) do nothing;
+    select * into strict head from ${s}.outbox_counter c where c.key = sequence_key for update;`;
+
+/** Reads the layout of `encodeMessage`. A header is shorter than a row, so the first byte of its length is 0. */
+const compareWithFirst = (s: string): string => `
+  select * into strict earlier from ${s}.outbox_row r where r.id = row_id;
+  header_bytes := get_byte(earlier.message, 2) * 65536 + get_byte(earlier.message, 3) * 256 + get_byte(earlier.message, 4);
+  header := convert_from(substr(earlier.message, 6, header_bytes), 'UTF8')::jsonb;
+  if (earlier.topic, substr(earlier.message, 6 + header_bytes), header ->> 'orderingKey',
+      (header -> 'attributes') - ${VARYING_ATTRIBUTES})
+    is distinct from (topic, data, ordering_key, attributes - ${VARYING_ATTRIBUTES}) then
+    raise exception 'The outbox already has a different message with this id. Give each message its own id.'
+      using errcode = 'unique_violation', detail = format('The id is %L.', id);
+  end if;`;
+
+const sendFunction = (name: string, s: string): string => `
+create function ${s}.outbox_send(topic text, payload anycompatible, id text default null,
+  sequence_key text default null, attributes jsonb default null, ordering_key text default null,
+  out number bigint, out is_repeat boolean) language plpgsql volatile ${FIXED_PATH} as $$
+#variable_conflict use_variable
+declare
+  head ${s}.outbox_counter;
+  earlier ${s}.outbox_row;
+  row_id text;
+  shard_hash bytea;
+  now_ms bigint;
+  header jsonb;
+  header_bytes integer;
+  data bytea;
+  stored bytea;
+begin${READ_PAYLOAD}
+  id := coalesce(id, gen_random_uuid()::text);
+  attributes := coalesce(attributes, '{}');
+  perform ${s}.outbox_check(topic, id, sequence_key, attributes, ordering_key);
+  row_id := translate(encode(${s}.outbox_hash('outbox sql', id), 'base64'), '+/=', '-_');
+  attributes := attributes || jsonb_build_object('dedupId', id);
+  if sequence_key is null then
+    shard_hash := ${s}.outbox_hash('shard', row_id);
+  else${lockCounter(name, s)}
+    attributes := attributes
+      || jsonb_build_object('sequence', head.next::text, 'sequenceKey', sequence_key, 'sequenceEpoch', head.epoch);
+    shard_hash := ${s}.outbox_hash('shard', format('[%s,%s]', to_json(sequence_key), to_json(head.epoch)));
+  end if;
+
+  now_ms := floor(extract(epoch from clock_timestamp()) * 1000);
+  header := jsonb_strip_nulls(jsonb_build_object('id', row_id, 'publishTimeMs', now_ms, 'attributes', attributes,
+    'orderingKey', ordering_key));
+  stored := convert_to(header::text, 'UTF8');
+  stored := decode('01', 'hex') || int4send(octet_length(stored)) || stored || data;
+  if octet_length(stored) > ${MAX_MESSAGE_BYTES} then
+    raise exception 'The payload and attributes take % bytes. The outbox accepts at most ${MAX_MESSAGE_BYTES}.',
+      octet_length(stored) using errcode = 'program_limit_exceeded';
+  end if;
+
+  -- The shard count divides 256, so the last of the hash's first four bytes decides.
+  insert into ${s}.outbox_row (id, topic, message, key, epoch, number, after, slot_count, shard, created_ms, due_ms)
+    values (row_id, topic, stored, sequence_key, head.epoch, head.next, head.outboxed, 1,
+      get_byte(shard_hash, 3) % ${SHARDS}, now_ms, now_ms)
+    on conflict on constraint outbox_row_pkey do nothing;
+  is_repeat := not found;
+  if not is_repeat then
+    number := head.next;
+    update ${s}.outbox_counter c set next = head.next + 1, outboxed = head.next where c.key = sequence_key;
+    return;
+  end if;
+${compareWithFirst(s)}
+  number := earlier.number;
+end $$`;
+
+const triggerFunction = (s: string): string => `
+create function ${s}.outbox_insert() returns trigger language plpgsql volatile ${FIXED_PATH} as $$
+declare
+  missing text := case
+    when coalesce(new.id, '') = '' then 'id'
+    when coalesce(new.aggregate_type, '') = '' then 'aggregate_type'
+    when coalesce(new.aggregate_id, '') = '' then 'aggregate_id'
+    when coalesce(new.type, '') = '' then 'type'
+    when new.payload is null then 'payload'
+  end;
+  stream text := new.aggregate_type || ':' || new.aggregate_id;
+begin
+  if missing is not null then
+    raise exception 'The outbox column "%" must not be null or empty.', missing
+      using errcode = 'not_null_violation', column = missing;
+  end if;
+  if (${s}.outbox_send(new.aggregate_type, new.payload, new.id, stream, jsonb_build_object('type', new.type),
+    stream)).is_repeat then
+    return null;
+  end if;
+  return new;
+end $$`;
+
+/**
+ * An insert converts uuid and integer IDs to text, and jsonb to json. json keeps the writer's exact bytes.
+ *
+ * The view holds nothing and its trigger needs the caller's rights on the tables, so the grant to `public` opens nothing.
+ * A schema that is shared with the application may already use the name, which must not fail the migration.
+ */
+const insertView = (s: string): string => `
+do $$ begin
+  if to_regtype('${s}.outbox') is not null or to_regclass('${s}.outbox') is not null then
+    raise warning '${s}.outbox already exists, so the view for inserts was not created. Call outbox_send instead.';
+    return;
+  end if;
+  create view ${s}.outbox as select null::text as id, null::text as aggregate_type, null::text as aggregate_id,
+    null::text as type, null::json as payload where false;
+  alter view ${s}.outbox alter column id set default gen_random_uuid()::text;
+  create trigger outbox_insert instead of insert on ${s}.outbox for each row execute function ${s}.outbox_insert();
+  grant select, insert on ${s}.outbox to public;
+end $$`;
+
+export function sqlWriter(name: string): readonly string[] {
+  const s = quote(name);
+  return [hashFunction(s), checkFunction(s), sendFunction(name, s), triggerFunction(s), insertView(s)];
+}
