@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
-import { runClaims } from '../../../shared/src/cli/postgres-claims.ts';
+import { COMMANDS } from '../../../shared/src/cli/commands.ts';
+import { parseCommandLine } from '../../../shared/src/cli/parser.ts';
+import type { Printed } from '../../../shared/src/cli/usage.ts';
 import { request } from '../../../shared/src/contracts/dedup/store.ts';
 import { postgresClaims } from '../../../shared/src/dedup/postgres/index.ts';
 import { silent } from '../../../shared/src/core/log.ts';
@@ -27,15 +28,11 @@ if (binaries === undefined) {
     });
     const { host, port, user, database } = server.config;
     const environment = { DATABASE_URL: `postgresql://${user}@${host}:${port}/${database}` };
-    const run = async (...args: string[]): Promise<object> =>
-      (
-        await runClaims(
-          readCommandLine<Parameters<typeof runClaims>[0]>(
-            ['claims', ...args, '--schema', 'once'],
-            environment,
-          ),
-        )
-      ).object;
+    const run = async (...args: string[]): Promise<object> => {
+      const parsed = parseCommandLine(COMMANDS, ['claims', ...args, '--schema', 'once'], environment);
+      assert.ok(typeof parsed !== 'string');
+      return ((await parsed.command.run(parsed.request)) as Printed).object;
+    };
 
     await assert.rejects(run('tidy'), { code: 'STORE_NOT_MIGRATED' });
     const out = await new Promise<string>((resolve) => {
@@ -47,7 +44,7 @@ if (binaries === undefined) {
         (_error, stdout, stderr) => resolve(`${stdout}${stderr}`),
       );
     });
-    assert.equal(out, 'the table is that of this version\n');
+    assert.equal(out, 'the tables are those of this version\n');
     await pool.query('create role worker login');
     assert.deepEqual(await run('migrate', '--grant', 'worker'), { migrated: true });
     const { rows } = await pool.query(`select has_table_privilege('worker', 'once.claim', 'delete') as may`);

@@ -2,27 +2,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readCommandLine } from '../fixtures/command-line.ts';
-import type { ClaimsCommand } from './postgres-claims.ts';
 import { CommandLineError } from './usage.ts';
 
 const URL_OF = 'postgresql://app:secret@db:5432/shop';
 
 const read = (args: readonly string[], from: Readonly<Record<string, string>> = { DATABASE_URL: URL_OF }) =>
-  readCommandLine<{ url?: string; command: ClaimsCommand }>(['claims', ...args], from);
+  readCommandLine<{ url?: string; grants?: string[] }>(['claims', ...args], from);
 
 test('each command of claims is read with its options', () => {
   const own = { url: URL_OF, schema: 'claims', json: false };
-  assert.deepEqual(read(['tidy']), { ...own, command: { kind: 'tidy' } });
+  assert.deepEqual(read(['tidy']), own);
   assert.deepEqual(read(['migrate', '--json', '--schema', 'once']), {
     ...own,
     schema: 'once',
     json: true,
-    command: { kind: 'migrate', grants: [] },
+    store: 'claims',
+    grants: [],
   });
-  assert.deepEqual(read(['migrate', '--grant', 'worker@shop.iam', '--grant', 'desk']).command, {
-    kind: 'migrate',
-    grants: ['worker@shop.iam', 'desk'],
-  });
+  assert.deepEqual(read(['migrate', '--grant', 'worker@shop.iam', '--grant', 'desk']).grants, [
+    'worker@shop.iam',
+    'desk',
+  ]);
   assert.equal(read(['tidy'], { PGHOST: 'db' }).url, undefined, 'the variables of libpq are enough');
 });
 

@@ -5,6 +5,7 @@ import { COST_COMMAND } from './cost-command.ts';
 import { ERASE_COMMAND } from './erase-command.ts';
 import { INDEXES_COMMAND } from './indexes-command.ts';
 import { JOBS_COMMANDS } from './jobs-command.ts';
+import { migrateCommand } from './migrate-commands.ts';
 import { OUTBOX_COMMANDS } from './outbox-command.ts';
 import { DEPLOY_COMMAND, DEV_COMMAND, INIT_COMMAND, PACKAGE_COMMAND } from './project-commands.ts';
 import { SAGAS_COMMANDS } from './sagas-command.ts';
@@ -22,10 +23,14 @@ export const COMMANDS: CommandTable = [
   { name: 'desk', summary: 'Use Desk, the operator console: dead letters, bulk changes and the audit log.' },
   { name: 'streams', summary: 'Inspect and unblock the ordered streams of a consumer.' },
   ...STREAMS_COMMANDS,
-  { name: 'outbox', summary: 'Inspect and unblock the Firestore outbox.' },
+  { name: 'outbox', summary: 'Relay, inspect and unblock the outbox.' },
   ...OUTBOX_COMMANDS,
+  migrateCommand('outbox'),
+  { name: 'inbox', summary: 'Create the inbox table in Postgres.' },
+  migrateCommand('inbox'),
   { name: 'sagas', summary: 'Inspect, cancel, retry and settle saga instances.' },
   ...SAGAS_COMMANDS,
+  migrateCommand('sagas'),
   { name: 'jobs', summary: 'Inspect, manage and run jobs in Postgres or MongoDB.' },
   ...JOBS_COMMANDS,
   { name: 'claims', summary: 'Maintain the deduplication table in Postgres.' },

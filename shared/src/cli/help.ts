@@ -16,8 +16,8 @@ export function groupHelp(table: CommandTable, group: readonly string[]): string
   const entries = listedUnder(table, group);
   const first = (group.length === 0 ? table : entries).find((entry) => 'run' in entry);
   return paragraphs(
-    `Usage: ${[PROGRAM, ...group].join(' ')} <command> [options]`,
-    list(entries.map(({ name, summary }) => [name, summary])),
+    `Usage: ${[PROGRAM, ...group].join(' ')} <command> [options]\n` +
+      list(entries.map(({ name, summary }) => [name, summary])),
     first && exampleOf(first),
     'Add --help to a command for its options. Commands use an emulator if its *_EMULATOR_HOST is set.\n' +
       'Exit codes: 0 success, 1 failed or unhealthy, 2 usage error, 3 Desk plan drafted but not applied.',

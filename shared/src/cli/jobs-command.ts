@@ -5,11 +5,13 @@ import { closeAfter } from './closing.ts';
 import { type Command, commandGroup } from './command.ts';
 import {
   checkPostgresUrl,
+  type Database,
   isMongodb,
   parseIdentifier,
   readDatabase,
   schemaName,
 } from './database-options.ts';
+import { PRINT_SQL } from './migrate-commands.ts';
 import * as p from './parameters.ts';
 import type { AlsoMigrated, Grants, JobsCommand } from './run-jobs.ts';
 
@@ -23,6 +25,7 @@ function checkUrl(url: string, label: string): string {
 function postgresOnlyOption(operation: JobsCommand): string | undefined {
   if (operation.kind === 'work' && operation.directUrl !== undefined) return '--direct-url';
   if (operation.kind !== 'migrate') return undefined;
+  if (operation.print) return '--print';
   if (operation.also.length > 0) return '--also';
   return Object.keys(operation.grants).length > 0 ? '--grant' : undefined;
 }
@@ -39,10 +42,16 @@ const command = commandGroup({
   read(input, operation: JobsCommand, environment) {
     const option = isMongodb(input.url) ? postgresOnlyOption(operation) : undefined;
     if (option !== undefined) throw new Error(`${option} does not work with MongoDB.`);
-    return { ...readDatabase(input, environment), command: operation };
+    const isOffline = operation.kind === 'migrate' && operation.print;
+    const database: Database = isOffline ? { schema: input.schema } : readDatabase(input, environment);
+    return { ...database, command: operation };
   },
   async run({ command: operation, ...database }) {
     if (operation.kind === 'work') return (await import('./work-jobs.ts')).workJobs(database, operation);
+    if (operation.kind === 'migrate' && operation.print) {
+      const { printJobsMigration } = await import('./postgres-migrate.ts');
+      return printJobsMigration(database.schema, operation.grants, operation.also);
+    }
     const [{ openJobs }, { runJobs }] = await Promise.all([
       isMongodb(database.url) ? import('./mongodb-jobs.ts') : import('./postgres-jobs.ts'),
       import('./run-jobs.ts'),
@@ -153,8 +162,14 @@ export const JOBS_COMMANDS: readonly Command[] = [
         'NAME,NAME',
       ),
       grant: p.repeated(p.custom('let an account run these roles, or * for all', String, 'ACCOUNT=ROLES')),
+      print: PRINT_SQL,
     },
-    read: ({ also = [], grant }) => ({ kind: 'migrate', grants: parseGrants(grant), also }),
+    read: ({ also = [], grant, print }) => ({
+      kind: 'migrate',
+      grants: parseGrants(grant),
+      also,
+      ...(print && { print }),
+    }),
   }),
   command({
     name: 'jobs work',

@@ -26,7 +26,7 @@ export type JobsCommand =
   | Readonly<{ kind: 'relaunch' | 'discard'; ids: readonly string[] }>
   | Readonly<{ kind: 'health'; accepted: HealthOptions }>
   | Readonly<{ kind: 'tidy' }>
-  | Readonly<{ kind: 'migrate'; grants: Grants; also: readonly AlsoMigrated[] }>
+  | Readonly<{ kind: 'migrate'; grants: Grants; also: readonly AlsoMigrated[]; print?: true }>
   | Readonly<{ kind: 'work'; module: string; concurrency?: number; directUrl?: string }>;
 
 export type JobsPorts = Readonly<{

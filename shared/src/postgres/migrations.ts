@@ -50,6 +50,12 @@ export function grantStatements(
   ].map((privilege) => `grant ${privilege} to ${accounts.map(quote).join(', ')}`);
 }
 
+/** The name of the advisory lock that every migrator of a schema takes. */
+export const migrationLock = (schema: string): string => `migrate ${schema}`;
+
+export const createVersionTable = ({ schema, table }: MigrationPlan): string =>
+  `create table if not exists ${quote(schema)}.${table} (v integer primary key, at timestamptz not null)`;
+
 /** Limit for one statement of a migration. */
 export const MIGRATION_TIMEOUT_MS = 600_000;
 /** A migration holds exclusive locks, so a stalled migrator must lose them quickly. */
@@ -70,17 +76,15 @@ const TRIES = 375;
 export async function migrateBy(
   connections: Pick<Connections, 'begin'>,
   clock: Clock,
-  { schema, table, migrations, always = [] }: MigrationPlan,
+  plan: MigrationPlan,
 ): Promise<number> {
+  const { schema, table, migrations, always = [] } = plan;
   const version = `${quote(schema)}.${table}`;
   await tried(connections, clock, schema, async ({ query }) => {
     // A schema that is there may have been made for an account that may not create any.
     const there = await query('migrate', `select 1 from pg_namespace where nspname = $1`, [schema]);
     if (there.length === 0) await query('migrate', `create schema ${quote(schema)}`);
-    await query(
-      'migrate',
-      `create table if not exists ${version} (v integer primary key, at timestamptz not null)`,
-    );
+    await query('migrate', createVersionTable(plan));
   });
   for (const { version: number, statements } of migrations) {
     await tried(connections, clock, schema, async ({ query }) => {
@@ -115,11 +119,21 @@ export type StoreTables = Readonly<{
   privileges: Privileges;
 }>;
 
+export function storePlan(
+  { table, migrations, privileges }: StoreTables,
+  schema: string,
+  grants: readonly string[],
+): MigrationPlan {
+  const tables = { ...privileges.tables, [table]: 'select' };
+  const always = grantStatements(schema, grants, { ...privileges, tables });
+  return { schema, table, migrations: migrations(schema), always };
+}
+
 /** Checks the caller's options, migrates a store's schema and grants its privileges. */
 export async function migrateStore(
   pool: PostgresPool,
   options: MigrateStoreOptions,
-  { defaultSchema, table, migrations, privileges }: StoreTables,
+  tables: StoreTables,
 ): Promise<void> {
   checkPool(pool);
   checkOptions<MigrateStoreOptions>(options, {
@@ -127,14 +141,8 @@ export async function migrateStore(
     grants: checkAccounts,
     clock: aClock,
   });
-  const { schema = defaultSchema, grants = [], clock = systemClock() } = options;
-  const tables = { ...privileges.tables, [table]: 'select' };
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, {
-    schema,
-    table,
-    migrations: migrations(schema),
-    always: grantStatements(schema, grants, { ...privileges, tables }),
-  });
+  const { schema = tables.defaultSchema, grants = [], clock = systemClock() } = options;
+  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, storePlan(tables, schema, grants));
 }
 
 /** One transaction, alone among those that migrate this schema. */
@@ -154,7 +162,7 @@ async function tried(
       });
       return await commitAfter(begun, async ({ query }) => {
         await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [
-          `migrate ${schema}`,
+          migrationLock(schema),
         ]);
         await work(begun);
       });

@@ -25,19 +25,18 @@ import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
 import { statementIn } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
-import { checkJobs, checkName, type ClaimedJob } from '../job.ts';
+import { checkJobs, type ClaimedJob } from '../job.ts';
 import type { HeldJob, JobStore } from '../job-store.ts';
 import { exchanging, type Talk } from './exchange.ts';
-import { exchangeFunctions } from './functions.ts';
 import { startHeartbeat } from './heartbeat.ts';
 import { jobJsonOf } from './json.ts';
 import { claimLevels } from './levels.ts';
-import { limitTables } from './limits.ts';
 import { operationsOf } from './operations.ts';
-import { recurrencesOf, recurrenceTables } from './recurrences.ts';
+import { jobsPlan } from './plan.ts';
+import { recurrencesOf } from './recurrences.ts';
 import { rescueOf } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
-import { grantsOf, OLDEST_TABLES_VERSION, TABLES_VERSION, tablesOf, version5 } from './tables.ts';
+import { OLDEST_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
 import { handlerTransaction, type JobOutbox, writeJobs } from './transaction.ts';
 import { refused } from '../../core/errors.ts';
 
@@ -95,33 +94,7 @@ export async function migrate(pool: PostgresPool, options: MigrateOptions = {}):
   checkPool(pool);
   checkOptions<MigrateOptions>(options, { schema: checkIdentifier, grants: isObject, clock: aClock });
   const { schema = SCHEMA, grants = {}, clock = systemClock() } = options;
-  for (const [account, roles] of Object.entries(grants)) {
-    checkIdentifier('grants', account);
-    if (roles === '*') continue;
-    if (!Array.isArray(roles) || roles.length === 0)
-      throw refused(`grants.${account}`, roles, '"*" or a list of roles');
-    for (const role of roles) checkRole(`grants.${account}`, role);
-  }
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, {
-    schema,
-    table: 'job_version',
-    migrations: [
-      { version: 1, statements: tablesOf(schema) },
-      { version: 2, statements: recurrenceTables(schema) },
-      { version: 3, statements: limitTables(schema) },
-      { version: 4, statements: exchangeFunctions(schema, 4) },
-      { version: TABLES_VERSION, statements: [...version5(schema), ...exchangeFunctions(schema, 5)] },
-    ],
-    always: grantsOf(schema, grants),
-  });
-}
-
-function checkRole(path: string, role: unknown): void {
-  try {
-    checkName(path, role);
-  } catch {
-    throw refused(path, role, 'names of roles');
-  }
+  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, jobsPlan(schema, grants));
 }
 
 /**
