@@ -1,5 +1,6 @@
 /** The view `outbox` and the function `outbox_send`, on a real Postgres with the real relay. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import { silent } from '../../../shared/src/core/log.ts';
 import { shardOf, SHARDS } from '../../../shared/src/core/shards.ts';
@@ -37,7 +38,7 @@ test('SQL writes the outbox', {
       insert: (rows: string): string =>
         `insert into ${schema}.outbox (id, aggregate_type, aggregate_id, type, payload) ${rows}`,
       send: (args: string): string => `select number::integer, is_repeat from ${schema}.outbox_send(${args})`,
-      async publish() {
+      publish: async () => {
         const publisher = memoryPublisher();
         await relay(store, publisher, { log: silent }).sweep({ signal: new AbortController().signal });
         return publisher.published;
@@ -75,6 +76,17 @@ test('SQL writes the outbox', {
       [second.attributes['sequence'], second.attributes['sequenceEpoch'], String(second.data)],
       ['2', sequenceEpoch, '[12345678901234567890.10]'],
     );
+  });
+
+  await suite.test('the examples in the manual run', async () => {
+    const { schema, publish } = await open();
+    const page = readFileSync(new URL('../../../docs/transactions.md', import.meta.url), 'utf8');
+    for (const [, sql = ''] of page.matchAll(/```sql\n([^`]*outbox\.outbox(?: |_send)[^`]*)```/g))
+      await pool.query(sql.replace('outbox.', `${schema}.`));
+    assert.deepEqual((await publish()).map(({ attributes }) => attributes['sequenceKey'] ?? '').sort(), [
+      'order:17',
+      'user:4',
+    ]);
   });
 
   await suite.test('the function sends bytes, attributes and unordered messages', async () => {
@@ -236,6 +248,20 @@ test('SQL writes the outbox', {
     await pool.query(withAttributes(many(96)));
     await pool.query(send(`repeat('t', 255), repeat('x', 1030000), repeat('é', 512), repeat('k', 1024)`));
     assert.equal((await publish()).length, 2);
+  });
+
+  await suite.test('a transaction cannot fill the lock table of the server', async (t) => {
+    const { insert } = await open();
+    const client = await connect(t);
+    const { rows } = await client.query<{ max: number }>(
+      `select current_setting('max_locks_per_transaction')::int * current_setting('max_connections')::int / 2 as max`,
+    );
+    const max = rows[0]?.max ?? 0;
+    const oneMore = insert(`values (default, 'order', 'another', 'T', '1')`);
+    await client.query('begin');
+    await client.query(insert(`select n, 'order', n % ${max}, 'T', '1' from generate_series(0, ${max}) n`));
+    await assert.rejects(client.query(oneMore), { message: new RegExp(`at most ${max} sequence keys`) });
+    await client.query(`rollback; ${oneMore}`);
   });
 
   await suite.test('only a granted account can write, whatever its search path', async (t) => {

@@ -89,6 +89,22 @@ const READ_PAYLOAD = `
   end if;`;
 
 /**
+ * Each key holds an entry of the server's lock table until the commit. A full table fails other connections too, so a
+ * transaction may use half of it. A transaction-local setting lists the keys, as 8 hex digits and a comma each.
+ */
+const LIMIT_KEYS = `
+    locked_keys := coalesce(current_setting('pubsub_guarantees.locked_keys', true), '');
+    key_mark := left(encode(sha256(convert_to(sequence_key, 'UTF8')), 'hex'), 8) || ',';
+    if strpos(locked_keys collate "C", key_mark) = 0 then
+      max_keys := current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::bigint / 2;
+      if octet_length(locked_keys) / octet_length(key_mark) >= max_keys then
+        raise exception 'One transaction may write to at most % sequence keys (aggregates). Commit in smaller batches.',
+          max_keys using errcode = 'program_limit_exceeded';
+      end if;
+      perform set_config('pubsub_guarantees.locked_keys', locked_keys || key_mark, true);
+    end if;`;
+
+/**
  * TypeScript writers wait for the advisory lock. Under REPEATABLE READ, `for update` and `on conflict` turn a counter
  * that is newer than the snapshot into a serialization failure, which callers already retry.
  */
@@ -118,6 +134,9 @@ create function ${s}.outbox_send(topic text, payload anycompatible, id text defa
 declare
   head ${s}.outbox_counter;
   earlier ${s}.outbox_row;
+  locked_keys text;
+  key_mark text;
+  max_keys bigint;
   row_id text;
   shard_hash bytea;
   now_ms bigint;
@@ -133,7 +152,7 @@ begin${READ_PAYLOAD}
   attributes := attributes || jsonb_build_object('dedupId', id);
   if sequence_key is null then
     shard_hash := ${s}.outbox_hash('shard', row_id);
-  else${lockCounter(name, s)}
+  else${LIMIT_KEYS}${lockCounter(name, s)}
     attributes := attributes
       || jsonb_build_object('sequence', head.next::text, 'sequenceKey', sequence_key, 'sequenceEpoch', head.epoch);
     shard_hash := ${s}.outbox_hash('shard', format('[%s,%s]', to_json(sequence_key), to_json(head.epoch)));
