@@ -2,7 +2,7 @@
  * 1,000,000 dead letters, 100,000 streams and 1,000,000 schedules as a saved state of the local stack. The library's own
  * encoders make the documents. A load spares each of them the client's checks and the wire.
  */
-import { type DocumentData, Timestamp } from '@google-cloud/firestore';
+import { type DocumentData, FieldPath, FieldValue, Timestamp } from '@google-cloud/firestore';
 import { deadLetterWrites, groupOf } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
 import { fieldsOf as recordFields } from '../../../shared/src/desk/firestore-records.ts';
 import { hashOf } from '../../../shared/src/core/hash.ts';
@@ -15,6 +15,7 @@ import { LEDGER_TIMES } from '../../../shared/src/schedules/ledger.ts';
 import { SHARDS } from '../../../shared/src/core/shards.ts';
 import { encodeMessage } from '../../../shared/src/core/stored-message.ts';
 
+const SDK = { FieldPath, FieldValue, Timestamp };
 const PREFIX = 'pubsub-guarantees';
 const DATABASE = 'projects/demo-project/databases/(default)';
 const NOW = Date.now();
@@ -46,7 +47,7 @@ function deadLetter(index: number, id: string): DocumentData {
     'absent',
     NOW,
   );
-  return recordFields({ ...write, bytes: BYTES });
+  return recordFields(SDK, { ...write, bytes: BYTES });
 }
 
 function stream(index: number, id: string): DocumentData {
@@ -55,6 +56,7 @@ function stream(index: number, id: string): DocumentData {
     { waitingSince: NOW - index },
   ];
   return newStreamFields(
+    SDK,
     refOf('fifo', index),
     freshStream(1),
     { commit: id, ...obstacles[index % 10] },
@@ -81,7 +83,7 @@ function schedule(index: number, id: string): DocumentData {
     delayed,
     atMs: NOW,
   };
-  return entryFields(id, { ...entry, state: 'scheduled' }, LEDGER_TIMES, SHARDS);
+  return entryFields(SDK, id, { ...entry, state: 'scheduled' }, LEDGER_TIMES, SHARDS);
 }
 
 const KINDS = [

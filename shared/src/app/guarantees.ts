@@ -3,7 +3,7 @@ import { refused } from '../core/errors.ts';
 import { checkOptions, log as aLog, port } from '../core/options.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/shown-value.ts';
-import { sameFirestore } from '../firestore/copy.ts';
+import { checkedFirestore } from '../firestore/copy.ts';
 import type { Saga, SagaDefinition } from '../sagas/definition.ts';
 import type { Firestore } from './firestore-stores.ts';
 import { composeMessage, explainMissingTopic, type PublishOptions } from './publish.ts';
@@ -79,7 +79,7 @@ export type Guarantees = Readonly<{
 export function guarantees(options: GuaranteesOptions = {}): Guarantees {
   checkOptions<GuaranteesOptions>(options, {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
-    firestore: (_path, client) => void sameFirestore(client as Firestore),
+    firestore: (_path, client) => void checkedFirestore(client as Firestore),
     log: aLog,
     ...OVERRIDES_SHAPE,
   });

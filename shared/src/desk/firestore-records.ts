@@ -8,7 +8,7 @@ import type { DocumentSnapshot, Firestore } from '@google-cloud/firestore';
 import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
-import { sameFirestore } from '../firestore/copy.ts';
+import { checkedFirestore, type FirestoreSdk, sdkOf } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';
 import { pageOf } from '../firestore/pages.ts';
 import { at, timestampAt, toVersion } from '../firestore/timestamps.ts';
@@ -28,7 +28,8 @@ import {
 const FORMAT = 1;
 
 export function firestoreRecords(firestore: Firestore, prefix: string, clock: Clock): Records {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
+  const sdk = sdkOf(firestore);
   const { call } = boundedCalls({ clock, callTimeout: '30s' });
   const documents = (collection: Collection) => firestore.collection(`${prefix}-${collection}`);
   const within = (collection: Collection, { index, from, to }: Range) =>
@@ -63,9 +64,9 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
       const batch = firestore.batch();
       for (const write of writes) {
         const document = documents(write.collection).doc(write.id);
-        if (write.over === 'absent') batch.create(document, fieldsOf(write));
-        else if (write.over === 'present') batch.update(document, fieldsOf(write));
-        else batch.update(document, fieldsOf(write), at(write.over));
+        if (write.over === 'absent') batch.create(document, fieldsOf(sdk, write));
+        else if (write.over === 'present') batch.update(document, fieldsOf(sdk, write));
+        else batch.update(document, fieldsOf(sdk, write), at(sdk, write.over));
       }
       try {
         await call('write of the desk', () => batch.commit());
@@ -78,12 +79,12 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
   };
 }
 
-export const fieldsOf = ({ value, bytes, keys, expiresAtMs }: Write) => ({
+export const fieldsOf = (sdk: FirestoreSdk, { value, bytes, keys, expiresAtMs }: Write) => ({
   v: FORMAT,
   json: JSON.stringify(value),
   ...(bytes !== undefined && { bytes }),
   ...Object.fromEntries(INDEXES.map((index) => [index, keys?.[index] ?? null])),
-  expiresAt: expiresAtMs === undefined ? null : timestampAt(expiresAtMs),
+  expiresAt: expiresAtMs === undefined ? null : timestampAt(sdk, expiresAtMs),
 });
 
 function storedOf<Value>(snapshot: DocumentSnapshot): Stored<Value> {

@@ -9,6 +9,7 @@ import { firestoreOutbox } from '../outbox/firestore/index.ts';
 import { firestorePayloads } from '../payload/firestore/index.ts';
 import { firestoreSagas, firestoreStepRecords, firestoreTraces } from '../sagas/firestore/index.ts';
 import { firestoreLedger } from '../schedules/firestore/index.ts';
+import { sdkOf } from './copy.ts';
 
 const PACKAGE = '@google-cloud/firestore';
 
@@ -23,6 +24,8 @@ function otherCopy(): typeof Firestore {
   Object.assign(require.cache, kept);
   return other.Firestore;
 }
+
+const OtherFirestore = otherCopy();
 
 const stores = {
   firestoreClaims,
@@ -39,16 +42,20 @@ const stores = {
 };
 
 for (const [name, store] of Object.entries(stores)) {
-  test(`${name} refuses a client of another copy of Firestore's package, and says what to do`, () => {
-    const other = new (otherCopy())({ projectId: 'demo-project' });
+  test(`${name} accepts a client of another copy of the package, and rejects any other object`, () => {
+    store(new OtherFirestore({ projectId: 'demo-project' }));
     assert.throws(
-      () => store(other),
-      (error: unknown) => {
-        assert.ok(error instanceof ConfigError);
-        assert.match(error.message, /npm ls @google-cloud\/firestore/);
-        return true;
-      },
+      () => store({ type: 'firestore' } as never),
+      (error) => error instanceof ConfigError && /firebase-admin/.test(error.message),
     );
-    store(new Firestore({ projectId: 'demo-project' }));
   });
 }
+
+// `npm run test:oldest -- two-copies` runs the stores' contract suites with a client of another major version.
+test('values for a client come from its own copy of the package', () => {
+  const other = new OtherFirestore({ projectId: 'demo-project' });
+  const write = (client: Firestore): unknown =>
+    other.batch().set(other.doc('a/b'), { at: sdkOf(client).FieldValue.serverTimestamp() });
+  write(other);
+  assert.throws(() => write(new Firestore({ projectId: 'demo-project' })), /not a valid Firestore document/);
+});

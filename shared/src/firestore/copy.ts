@@ -1,17 +1,33 @@
 /**
- * A client of another copy of `@google-cloud/firestore` than the library's is refused at once: field transforms and
- * timestamps of one copy are no such things to the other, so each write would fail, as if the store were down for ever.
+ * A project can contain several copies of `@google-cloud/firestore`, often because firebase-admin installs its own. A
+ * client rejects the timestamps, field paths and field transforms of another copy. Adapters therefore take these
+ * classes from the caller's client instead of importing them.
  */
-import { Firestore } from '@google-cloud/firestore';
+import type { FieldPath, FieldValue, Firestore, Timestamp } from '@google-cloud/firestore';
 import { refusedAs } from '../core/errors.ts';
 import { guardedFirestore } from '../google/client.ts';
 
-/** The client itself, which from here on survives missing credentials. Throws ConfigError unless it is of the library's own copy. */
-export function sameFirestore(client: Firestore): Firestore {
-  if (client instanceof Firestore) return guardedFirestore(client);
+/** The value classes of one copy of the package. */
+export type FirestoreSdk = Readonly<{
+  FieldPath: typeof FieldPath;
+  FieldValue: typeof FieldValue;
+  Timestamp: typeof Timestamp;
+}>;
+
+/** Throws ConfigError unless `client` is a server client for Firestore. */
+export function sdkOf(client: Firestore): FirestoreSdk {
+  // The package's `module.exports` is the client's class, with all other exports as its properties.
+  const sdk = (client as Firestore | undefined)?.constructor as Partial<FirestoreSdk> | undefined;
+  if (sdk?.FieldPath && sdk.FieldValue && sdk.Timestamp) return sdk as FirestoreSdk;
   throw refusedAs(
     'firestore',
-    "no client of the library's own copy of @google-cloud/firestore",
-    'one whose package is installed once, in the version that pubsub-guarantees needs (npm ls @google-cloud/firestore)',
+    'not a server client for Firestore',
+    'new Firestore() from @google-cloud/firestore, or getFirestore() from firebase-admin/firestore',
   );
+}
+
+/** Returns the client, which from here on survives missing credentials. Throws like `sdkOf`. */
+export function checkedFirestore(client: Firestore): Firestore {
+  sdkOf(client);
+  return guardedFirestore(client);
 }

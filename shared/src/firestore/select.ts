@@ -3,20 +3,24 @@
  * received. If that document lacks a field of the query's order, the client throws outside of any promise, which ends
  * the process. Adapters therefore use `selectFields` instead of `query.select()`.
  */
-import { FieldPath, type Query } from '@google-cloud/firestore';
+import type { FieldPath, Query } from '@google-cloud/firestore';
 
-/** The client's own list of cursor fields: explicit orders, inequality filters and the document ID. */
+/** The sources of the client's cursor fields, which are the same in all supported versions. */
 type WithCursorFields = Readonly<{
-  createImplicitOrderBy?: () => readonly Readonly<{ field: FieldPath }>[];
+  _queryOptions?: Readonly<{ fieldOrders?: readonly Readonly<{ field: FieldPath }>[] }>;
+  getInequalityFilterFields?: () => readonly FieldPath[];
 }>;
 
 /** Selects `fields` and every field that the query is ordered by. Call it after the last `where` and `orderBy`. */
 export function selectFields(query: Query, ...fields: readonly string[]): Query {
-  const orders = (query as WithCursorFields).createImplicitOrderBy?.();
-  // The method is not public. If a later client drops it, whole documents are larger but always safe.
-  if (orders === undefined) return query;
-  const isSelected = (path: FieldPath): boolean =>
-    path.isEqual(FieldPath.documentId()) ||
-    fields.some((field) => `${(path as { toString(): string }).toString()}.`.startsWith(`${field}.`));
-  return query.select(...fields, ...orders.map(({ field }) => field).filter((path) => !isSelected(path)));
+  const ordered = (query as WithCursorFields)._queryOptions?.fieldOrders?.map(({ field }) => field);
+  const filtered = (query as WithCursorFields).getInequalityFilterFields?.();
+  // Neither is public. If a later client drops them, whole documents are larger but always safe.
+  if (ordered === undefined || filtered === undefined) return query;
+  const paths = new Map(
+    [...ordered, ...filtered].map((path) => [(path as { toString(): string }).toString(), path]),
+  );
+  const isSelected = (name: string): boolean =>
+    name === '__name__' || fields.some((field) => `${name}.`.startsWith(`${field}.`));
+  return query.select(...fields, ...[...paths].flatMap(([name, path]) => (isSelected(name) ? [] : [path])));
 }

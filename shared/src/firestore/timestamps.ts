@@ -2,20 +2,28 @@
  * Times of documents: when something is due, and the update time as the version of a document, with writes that may be
  * refused for it.
  */
-import { type Precondition, Timestamp, type WriteResult } from '@google-cloud/firestore';
+import type { Precondition, Timestamp, WriteResult } from '@google-cloud/firestore';
 import type { Calls } from './calls.ts';
 import { isRefused } from './errors.ts';
+import type { FirestoreSdk } from './copy.ts';
+
+/** By shape, because `instanceof` is false for another copy of the package. Stored maps have no methods. */
+export const isTimestamp = (value: unknown): value is Timestamp =>
+  typeof (value as Partial<Timestamp> | null | undefined)?.toMillis === 'function';
 
 /** Rounded up, so that nothing is due before its time. */
-export const timestampAt = (milliseconds: number): Timestamp => Timestamp.fromMillis(Math.ceil(milliseconds));
+export const timestampAt = (sdk: FirestoreSdk, milliseconds: number): Timestamp =>
+  sdk.Timestamp.fromMillis(Math.ceil(milliseconds));
 
 /** An update time as a text: seconds, then nine digits of nanoseconds. */
 export const toVersion = (time: Timestamp): string =>
   `${time.seconds}${String(time.nanoseconds).padStart(9, '0')}`;
-export const toTime = (version: string): Timestamp =>
-  new Timestamp(Number(version.slice(0, -9)), Number(version.slice(-9)));
+export const toTime = (sdk: FirestoreSdk, version: string): Timestamp =>
+  new sdk.Timestamp(Number(version.slice(0, -9)), Number(version.slice(-9)));
 /** That the document has this version still. */
-export const at = (version: string): Precondition => ({ lastUpdateTime: toTime(version) });
+export const at = (sdk: FirestoreSdk, version: string): Precondition => ({
+  lastUpdateTime: toTime(sdk, version),
+});
 
 /** The document's new version; undefined when the write was refused. */
 export const refusable =

@@ -5,13 +5,7 @@
  * A database without old documents costs a few reads per store. While old streams or inbox rows remain, a new stream or
  * a duplicate message costs one more read, so that only the affected messages wait.
  */
-import {
-  type CollectionReference,
-  type DocumentReference,
-  type DocumentSnapshot,
-  FieldPath,
-  Timestamp,
-} from '@google-cloud/firestore';
+import type { CollectionReference, DocumentReference, DocumentSnapshot } from '@google-cloud/firestore';
 import type { ConfigError } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import { cacheCheck, type MigrationCheck, notMigrated } from '../core/unmigrated.ts';
@@ -19,6 +13,7 @@ import type { Calls } from './calls.ts';
 import { inRange } from './pages.ts';
 import { selectFields } from './select.ts';
 import { fieldOf } from './values.ts';
+import { sdkOf } from './copy.ts';
 
 const CALL = 'check for unmigrated data';
 /** How many documents are read from a collection that may also contain documents of another kind. */
@@ -70,6 +65,7 @@ type OldOutbox = Readonly<{
 }>;
 
 export function oldOutbox(rows: CollectionReference, streams: CollectionReference, calls: Calls): OldOutbox {
+  const sdk = sdkOf(rows.firestore);
   // The old inbox kept its rows in PREFIX-outbox, next to the outbox's PREFIX-outbox-rows.
   const inboxPath = /^(.*[^/])-rows$/.exec(rows.path)?.[1] ?? 'pubsub-guarantees-outbox';
   const inboxRows = selectFields(rows.firestore.collection(inboxPath), 'v', 'key');
@@ -80,7 +76,7 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
   );
   const checkOutbox = cachedQuery(calls, async () => {
     // An old pending row has a timestamp in `pendingAt`. A current row has a map, which this range excludes.
-    const pending = await selectFields(rows.where('pendingAt', '>=', new Timestamp(0, 0)))
+    const pending = await selectFields(rows.where('pendingAt', '>=', new sdk.Timestamp(0, 0)))
       .limit(1)
       .get();
     if (!pending.empty) return notMigrated(`unpublished outbox rows in ${rows.path}`);
@@ -93,7 +89,11 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
     async assertNoInboxRows(prefix) {
       const finding = await checkInbox('');
       if (finding === undefined) return;
-      const query = inboxRows.orderBy(FieldPath.documentId()).startAt(prefix).endAt(`${prefix}~`).limit(1);
+      const query = inboxRows
+        .orderBy(sdk.FieldPath.documentId())
+        .startAt(prefix)
+        .endAt(`${prefix}~`)
+        .limit(1);
       if (!(await calls.call(CALL, () => query.get())).empty) throw finding;
     },
   };

@@ -14,7 +14,7 @@
  */
 import type { DocumentReference, Firestore } from '@google-cloud/firestore';
 import { TransientError } from '../core/errors.ts';
-import { sameFirestore } from '../firestore/copy.ts';
+import { checkedFirestore } from '../firestore/copy.ts';
 import { hashOf, identifierHash } from '../core/hash.ts';
 import {
   type Counter,
@@ -44,7 +44,7 @@ export function counterDocuments(
   options: Pick<FirestoreCountersOptions, 'collection' | 'scope'>,
 ): (key: string) => DocumentReference {
   const { collection = 'pubsub-guarantees-counters', scope } = options;
-  const client = sameFirestore(firestore);
+  const client = checkedFirestore(firestore);
   return (key) => client.collection(collection).doc(scope === undefined ? hashOf(key) : hashOf(scope, key));
 }
 
@@ -66,7 +66,7 @@ export function firestoreCounters(
   firestore: Firestore,
   options: FirestoreCountersOptions = {},
 ): CounterStore {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreCountersOptions>(options, { ...CALL_SHAPE, collection: text, scope: text });
   const calls = boundedCalls(options);
   const documentOf = counterDocuments(firestore, options);

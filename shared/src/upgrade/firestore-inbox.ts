@@ -9,6 +9,7 @@ import { forEachAtMost } from '../async/pool.ts';
 import { newRowFields } from '../outbox/firestore/rows.ts';
 import { type OutboxTarget, topicOf } from './firestore-outbox.ts';
 import { CONCURRENCY, convert, type Outcome, type Run } from './firestore-run.ts';
+import { OWN_SDK } from './firestore-sdk.ts';
 
 type Group = readonly [QueryDocumentSnapshot, ...QueryDocumentSnapshot[]];
 
@@ -62,7 +63,7 @@ function rowFields(
   }
   const row = { id, topic: topicOf(old, project), message, group };
   return {
-    ...newRowFields(row, { ...position, lease: undefined, shards }),
+    ...newRowFields(OWN_SDK, row, { ...position, lease: undefined, shards }),
     ...(createdAt !== undefined && { createdAt }),
   };
 }

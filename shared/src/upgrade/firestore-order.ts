@@ -29,6 +29,7 @@ import { countMatches, dataOf, fieldOf } from '../firestore/values.ts';
 import { decodeOldHeld, decodeOldStream } from './firestore-order-documents.ts';
 import { CONCURRENCY, type Outcome, type Run } from './firestore-run.ts';
 import { UpgradeProblem } from './report.ts';
+import { OWN_SDK } from './firestore-sdk.ts';
 
 type OrderTarget = Readonly<{ collection: string; shards: number; sources: ReadonlyMap<string, string> }>;
 type Mover = Run & OrderTarget;
@@ -112,7 +113,7 @@ function streamDocument(
     to: state.lease.to,
   };
   return {
-    ...newStreamFields(ref, state, { commit: state.commit, lease }, shard),
+    ...newStreamFields(OWN_SDK, ref, state, { commit: state.commit, lease }, shard),
     // The lease keeps its original end instead of starting again at this commit.
     ...(lease !== null && { leasedAt: old.get('leasedAt') }),
   };

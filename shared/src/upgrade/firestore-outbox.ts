@@ -3,6 +3,7 @@ import { type DocumentData, FieldValue } from '@google-cloud/firestore';
 import { newRowFields, rowOfFields, streamFields, streamStateOf } from '../outbox/firestore/rows.ts';
 import { fullTopicName } from '../publish/topic-name.ts';
 import { type Run, upgradeInPlace } from './firestore-run.ts';
+import { OWN_SDK } from './firestore-sdk.ts';
 
 export type OutboxTarget = Readonly<{ rows: string; project: string; shards: number }>;
 
@@ -23,7 +24,12 @@ export const upgradeOutboxRows = (run: Run, { rows, project, shards }: OutboxTar
       if ((old['v'] === 2) !== (row.payload !== undefined)) {
         throw new Error('its payload reference does not match its format version');
       }
-      const { v, topic, pendingAt } = newRowFields(row, { count: 1, index: 0, lease: undefined, shards });
+      const { v, topic, pendingAt } = newRowFields(OWN_SDK, row, {
+        count: 1,
+        index: 0,
+        lease: undefined,
+        shards,
+      });
       // `pendingAt` is the commit time, because the relays' lower bound may have passed the old time.
       return { v, topic, ...(old['state'] === 'pending' && { pendingAt }) };
     },
@@ -41,7 +47,7 @@ export const upgradeOutboxStreams = (run: Run, collection: string): Promise<void
       if (typeof key !== 'string' || typeof epoch !== 'string') throw new Error('it has no key or no epoch');
       const state = streamStateOf(id, { ...old, v: 2, blocked: halted });
       return {
-        ...streamFields({ key, epoch }, { ...state, leaseMs: Number(leaseMs) }),
+        ...streamFields(OWN_SDK, { key, epoch }, { ...state, leaseMs: Number(leaseMs) }),
         leasedAt: leasedAt ?? null,
         blockedAt: haltedAt ?? null,
         halted: FieldValue.delete(),

@@ -16,7 +16,7 @@ import {
 import { forEachAtMost } from '../async/pool.ts';
 import { textOf } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
-import { sameFirestore } from '../firestore/copy.ts';
+import { checkedFirestore } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';
 import { dataOf, fieldOf } from '../firestore/values.ts';
 import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';
@@ -45,7 +45,7 @@ export type Run = Readonly<{
 export function startRun(firestore: Firestore, report: UpgradeReport, onProgress: (kind: Kind) => void): Run {
   const calls = boundedCalls({ callTimeout: '60s' });
   return {
-    firestore: sameFirestore(firestore),
+    firestore: checkedFirestore(firestore),
     report,
     read: (name, work) => calls.call(name, work),
 

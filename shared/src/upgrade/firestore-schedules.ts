@@ -4,6 +4,7 @@ import { entryOf, fieldsOf } from '../schedules/firestore/entries.ts';
 import { LEDGER_TIMES } from '../schedules/ledger.ts';
 import { dueText } from '../core/shards.ts';
 import { type Run, upgradeInPlace } from './firestore-run.ts';
+import { OWN_SDK } from './firestore-sdk.ts';
 
 /** `<consumer hash>/<milliseconds>/<ID>` */
 const OLD_SWEEP = /^[^/]+\/(\d{16})\//;
@@ -19,7 +20,7 @@ export const upgradeSchedules = (run: Run, collection: string, shards: number): 
       if (entry === undefined) throw new Error('it has no fields');
       const sweepMs = OLD_SWEEP.exec(String(old['sweep']))?.[1];
       return {
-        ...fieldsOf(id, entry, LEDGER_TIMES, shards),
+        ...fieldsOf(OWN_SDK, id, entry, LEDGER_TIMES, shards),
         // The stored times reflect the writer's `lostAfter` and `retention`, which the upgrade does not know.
         ...(sweepMs !== undefined && { sweep: dueText(id, entry.ref.consumer, Number(sweepMs), shards) }),
         ...(old['expiresAt'] !== undefined && { expiresAt: old['expiresAt'] }),

@@ -3,14 +3,15 @@
  * from this worker's clock and serves the TTL policy alone, a day late, so that no clock that is wrong by hours removes a
  * record that still counts.
  */
-import { type CollectionReference, type DocumentData, FieldValue, Timestamp } from '@google-cloud/firestore';
+import type { CollectionReference, DocumentData, Timestamp } from '@google-cloud/firestore';
 import type { Clock } from '../../core/clock.ts';
 import type { ClaimRequest } from '../claim-store.ts';
 import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, Written } from '../document-claims.ts';
 import { isWriteRefused, unavailable } from '../../firestore/errors.ts';
-import { at, timestampAt, toVersion } from '../../firestore/timestamps.ts';
+import { at, isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { documentTurns } from '../../firestore/turns.ts';
 import { dataOf } from '../../firestore/values.ts';
+import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 
 /** Format of the documents. */
 const VERSION = 1;
@@ -20,24 +21,25 @@ const GARBAGE_MARGIN_MS = 86_400_000;
 const FUTURE_MARGIN_MS = 60_000;
 
 /** A completion, for a commit that has other writes too. */
-export const completionOf = (request: ClaimRequest, clock: Clock): DocumentData =>
-  fieldsOf({ kind: 'done', request }, clock);
+export const completionOf = (sdk: FirestoreSdk, request: ClaimRequest, clock: Clock): DocumentData =>
+  fieldsOf(sdk, { kind: 'done', request }, clock);
 
 /** One for all deliveries of a process, which share its requests. */
 export function firestoreDocuments(collection: CollectionReference, clock: Clock): ClaimDocuments {
+  const sdk = sdkOf(collection.firestore);
   const turns = documentTurns(collection);
   return {
     async create(key, write) {
-      return attempt(() => turns.create(key, fieldsOf(write, clock)));
+      return attempt(() => turns.create(key, fieldsOf(sdk, write, clock)));
     },
     async update(key, revision, write) {
       // A claim replaces whatever a completed record held.
-      const cleared = write.kind === 'claim' ? { doneAt: FieldValue.delete() } : {};
-      const fields = { ...fieldsOf(write, clock), ...cleared };
-      return attempt(() => turns.update(key, fields, at(revision)));
+      const cleared = write.kind === 'claim' ? { doneAt: sdk.FieldValue.delete() } : {};
+      const fields = { ...fieldsOf(sdk, write, clock), ...cleared };
+      return attempt(() => turns.update(key, fields, at(sdk, revision)));
     },
     async remove(key, revision) {
-      const removed = await attempt(() => collection.doc(key).delete(at(revision)));
+      const removed = await attempt(() => collection.doc(key).delete(at(sdk, revision)));
       return removed.kind === 'written' ? 'removed' : 'refused';
     },
     async read(key) {
@@ -64,8 +66,8 @@ async function attempt(write: () => Promise<{ writeTime: Timestamp }>): Promise<
   }
 }
 
-function fieldsOf(write: ClaimWrite, clock: Clock): DocumentData {
-  if (write.kind === 'renewal') return { claimedAt: FieldValue.serverTimestamp(), nonce: write.nonce };
+function fieldsOf(sdk: FirestoreSdk, write: ClaimWrite, clock: Clock): DocumentData {
+  if (write.kind === 'renewal') return { claimedAt: sdk.FieldValue.serverTimestamp(), nonce: write.nonce };
   const { owner, fingerprint, messageId, leaseMs, retentionMs } = write.request;
   const isDone = write.kind === 'done';
   return {
@@ -76,8 +78,8 @@ function fieldsOf(write: ClaimWrite, clock: Clock): DocumentData {
     messageId,
     leaseMs,
     nonce: 0,
-    [isDone ? 'doneAt' : 'claimedAt']: FieldValue.serverTimestamp(),
-    expiresAt: timestampAt(clock.now() + retentionMs + GARBAGE_MARGIN_MS),
+    [isDone ? 'doneAt' : 'claimedAt']: sdk.FieldValue.serverTimestamp(),
+    expiresAt: timestampAt(sdk, clock.now() + retentionMs + GARBAGE_MARGIN_MS),
   };
 }
 
@@ -85,15 +87,14 @@ function fieldsOf(write: ClaimWrite, clock: Clock): DocumentData {
 function parse(data: DocumentData, revision: string, readAtMs: number): FoundClaim {
   const unrecognised = (what: string): FoundClaim => ({ kind: 'unrecognised', what });
   if (data['v'] !== VERSION) return unrecognised(`format version ${String(data['v'])}, not ${VERSION}`);
-  if (!(data['expiresAt'] instanceof Timestamp))
-    return unrecognised('no expiry: expiresAt is not a timestamp');
+  if (!isTimestamp(data['expiresAt'])) return unrecognised('no expiry: expiresAt is not a timestamp');
   const { state, owner, fingerprint, messageId, leaseMs, nonce } = data;
   if (state !== 'claimed' && state !== 'done') return unrecognised(`state ${String(state)}`);
   const since: unknown = state === 'done' ? data['doneAt'] : data['claimedAt'];
   const isWhole =
     [owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
     [leaseMs, nonce].every((field) => Number.isSafeInteger(field)) &&
-    since instanceof Timestamp;
+    isTimestamp(since);
   if (!isWhole) return unrecognised(`a field of the ${state} record is missing or of another type`);
   const sinceMs = since.toMillis();
   // It would count until then, and block its key for as long.

@@ -11,7 +11,7 @@
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { documentInbox, type InboxDocuments } from '../inbox/documents.ts';
 import { at } from '../../firestore/timestamps.ts';
 import { completionOf, firestoreDocuments } from './documents.ts';
@@ -58,7 +58,7 @@ export function firestoreInbox(
   firestore: Firestore,
   options: FirestoreInboxOptions = {},
 ): InboxStore<Transaction> {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreInboxOptions>(options, {
     collection: text,
     outbox: port(['writeSlot', 'claim'], 'a store of an outbox, for example firestoreOutbox(firestore)'),
@@ -67,10 +67,11 @@ export function firestoreInbox(
     maxAttempts: whole(1),
     clock: aClock,
   });
+  const sdk = sdkOf(firestore);
   const { collection = 'pubsub-guarantees-claims' } = options;
   const { callTimeout = '5s', attemptTimeout = '60s', maxAttempts = 5, clock = systemClock() } = options;
   const transactionMs = toMilliseconds(attemptTimeout, 'attemptTimeout');
-  const claims = sameFirestore(firestore).collection(collection);
+  const claims = checkedFirestore(firestore).collection(collection);
   const { outbox = firestoreOutbox(firestore, { callTimeout, clock }) } = options;
   const documents: InboxDocuments<Transaction> = {
     ...firestoreDocuments(claims, clock),
@@ -86,7 +87,11 @@ export function firestoreInbox(
             try {
               const { held, rows: written } = await attempt(transaction);
               const { key, owner, leaseMs } = held.request;
-              transaction.update(claims.doc(key), completionOf(held.request, clock), at(held.revision));
+              transaction.update(
+                claims.doc(key),
+                completionOf(sdk, held.request, clock),
+                at(sdk, held.revision),
+              );
               if (written.length > 0)
                 outbox.writeSlot(transaction, { rows: written, lease: { owner, leaseMs } });
             } catch (error) {

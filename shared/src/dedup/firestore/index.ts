@@ -7,7 +7,7 @@
 import type { Firestore } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore } from '../../firestore/copy.ts';
 import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
 import type { ClaimStore } from '../claim-store.ts';
 import { documentClaims } from '../document-claims.ts';
@@ -34,7 +34,7 @@ export type FirestoreClaimsOptions = Readonly<{
  * const once = dedup(firestoreClaims(new Firestore()));
  */
 export function firestoreClaims(firestore: Firestore, options: FirestoreClaimsOptions = {}): ClaimStore {
-  const client = sameFirestore(firestore);
+  const client = checkedFirestore(firestore);
   checkOptions<FirestoreClaimsOptions>(options, {
     collection: text,
     callTimeout: durationFrom('1ms'),

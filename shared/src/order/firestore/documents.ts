@@ -5,25 +5,21 @@
  * A lease's end is never stored: `leasedAt` is the server's commit time, and readers add the length and compare with
  * their read time, so no process's clock takes part. The other times are worked out from read times.
  */
-import {
-  type DocumentData,
-  type DocumentReference,
-  type DocumentSnapshot,
-  FieldValue,
-  Timestamp,
-} from '@google-cloud/firestore';
+import type { DocumentData, DocumentReference, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
 import type { PayloadRef } from '../../payload/payload-store.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { STREAM_FORMAT, type StreamPatch, type StreamState } from '../stream-state.ts';
 import type { HeldMessage, ListedStream, StreamRef } from '../stream-store.ts';
+import type { FirestoreSdk } from '../../firestore/copy.ts';
+import { isTimestamp } from '../../firestore/timestamps.ts';
 
 type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 
 /**
  * `shard` precedes `readyAt` and `waitingSince`, which are indexed: see `lists.ts`.
  */
-export function streamFields(patch: StreamPatch, shard: string): DocumentData {
+export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: string): DocumentData {
   const {
     lease,
     nextTryAt,
@@ -43,11 +39,11 @@ export function streamFields(patch: StreamPatch, shard: string): DocumentData {
       owner: lease?.owner ?? null,
       leaseMs: lease?.lengthMs ?? 0,
       leaseTo: lease?.to ?? 0,
-      leasedAt: lease === null ? null : FieldValue.serverTimestamp(),
+      leasedAt: lease === null ? null : sdk.FieldValue.serverTimestamp(),
     }),
     ...(uncounted !== undefined && { uncounted: { number: uncounted.number, failures: uncounted.failures } }),
-    ...(nextTryAt !== undefined && { nextTryAt: timestamp(nextTryAt) }),
-    ...(repairedAt !== undefined && { repairedAt: timestamp(repairedAt) }),
+    ...(nextTryAt !== undefined && { nextTryAt: timestamp(sdk, nextTryAt) }),
+    ...(repairedAt !== undefined && { repairedAt: timestamp(sdk, repairedAt) }),
     ...(waitingSince !== undefined && { waitingSince: sortable(shard, waitingSince) }),
     ...(readyAt !== undefined && { readyAt: sortable(shard, readyAt) }),
     ...(blocked !== undefined && {
@@ -62,13 +58,14 @@ export function streamFields(patch: StreamPatch, shard: string): DocumentData {
 
 /** A whole document, for a stream that has none. */
 export function newStreamFields(
+  sdk: FirestoreSdk,
   ref: StreamRef,
   base: StreamState,
   patch: StreamPatch,
   shard: string,
 ): DocumentData {
   const { lease: _, ...fields } = base;
-  return { ...streamFields({ ...fields, lease: null, ...patch }, shard), v: STREAM_FORMAT, ...ref };
+  return { ...streamFields(sdk, { ...fields, lease: null, ...patch }, shard), v: STREAM_FORMAT, ...ref };
 }
 
 /**
@@ -77,7 +74,7 @@ export function newStreamFields(
  */
 export function streamState(snapshot: StoredDocument): StreamState {
   const data = checked(snapshot, STREAM_FIELDS);
-  const leasedAt = data.leasedAt instanceof Timestamp ? micros(data.leasedAt) : undefined;
+  const leasedAt = isTimestamp(data.leasedAt) ? micros(data.leasedAt) : undefined;
   return {
     last: data.last as number,
     epoch: data.epoch as string | null,
@@ -157,10 +154,10 @@ export function listedStream(
 export const versionOf = (updateTime: Timestamp | undefined): string | undefined =>
   updateTime && String(micros(updateTime));
 
-export function updateTimeOf(version: string): Timestamp {
+export function updateTimeOf(sdk: FirestoreSdk, version: string): Timestamp {
   const all = Number(version);
   const seconds = Math.floor(all / 1_000_000);
-  return new Timestamp(seconds, (all - seconds * 1_000_000) * 1_000);
+  return new sdk.Timestamp(seconds, (all - seconds * 1_000_000) * 1_000);
 }
 
 export const millisOf = (time: Timestamp): number => Math.floor(micros(time) / 1_000);
@@ -183,11 +180,11 @@ function sortedMillis(value: unknown): number | null {
 const micros = ({ seconds, nanoseconds }: Timestamp): number =>
   seconds * 1_000_000 + Math.floor(nanoseconds / 1_000);
 
-const millis = (value: unknown): number | null => (value instanceof Timestamp ? millisOf(value) : null);
+const millis = (value: unknown): number | null => (isTimestamp(value) ? millisOf(value) : null);
 
 /** Rounded up, so that nothing is due before its time. 0 means "not set", as null does. */
-const timestamp = (ms: number | null): Timestamp | null =>
-  ms === null || ms === 0 ? null : Timestamp.fromMillis(Math.ceil(ms));
+const timestamp = (sdk: FirestoreSdk, ms: number | null): Timestamp | null =>
+  ms === null || ms === 0 ? null : sdk.Timestamp.fromMillis(Math.ceil(ms));
 
 const split = (text: string): readonly string[] => (text === '' ? [] : text.split(' '));
 
@@ -214,7 +211,7 @@ const wrongField = (fields: Fields, data: Readonly<Record<string, unknown>>): st
 
 const isWhole: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText: Check = (value) => typeof value === 'string';
-const isTime: Check = (value) => value instanceof Timestamp;
+const isTime: Check = isTimestamp;
 const isSortable: Check = (value) => sortedTime(value) !== '';
 const orNull =
   (check: Check): Check =>

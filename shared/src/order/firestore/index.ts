@@ -20,7 +20,7 @@ import type { Firestore } from '@google-cloud/firestore';
 import { boundedCalls, type CallOptions, CALL_SHAPE } from '../../firestore/calls.ts';
 import { isRefused } from '../../firestore/errors.ts';
 import { checkOptions, text, whole } from '../../core/options.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { oldStreams } from '../../firestore/unmigrated.ts';
 import { countMatches, dataOf } from '../../firestore/values.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -71,7 +71,8 @@ export function firestoreStreams(
   firestore: Firestore,
   options: FirestoreStreamsOptions = {},
 ): StreamStore & StreamAdmin {
-  const client = sameFirestore(firestore);
+  const sdk = sdkOf(firestore);
+  const client = checkedFirestore(firestore);
   checkOptions<FirestoreStreamsOptions>(options, {
     ...CALL_SHAPE,
     collection: text,
@@ -106,8 +107,8 @@ export function firestoreStreams(
     const { patch, create = [], remove = [] } = change;
     const stream = documentOf(ref);
     const shard = shardOf(stream.id, shards);
-    if (exists) writer.update(stream, streamFields(patch, shard));
-    else writer.create(stream, newStreamFields(ref, base, patch, shard));
+    if (exists) writer.update(stream, streamFields(sdk, patch, shard));
+    else writer.create(stream, newStreamFields(sdk, ref, base, patch, shard));
     for (const held of create) writer.create(heldDocument(stream, held.number), heldFields(held));
     for (const number of remove) writer.delete(heldDocument(stream, number));
   };
@@ -137,7 +138,7 @@ export function firestoreStreams(
       const guarded: Writer = {
         create: (document, data) => batch.create(document, data),
         update: (document, data) =>
-          batch.update(document, data, { lastUpdateTime: updateTimeOf(version ?? '0') }),
+          batch.update(document, data, { lastUpdateTime: updateTimeOf(sdk, version ?? '0') }),
         delete: (document) => batch.delete(document),
       };
       write(guarded, ref, version !== undefined, state, change);
@@ -223,7 +224,7 @@ export function firestoreCounterStart(
   firestore: Firestore,
   options: FirestoreCountersOptions = {},
 ): CounterStart {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreCountersOptions>(options, { ...CALL_SHAPE, collection: text, scope: text });
   const calls = boundedCalls(options);
   const documentOf = counterDocuments(firestore, options);

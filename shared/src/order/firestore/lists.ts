@@ -6,17 +6,13 @@
  * the traffic, so a number made from the stream's name precedes them, and a list asks each of these shards.
  * It is part of the value, not a field beside it: that would need a composite index.
  */
-import {
-  type CollectionReference,
-  FieldPath,
-  type Query,
-  type QueryDocumentSnapshot,
-} from '@google-cloud/firestore';
+import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { refused } from '../../core/errors.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { countMatches } from '../../firestore/values.ts';
 import { millisOf, sortable, sortedTime } from './documents.ts';
 import type { ListedState, StreamQuery } from '../stream-store.ts';
+import { sdkOf } from '../../firestore/copy.ts';
 
 type Found = Readonly<{
   documents: readonly QueryDocumentSnapshot[];
@@ -70,6 +66,7 @@ export async function pageOf(
   shards: number,
   nowMs: number,
 ): Promise<Found> {
+  const sdk = sdkOf(streams.firestore);
   const { state, forMs = 0, limit, after } = query;
   const place = after === undefined ? undefined : placeOf(after);
   if (state === 'any') return anyPage(streams, limit, place);
@@ -82,7 +79,7 @@ export async function pageOf(
   const share = Math.min(limit, Math.max(SMALLEST_SHARE, Math.ceil(limit / names.length)));
   const answers = await Promise.all(
     names.map((shard) => {
-      const all = within(streams, state, shard, until).orderBy(FieldPath.documentId()).limit(share);
+      const all = within(streams, state, shard, until).orderBy(sdk.FieldPath.documentId()).limit(share);
       if (place === undefined) return all.get();
       return all.startAfter(`${shard}${place[0]}`, streams.doc(place[1])).get();
     }),
@@ -114,7 +111,8 @@ async function anyPage(
   limit: number,
   place: Place | undefined,
 ): Promise<Found> {
-  const all = streams.orderBy(FieldPath.documentId()).limit(limit + 1);
+  const sdk = sdkOf(streams.firestore);
+  const all = streams.orderBy(sdk.FieldPath.documentId()).limit(limit + 1);
   const found = await (place === undefined ? all : all.startAfter(streams.doc(place[1]))).get();
   const documents = found.docs.slice(0, limit);
   const last = documents.at(-1);

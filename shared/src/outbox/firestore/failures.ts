@@ -1,10 +1,11 @@
 /** The streams that are blocked in Firestore, and the rows without order that failed for good. */
-import { type CollectionReference, FieldValue, type Firestore, Timestamp } from '@google-cloud/firestore';
+import type { CollectionReference, Firestore } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { fieldOf } from '../../firestore/values.ts';
 import { reopenedFields } from './rows.ts';
 import type { RowFailure, RelayStore } from '../outbox-store.ts';
+import { sdkOf } from '../../firestore/copy.ts';
 
 export function firestoreFailures(
   firestore: Firestore,
@@ -12,13 +13,14 @@ export function firestoreFailures(
   rows: CollectionReference,
   streams: CollectionReference,
 ): Pick<RelayStore, 'listFailures' | 'reopen'> {
+  const sdk = sdkOf(firestore);
   return {
     listFailures: (limit) =>
       call('query of what is blocked', async () => {
         const [blocked, failed] = await Promise.all([
           streams
             .orderBy('blockedAt', 'desc')
-            .where('blockedAt', '>', new Timestamp(0, 0))
+            .where('blockedAt', '>', new sdk.Timestamp(0, 0))
             .limit(limit)
             .get(),
           selectFields(rows.orderBy('failedAt', 'desc').limit(limit), 'failure').get(),
@@ -44,9 +46,9 @@ export function firestoreFailures(
             state: 'pending',
             attempts: 0,
             nextTryAt: null,
-            ...reopenedFields(),
-            failedAt: FieldValue.delete(),
-            failure: FieldValue.delete(),
+            ...reopenedFields(sdk),
+            failedAt: sdk.FieldValue.delete(),
+            failure: sdk.FieldValue.delete(),
           });
           return true;
         }),

@@ -2,13 +2,14 @@
  * Rows without order in Firestore that failed or wait, and those of a group: the names of its rows sort together, so
  * they are found without an index.
  */
-import { type CollectionReference, FieldPath, FieldValue, type Firestore } from '@google-cloud/firestore';
+import type { CollectionReference, Firestore } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
 import { freeMsOf, leaseFields, movedFields, rowOfFields } from './rows.ts';
 import { at, refusable, timestampAt } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { dataOf } from '../../firestore/values.ts';
 import type { RelayStore } from '../outbox-store.ts';
+import { sdkOf } from '../../firestore/copy.ts';
 
 /** Deletes in one commit; far below the 10 MiB of a request. */
 const REMOVALS = 500;
@@ -19,27 +20,28 @@ export function firestoreGroups(
   rows: CollectionReference,
   shards: number,
 ): Pick<RelayStore, 'reschedule' | 'remove' | 'first' | 'behind' | 'defer'> {
+  const sdk = sdkOf(firestore);
   const { call } = calls;
   const unlessRefused = refusable(calls);
-  const byName = rows.orderBy(FieldPath.documentId());
+  const byName = rows.orderBy(sdk.FieldPath.documentId());
   return {
     async reschedule(id, version, how, { removed, next } = { removed: [], next: id }) {
       const failed = 'code' in how;
       const fields = failed
-        ? { state: 'failed', pendingAt: FieldValue.delete(), failedAt: FieldValue.serverTimestamp() }
+        ? { state: 'failed', pendingAt: sdk.FieldValue.delete(), failedAt: sdk.FieldValue.serverTimestamp() }
         : {
             attempts: how.attempts,
-            nextTryAt: how.nextTryMs === 0 ? null : timestampAt(how.nextTryMs),
-            ...movedFields(id, how.nextTryMs, shards),
+            nextTryAt: how.nextTryMs === 0 ? null : timestampAt(sdk, how.nextTryMs),
+            ...movedFields(sdk, id, how.nextTryMs, shards),
           };
       const failure = failed ? { failure: { code: how.code, text: how.text } } : {};
       await unlessRefused('write of a row', async () => {
         const batch = firestore.batch();
-        const all = { ...fields, ...failure, ...leaseFields(undefined) };
-        if (next === id && version !== undefined) batch.update(rows.doc(id), all, at(version));
+        const all = { ...fields, ...failure, ...leaseFields(sdk, undefined) };
+        if (next === id && version !== undefined) batch.update(rows.doc(id), all, at(sdk, version));
         else batch.update(rows.doc(next), all);
         for (const gone of removed) {
-          if (gone === id && version !== undefined) batch.delete(rows.doc(gone), at(version));
+          if (gone === id && version !== undefined) batch.delete(rows.doc(gone), at(sdk, version));
           else batch.delete(rows.doc(gone));
         }
         return (await batch.commit())[0];
@@ -77,7 +79,7 @@ export function firestoreGroups(
       }),
     async defer({ id, version }, untilMs) {
       await unlessRefused('write of a row', () =>
-        rows.doc(id).update(movedFields(id, untilMs, shards), at(version)),
+        rows.doc(id).update(movedFields(sdk, id, untilMs, shards), at(sdk, version)),
       );
     },
   };

@@ -18,7 +18,7 @@ import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { refused } from '../../core/errors.ts';
 import { boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { counterDocuments, counterOf } from '../../sequence/firestore.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { projectOf } from '../../firestore/project.ts';
 import { oldOutbox } from '../../firestore/unmigrated.ts';
 import { dataOf, fieldOf } from '../../firestore/values.ts';
@@ -76,7 +76,7 @@ export function firestoreOutbox(
   firestore: Firestore,
   options: FirestoreOutboxOptions = {},
 ): OutboxStore<Transaction> {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreOutboxOptions>(options, {
     callTimeout: durationFrom('1ms'),
     clock: aClock,
@@ -87,6 +87,7 @@ export function firestoreOutbox(
     retention: keptFor('1m'),
     shards: someShards,
   });
+  const sdk = sdkOf(firestore);
   const { rows = 'pubsub-guarantees-outbox-rows', streams = 'pubsub-guarantees-outbox-streams' } = options;
   const { retention = '8d', counters, scope, shards = SHARDS } = options;
   if (rows === streams) throw refused('rows', rows, `another collection than streams ("${streams}")`);
@@ -134,7 +135,7 @@ export function firestoreOutbox(
     writeSlot(transaction, { rows: written, head, lease }) {
       for (const [index, row] of written.entries()) {
         const of = { count: written.length, index, lease, shards };
-        transaction.create(rowsOf.doc(row.id), newRowFields(row, of));
+        transaction.create(rowsOf.doc(row.id), newRowFields(sdk, row, of));
       }
       if (head === undefined) return;
       const { key, epoch, next, outboxed, isNew } = head;

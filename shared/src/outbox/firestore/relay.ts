@@ -1,14 +1,7 @@
 /** What the relay reads and writes in Firestore. State is judged by server timestamps against read times. */
-import {
-  type CollectionReference,
-  type DocumentReference,
-  FieldPath,
-  FieldValue,
-  type Firestore,
-  Timestamp,
-} from '@google-cloud/firestore';
+import type { CollectionReference, DocumentReference, Firestore, Timestamp } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
-import { at, refusable, timestampAt, toTime, toVersion } from '../../firestore/timestamps.ts';
+import { at, isTimestamp, refusable, timestampAt, toTime, toVersion } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { countMatches, dataOf } from '../../firestore/values.ts';
 import { counterOf } from '../../sequence/firestore.ts';
@@ -37,6 +30,7 @@ import {
 import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
 import type { RelayStore } from '../outbox-store.ts';
+import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 
 export type Places = Readonly<{
   rows: CollectionReference;
@@ -54,9 +48,10 @@ export function firestoreRelay(
   calls: Calls,
   { rows, streams, counterAt, retentionMs, shards }: Places,
 ): RelayStore {
+  const sdk = sdkOf(firestore);
   const { call, clock } = calls;
   const bound = streams.doc('bound');
-  const sent = () => sentFields(clock.now(), retentionMs);
+  const sent = () => sentFields(sdk, clock.now(), retentionMs);
   const unlessRefused = refusable(calls);
   // The server's clock minus this process's, from the latest read: it says until when rows are due. It counts
   // from the sending of the read, so a slow reply makes a query ask for too much, which the pass leaves out. A query that
@@ -82,14 +77,14 @@ export function firestoreRelay(
       unlessRefused('write of a stream', async () => {
         const batch = firestore.batch();
         const document = streams.doc(streamId(ref));
-        if (version === undefined) batch.create(document, streamFields(ref, state));
-        else batch.update(document, streamFields(ref, state), at(version));
+        if (version === undefined) batch.create(document, streamFields(sdk, ref, state));
+        else batch.update(document, streamFields(sdk, ref, state), at(sdk, version));
         for (const id of ids) batch.update(rows.doc(id), { ...sent(), ...(isSkipped && { skipped: true }) });
-        for (const id of parked) batch.update(rows.doc(id), { pendingAt: FieldValue.delete() });
+        for (const id of parked) batch.update(rows.doc(id), { pendingAt: sdk.FieldValue.delete() });
         const watch = rows.doc(watchId(ref));
         if (isOver) batch.delete(watch);
         else if (state.parkedMs !== undefined && state.owner === undefined)
-          batch.set(watch, watchFields(ref, state));
+          batch.set(watch, watchFields(sdk, ref, state));
         return (await batch.commit())[0];
       }),
     after: (ref, number, limit) =>
@@ -113,39 +108,39 @@ export function firestoreRelay(
         const snapshot = await bound.get();
         seen(snapshot.readTime, sentMs);
         const at: unknown = snapshot.get('at');
-        return at instanceof Timestamp ? at.toMillis() : 0;
+        return isTimestamp(at) ? at.toMillis() : 0;
       }),
     raiseBound: (boundMs) =>
       call('write of the bound', () =>
         firestore.runTransaction(async (transaction) => {
           const before: unknown = (await transaction.get(bound)).get('at');
-          if (before instanceof Timestamp && before.toMillis() >= boundMs) return;
-          transaction.set(bound, { v: 1, at: timestampAt(boundMs) });
+          if (isTimestamp(before) && before.toMillis() >= boundMs) return;
+          transaction.set(bound, { v: 1, at: timestampAt(sdk, boundMs) });
         }),
       ),
     shards,
     pending: (shard, fromMs, after, limit) =>
       call('query of pending rows', async () => {
-        const path = shardPath(shard);
+        const path = shardPath(sdk, shard);
         const sentMs = clock.now();
         const due = rows
-          .where(path, '>=', timestampAt(fromMs))
-          .where(path, '<=', timestampAt(Math.max(fromMs, sentMs + skewMs + DUE_MARGIN_MS)))
+          .where(path, '>=', timestampAt(sdk, fromMs))
+          .where(path, '<=', timestampAt(sdk, Math.max(fromMs, sentMs + skewMs + DUE_MARGIN_MS)))
           .orderBy(path)
-          .orderBy(FieldPath.documentId())
+          .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
-        const query = after === undefined ? due : due.startAfter(...cursorOf(after));
+        const query = after === undefined ? due : due.startAfter(...cursorOf(sdk, after));
         const { docs, readTime } = await selectFields(query, ...PENDING_FIELDS).get();
         const last = docs.at(-1);
         return {
-          rows: docs.map((document) => pendingRowOf(document, shard)),
+          rows: docs.map((document) => pendingRowOf(sdk, document, shard)),
           readMs: seen(readTime, sentMs),
           ...(docs.length === limit && last && { next: `${toVersion(last.get(path))}/${last.id}` }),
         };
       }),
     countBlocked: () =>
       call('count of blocked streams', async () => {
-        const blocked = streams.orderBy('blockedAt', 'desc').where('blockedAt', '>', new Timestamp(0, 0));
+        const blocked = streams.orderBy('blockedAt', 'desc').where('blockedAt', '>', new sdk.Timestamp(0, 0));
         return countMatches(blocked);
       }),
     look: (id) =>
@@ -168,7 +163,7 @@ export function firestoreRelay(
       const precondition = { lastUpdateTime: updateTime };
       // Refused may be one's own write, applied before: then no process has the row until the lease is over.
       const version = await unlessRefused('lease of a row', () =>
-        rows.doc(id).update(leaseFields({ owner, leaseMs }), precondition),
+        rows.doc(id).update(leaseFields(sdk, { owner, leaseMs }), precondition),
       );
       if (version === undefined) return undefined;
       return { row, version, attempts: Number(data['attempts']), createdMs: createdMsOf(snapshot), nowMs };
@@ -182,7 +177,7 @@ export function firestoreRelay(
   };
 }
 
-function cursorOf(text: string): [Timestamp, string] {
+function cursorOf(sdk: FirestoreSdk, text: string): [Timestamp, string] {
   const slash = text.indexOf('/');
-  return [toTime(text.slice(0, slash)), text.slice(slash + 1)];
+  return [toTime(sdk, text.slice(0, slash)), text.slice(slash + 1)];
 }

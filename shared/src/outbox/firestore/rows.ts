@@ -2,12 +2,12 @@
  * How rows and streams are stored in Firestore, and read back. Strict: what is not exactly ours is neither published
  * nor written.
  */
-import {
-  type DocumentData,
-  type DocumentSnapshot,
+import type {
+  DocumentData,
+  DocumentSnapshot,
   FieldPath,
   FieldValue,
-  type QueryDocumentSnapshot,
+  QueryDocumentSnapshot,
   Timestamp,
 } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
@@ -16,10 +16,11 @@ import type { PayloadRef } from '../../payload/payload-store.ts';
 import { isFullTopicName } from '../../publish/topic-name.ts';
 import type { LookedRow, PendingRow, StreamRow, StreamState, StreamWrite } from '../outbox-store.ts';
 import type { Place, Row, StreamRef } from '../rows.ts';
-import { timestampAt, toVersion } from '../../firestore/timestamps.ts';
+import { isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { shardOf } from '../../core/shards.ts';
 import { describeVersion } from '../../core/unmigrated.ts';
+import type { FirestoreSdk } from '../../firestore/copy.ts';
 
 /**
  * Formats of the documents. Rows of 1 and 2 had one range of `pendingAt` for all of them and short names of topics: they
@@ -48,22 +49,29 @@ const SHARD_DIGITS = 3;
 const shardField = (shard: number): string => `s${String(shard).padStart(SHARD_DIGITS, '0')}`;
 /** Which every relay asks, whatever an operator's tool knows of the number of shards. */
 const FIRST = shardField(0);
-export const shardPath = (shard: number): FieldPath => new FieldPath('pendingAt', shardField(shard));
+export const shardPath = (sdk: FirestoreSdk, shard: number): FieldPath =>
+  new sdk.FieldPath('pendingAt', shardField(shard));
 const pendingIn = (name: string, shards: number, at: Timestamp | FieldValue): DocumentData => ({
   [shardField(shardOf(name, shards))]: at,
 });
-const serverTime = (): FieldValue => FieldValue.serverTimestamp();
 
 /** At once where it is 0: by the store's clock. */
-const timeOf = (milliseconds: number): Timestamp | FieldValue =>
-  milliseconds === 0 ? serverTime() : timestampAt(milliseconds);
+const timeOf = (sdk: FirestoreSdk, milliseconds: number): Timestamp | FieldValue =>
+  milliseconds === 0 ? sdk.FieldValue.serverTimestamp() : timestampAt(sdk, milliseconds);
 
 /** Of a row that an operator puts back: at once. */
-export const reopenedFields = (): DocumentData => ({ pendingAt: { [FIRST]: serverTime() } });
+export const reopenedFields = (sdk: FirestoreSdk): DocumentData => ({
+  pendingAt: { [FIRST]: sdk.FieldValue.serverTimestamp() },
+});
 
 /** Of a row without order, or of one that cannot be used. Its writer may have had other shards; all are asked. */
-export const movedFields = (id: string, milliseconds: number, shards: number): DocumentData => ({
-  pendingAt: pendingIn(groupOf(id), shards, timeOf(milliseconds)),
+export const movedFields = (
+  sdk: FirestoreSdk,
+  id: string,
+  milliseconds: number,
+  shards: number,
+): DocumentData => ({
+  pendingAt: pendingIn(groupOf(id), shards, timeOf(sdk, milliseconds)),
 });
 
 const groupOf = (id: string): string => (id.includes('.') ? id.slice(0, id.lastIndexOf('.')) : id);
@@ -72,6 +80,7 @@ type Lease = Readonly<{ owner: string; leaseMs: number }> | undefined;
 
 /** `pendingAt` is there exactly while the row is selected: it is what relays look for. */
 export function newRowFields(
+  sdk: FirestoreSdk,
   { id, topic, message, place, payload, group }: Row,
   { count, index, lease, shards }: Readonly<{ count: number; index: number; lease: Lease; shards: number }>,
 ): DocumentData {
@@ -95,24 +104,24 @@ export function newRowFields(
     ...(place === undefined && {
       attempts: 0,
       nextTryAt: null,
-      ...leaseFields(isBehind ? undefined : lease),
+      ...leaseFields(sdk, isBehind ? undefined : lease),
     }),
-    createdAt: serverTime(),
-    ...(!isBehind && { pendingAt: pendingIn(shardName, shards, serverTime()) }),
+    createdAt: sdk.FieldValue.serverTimestamp(),
+    ...(!isBehind && { pendingAt: pendingIn(shardName, shards, sdk.FieldValue.serverTimestamp()) }),
   };
 }
 
-export const leaseFields = (lease: Lease): DocumentData => ({
+export const leaseFields = (sdk: FirestoreSdk, lease: Lease): DocumentData => ({
   owner: lease?.owner ?? null,
   leaseMs: lease?.leaseMs ?? 0,
-  leasedAt: serverTime(),
+  leasedAt: sdk.FieldValue.serverTimestamp(),
 });
 
 /** `expiresAt` is by this process's clock and serves the TTL policy alone. */
-export const sentFields = (nowMs: number, retentionMs: number): DocumentData => ({
+export const sentFields = (sdk: FirestoreSdk, nowMs: number, retentionMs: number): DocumentData => ({
   state: 'sent',
-  pendingAt: FieldValue.delete(),
-  expiresAt: timestampAt(nowMs + retentionMs),
+  pendingAt: sdk.FieldValue.delete(),
+  expiresAt: timestampAt(sdk, nowMs + retentionMs),
 });
 
 export function rowOfFields(id: string, data: DocumentData): Row {
@@ -164,7 +173,7 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
 /** The time of the commit; of a row that does not say so, now would be as good: it is measured with, nothing more. */
 export function createdMsOf(document: DocumentSnapshot): number {
   const at: unknown = document.get('createdAt');
-  return at instanceof Timestamp ? at.toMillis() : document.readTime.toMillis();
+  return isTimestamp(at) ? at.toMillis() : document.readTime.toMillis();
 }
 
 /** What a pass needs to know: the message itself is not read. */
@@ -183,10 +192,10 @@ export const PENDING_FIELDS = [
   'nextTryAt',
 ] as const;
 
-export function pendingRowOf(document: QueryDocumentSnapshot, shard: number): PendingRow {
+export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot, shard: number): PendingRow {
   const { id } = document;
   const data = dataOf(document);
-  const dueMs = (document.get(shardPath(shard)) as Timestamp).toMillis();
+  const dueMs = (document.get(shardPath(sdk, shard)) as Timestamp).toMillis();
   const version = toVersion(document.updateTime);
   const base = { id, version, createdMs: createdMsOf(document), dueMs, freeMs: freeMsOf(data) };
   try {
@@ -212,31 +221,35 @@ function placeOfFields(id: string, { key, epoch, number, after }: DocumentData):
 }
 
 /** `blockedAt` is there exactly while the stream is blocked: it is what `listFailures` selects by. */
-export function streamFields({ key, epoch }: StreamRef, state: StreamWrite): DocumentData {
+export function streamFields(sdk: FirestoreSdk, { key, epoch }: StreamRef, state: StreamWrite): DocumentData {
   const { sent, owner, leaseMs, attempts, nextTryMs, blocked, parkedMs } = state;
   return {
     v: STREAM_VERSION,
     key,
     epoch,
     sent,
-    ...leaseFields(owner === undefined ? undefined : { owner, leaseMs }),
+    ...leaseFields(sdk, owner === undefined ? undefined : { owner, leaseMs }),
     attempts,
-    nextTryAt: nextTryMs === 0 ? null : timestampAt(nextTryMs),
+    nextTryAt: nextTryMs === 0 ? null : timestampAt(sdk, nextTryMs),
     blocked: blocked === undefined ? null : { ...blocked },
-    blockedAt: blocked === undefined ? null : serverTime(),
-    parkedAt: parkedMs === undefined ? null : timestampAt(parkedMs),
+    blockedAt: blocked === undefined ? null : sdk.FieldValue.serverTimestamp(),
+    parkedAt: parkedMs === undefined ? null : timestampAt(sdk, parkedMs),
   };
 }
 
 /** The stream in place of its rows; `blocked`: not selected, and there for when it is resumed. */
-export function watchFields(ref: StreamRef, { parkedMs = 0, nextTryMs, blocked }: StreamWrite): DocumentData {
+export function watchFields(
+  sdk: FirestoreSdk,
+  ref: StreamRef,
+  { parkedMs = 0, nextTryMs, blocked }: StreamWrite,
+): DocumentData {
   return {
     v: ROW_VERSION,
     state: 'stream',
     key: ref.key,
     epoch: ref.epoch,
-    createdAt: timestampAt(parkedMs),
-    ...(blocked === undefined && { pendingAt: { [FIRST]: timeOf(nextTryMs) } }),
+    createdAt: timestampAt(sdk, parkedMs),
+    ...(blocked === undefined && { pendingAt: { [FIRST]: timeOf(sdk, nextTryMs) } }),
   };
 }
 
@@ -246,20 +259,20 @@ export function streamStateOf(id: string, data: DocumentData): StreamState {
   const isWhole = Number.isSafeInteger(sent) && Number.isSafeInteger(attempts);
   if (!isWhole || blocked === undefined) throw unreadable(id, 'it is no stream');
   const { owner, untilMs } = leaseOf(data);
-  const parkedMs = parkedAt instanceof Timestamp ? parkedAt.toMillis() : undefined;
+  const parkedMs = isTimestamp(parkedAt) ? parkedAt.toMillis() : undefined;
   const rest = { nextTryMs: nextTryOf(data), blocked: blocked ?? undefined, parkedMs };
   return { sent, owner, untilMs, attempts, ...rest };
 }
 
 export function leaseOf({ owner, leasedAt, leaseMs }: DocumentData): Pick<StreamState, 'owner' | 'untilMs'> {
-  const isLeased = typeof owner === 'string' && leasedAt instanceof Timestamp;
+  const isLeased = typeof owner === 'string' && isTimestamp(leasedAt);
   if (!isLeased) return { owner: undefined, untilMs: 0 };
   return { owner, untilMs: leasedAt.toMillis() + Number(leaseMs) };
 }
 
 /** The lease and the row have one time: the store's, of one commit. */
 export const isWritersLease = ({ createdAt, leasedAt }: DocumentData): boolean =>
-  createdAt instanceof Timestamp && leasedAt instanceof Timestamp && leasedAt.isEqual(createdAt);
+  isTimestamp(createdAt) && isTimestamp(leasedAt) && leasedAt.isEqual(createdAt);
 
 /** What `lookedOf` and `createdMsOf` need: the message itself is not read. */
 export const LOOKED_FIELDS = [
@@ -287,7 +300,7 @@ export function lookedOf(id: string, data: DocumentData, nowMs: number): Omit<Lo
 }
 
 export const nextTryOf = ({ nextTryAt }: DocumentData): number =>
-  nextTryAt instanceof Timestamp ? nextTryAt.toMillis() : 0;
+  isTimestamp(nextTryAt) ? nextTryAt.toMillis() : 0;
 
 /** From when on a row may be leased. */
 export const freeMsOf = (data: DocumentData): number => Math.max(leaseOf(data).untilMs, nextTryOf(data));

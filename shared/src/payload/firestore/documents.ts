@@ -5,11 +5,12 @@
  * `expiresAt` comes from the worker's clock: it serves the TTL policy and the sweep, days or weeks away from anything
  * that counts. Server timestamps decide whether a payload is done or unfinished.
  */
-import { type DocumentData, type DocumentSnapshot, FieldValue, Timestamp } from '@google-cloud/firestore';
-import { timestampAt } from '../../firestore/timestamps.ts';
+import type { DocumentData, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
+import { isTimestamp, timestampAt } from '../../firestore/timestamps.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { PermanentError, TransientError } from '../../core/errors.ts';
 import type { PayloadRef } from '../payload-store.ts';
+import type { FirestoreSdk } from '../../firestore/copy.ts';
 
 /** The format of both kinds of document. */
 const VERSION = 1;
@@ -29,27 +30,38 @@ export type Found =
   | Readonly<{ kind: 'found'; manifest: Manifest }>
   | Readonly<{ kind: 'damaged'; what: string; updateTime: Timestamp }>;
 
-export const manifestFields = (ref: PayloadRef, chunkBytes: number, expiresAtMs: number): DocumentData => ({
+export const manifestFields = (
+  sdk: FirestoreSdk,
+  ref: PayloadRef,
+  chunkBytes: number,
+  expiresAtMs: number,
+): DocumentData => ({
   v: VERSION,
   bytes: ref.bytes,
   digest: ref.digest,
   chunkBytes,
-  storedAt: FieldValue.serverTimestamp(),
+  storedAt: sdk.FieldValue.serverTimestamp(),
   doneAt: null,
-  expiresAt: timestampAt(expiresAtMs),
+  expiresAt: timestampAt(sdk, expiresAtMs),
 });
 
-export const doneFields = (expiresAtMs: number): DocumentData => ({
-  doneAt: FieldValue.serverTimestamp(),
-  expiresAt: timestampAt(expiresAtMs),
+export const doneFields = (sdk: FirestoreSdk, expiresAtMs: number): DocumentData => ({
+  doneAt: sdk.FieldValue.serverTimestamp(),
+  expiresAt: timestampAt(sdk, expiresAtMs),
 });
 
-export const chunkFields = (ref: PayloadRef, index: number, data: Uint8Array, expiresAtMs: number) => ({
+export const chunkFields = (
+  sdk: FirestoreSdk,
+  ref: PayloadRef,
+  index: number,
+  data: Uint8Array,
+  expiresAtMs: number,
+) => ({
   v: VERSION,
   payload: ref.id,
   index,
   data,
-  expiresAt: timestampAt(expiresAtMs),
+  expiresAt: timestampAt(sdk, expiresAtMs),
 });
 
 /** Throws TransientError `UNREADABLE_STATE` for a later format: it waits for a reader that knows it. */
@@ -63,10 +75,10 @@ export function manifestIn(snapshot: DocumentSnapshot): Found {
     [bytes, chunkBytes].every((field) => Number.isSafeInteger(field) && field >= 0) &&
     chunkBytes > 0 &&
     typeof digest === 'string' &&
-    expiresAt instanceof Timestamp;
+    isTimestamp(expiresAt);
   if (!isWhole)
     return { kind: 'damaged', what: 'a field of its manifest has no value of its kind', updateTime };
-  const isDone = doneAt instanceof Timestamp;
+  const isDone = isTimestamp(doneAt);
   const expiresAtMs = expiresAt.toMillis();
   return { kind: 'found', manifest: { bytes, digest, chunkBytes, isDone, expiresAtMs, updateTime } };
 }

@@ -12,12 +12,11 @@
  * 1 read; get n + 1 reads; done 1 read and n + 1 writes; n + 1 deletes in the end.
  */
 import type { DocumentReference, Firestore, Timestamp, WriteBatch } from '@google-cloud/firestore';
-import { FieldValue } from '@google-cloud/firestore';
 import { PermanentError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { isRefused } from '../../firestore/errors.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { timestampAt } from '../../firestore/timestamps.ts';
 import { forEachAtMost } from '../../async/pool.ts';
 import {
@@ -74,12 +73,13 @@ export function firestorePayloads(
   firestore: Firestore,
   options: FirestorePayloadsOptions = {},
 ): PayloadStore {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestorePayloadsOptions>(options, { ...CALL_SHAPE, collection: text });
+  const sdk = sdkOf(firestore);
   const { collection = 'pubsub-guarantees-payload' } = options;
   const calls = boundedCalls(options);
   const { clock } = calls;
-  const manifests = sameFirestore(firestore).collection(collection);
+  const manifests = checkedFirestore(firestore).collection(collection);
   const chunks = firestore.collection(`${collection}-chunks`);
   const chunkOf = (id: string, index: number): DocumentReference => chunks.doc(hashOf(id, String(index)));
   const chunksOf = (ref: PayloadRef, chunkBytes: number): readonly DocumentReference[] =>
@@ -104,10 +104,10 @@ export function firestorePayloads(
     const lastFrom = Math.max(0, Math.ceil(documents.length / CHUNKS_PER_COMMIT) - 1) * CHUNKS_PER_COMMIT;
     const fieldsOf = (index: number) => {
       const start = index * CHUNK_BYTES;
-      return chunkFields(ref, index, content.subarray(start, start + CHUNK_BYTES), untilMs);
+      return chunkFields(sdk, ref, index, content.subarray(start, start + CHUNK_BYTES), untilMs);
     };
     for (let from = 0; from < lastFrom; from += CHUNKS_PER_COMMIT) {
-      const unfinished = { unfinishedAt: FieldValue.serverTimestamp() };
+      const unfinished = { unfinishedAt: sdk.FieldValue.serverTimestamp() };
       await commit('write of chunks', (batch) => {
         for (const [offset, document] of documents.slice(from, from + CHUNKS_PER_COMMIT).entries()) {
           batch.set(document, { ...fieldsOf(from + offset), ...unfinished });
@@ -116,10 +116,10 @@ export function firestorePayloads(
     }
     await commit('write of a manifest', (batch) => {
       for (const [index, document] of documents.entries()) {
-        if (index < lastFrom) batch.update(document, { unfinishedAt: FieldValue.delete() });
+        if (index < lastFrom) batch.update(document, { unfinishedAt: sdk.FieldValue.delete() });
         else batch.set(document, fieldsOf(index));
       }
-      const fields = manifestFields(ref, CHUNK_BYTES, untilMs);
+      const fields = manifestFields(sdk, ref, CHUNK_BYTES, untilMs);
       if (found.kind === 'absent') batch.create(manifests.doc(ref.id), fields);
       else batch.update(manifests.doc(ref.id), fields, { lastUpdateTime: updateTimeOf(found) });
     });
@@ -127,10 +127,12 @@ export function firestorePayloads(
 
   const mark = async (ref: PayloadRef, { chunkBytes, updateTime }: Manifest): Promise<void> => {
     const now = clock.now();
-    const removable = { expiresAt: timestampAt(now + GRACE_MS) };
+    const removable = { expiresAt: timestampAt(sdk, now + GRACE_MS) };
     const documents = chunksOf(ref, chunkBytes);
     const markManifest = (batch: WriteBatch): void =>
-      void batch.update(manifests.doc(ref.id), doneFields(now + KEEP_MS), { lastUpdateTime: updateTime });
+      void batch.update(manifests.doc(ref.id), doneFields(sdk, now + KEEP_MS), {
+        lastUpdateTime: updateTime,
+      });
     try {
       await commit('mark of a payload', (batch) => {
         markManifest(batch);

@@ -6,7 +6,6 @@
  * be removed do not keep it from the rest.
  */
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
-import { FieldValue } from '@google-cloud/firestore';
 import { type Calls } from '../../firestore/calls.ts';
 import { isRefused } from '../../firestore/errors.ts';
 import { forEachAtMost } from '../../async/pool.ts';
@@ -15,6 +14,7 @@ import { selectFields } from '../../firestore/select.ts';
 import type { Tally } from '../../core/sweep.ts';
 import { manifestIn } from './documents.ts';
 import { GRACE_MS, type PayloadSweep, UNFINISHED_MS } from '../payload-store.ts';
+import { sdkOf } from '../../firestore/copy.ts';
 
 /** Documents per query, without their bytes. */
 const PAGE = 100;
@@ -27,6 +27,7 @@ type Ended = Readonly<{ step: number; after: QueryDocumentSnapshot }>;
 
 /** The sweep of one payload store, which remembers where it was ended. */
 export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): PayloadSweep {
+  const sdk = sdkOf(chunks.firestore);
   let ended: Ended | undefined;
 
   const sweepFrom = async (from: Ended | undefined, total: Tally, signal: AbortSignal): Promise<void> => {
@@ -46,8 +47,8 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
       if (found.kind !== 'found') return remove(chunk);
       const { isDone, expiresAtMs } = found.manifest;
       const fields = {
-        unfinishedAt: FieldValue.delete(),
-        expiresAt: timestampAt(isDone ? now + GRACE_MS : expiresAtMs),
+        unfinishedAt: sdk.FieldValue.delete(),
+        expiresAt: timestampAt(sdk, isDone ? now + GRACE_MS : expiresAtMs),
       };
       await calls.call('end of a chunk', () =>
         chunk.ref.update(fields, { lastUpdateTime: chunk.updateTime }),
@@ -55,7 +56,7 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
     };
 
     const due = (of: CollectionReference, field: string, untilMs: number): Query =>
-      selectFields(of.where(field, '<=', timestampAt(untilMs)).orderBy(field), 'payload');
+      selectFields(of.where(field, '<=', timestampAt(sdk, untilMs)).orderBy(field), 'payload');
     const steps: readonly (readonly [Query, (document: QueryDocumentSnapshot) => Promise<void>])[] = [
       [due(chunks, 'expiresAt', now), remove],
       [due(chunks, 'unfinishedAt', now - UNFINISHED_MS), settle],

@@ -4,13 +4,15 @@
  *
  * `expiresAt` serves the TTL policy alone. On an instance it is there exactly once it has ended.
  */
-import { type DocumentData, type DocumentSnapshot, FieldValue, Timestamp } from '@google-cloud/firestore';
+import type { DocumentData, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { type Instance, isEnded, type SagaState, type StepState, type StepStatus } from '../instance.ts';
 import type { SagaTimes } from '../saga-store.ts';
 import { sortKeys } from '../sort-keys.ts';
 import { STEP_RETENTION_MS, type StepRecord, type StepRecordState } from '../step-records.ts';
+import type { FirestoreSdk } from '../../firestore/copy.ts';
+import { isTimestamp } from '../../firestore/timestamps.ts';
 
 /** Format of both. */
 const VERSION = 1;
@@ -42,7 +44,12 @@ const RECORD_STATES: ReadonlySet<unknown> = new Set<StepRecordState>([
 const KINDS: ReadonlySet<unknown> = new Set(['begun', 'compensable', 'pivot', 'retriable']);
 
 /** The whole document: what is not in it is gone. */
-export function instanceFields(instance: Instance, shards: number, times: SagaTimes): DocumentData {
+export function instanceFields(
+  sdk: FirestoreSdk,
+  instance: Instance,
+  shards: number,
+  times: SagaTimes,
+): DocumentData {
   const { ref, steps, plan, history, deadlineAtMs, armedAtMs, wakeAtMs, failure, reason, atMs } = instance;
   const { version, startHash, state, data, late, arm, startedAtMs } = instance;
   const endsMs = isEnded(instance) ? atMs + times.endedRetentionMs : undefined;
@@ -55,7 +62,7 @@ export function instanceFields(instance: Instance, shards: number, times: SagaTi
     startHash,
     state,
     plan: plan.map((step) => ({ ...step })),
-    steps: Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, stepFields(step)])),
+    steps: Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, stepFields(sdk, step)])),
     data,
     reason: reason ?? null,
     deadlineAtMs: deadlineAtMs ?? null,
@@ -69,21 +76,16 @@ export function instanceFields(instance: Instance, shards: number, times: SagaTi
     atMs,
     ...sortKeys(instance, shards),
     // Always there, or a TTL policy would act on what a replaced document left behind.
-    expiresAt: endsMs === undefined ? null : Timestamp.fromMillis(endsMs),
+    expiresAt: endsMs === undefined ? null : sdk.Timestamp.fromMillis(endsMs),
   };
 }
 
-function stepFields({
-  status,
-  attempt,
-  body,
-  sentAtMs,
-  waitMs,
-  known,
-  reply,
-  problem,
-}: StepState): DocumentData {
-  const sentAt = typeof sentAtMs === 'number' ? Timestamp.fromMillis(sentAtMs) : FieldValue.serverTimestamp();
+function stepFields(
+  sdk: FirestoreSdk,
+  { status, attempt, body, sentAtMs, waitMs, known, reply, problem }: StepState,
+): DocumentData {
+  const sentAt =
+    typeof sentAtMs === 'number' ? sdk.Timestamp.fromMillis(sentAtMs) : sdk.FieldValue.serverTimestamp();
   return {
     status,
     attempt,
@@ -134,7 +136,7 @@ const stepIn = (step: DocumentData): StepState => ({
   ...(step['problem'] !== null && { problem: step['problem'] }),
 });
 
-export function recordFields(record: StepRecord, nowMs: number): DocumentData {
+export function recordFields(sdk: FirestoreSdk, record: StepRecord, nowMs: number): DocumentData {
   const { ref, state, reply, code, body } = record;
   return {
     v: VERSION,
@@ -146,8 +148,8 @@ export function recordFields(record: StepRecord, nowMs: number): DocumentData {
     reply,
     code: code ?? null,
     body: body ?? null,
-    at: FieldValue.serverTimestamp(),
-    expiresAt: Timestamp.fromMillis(Math.ceil(nowMs) + STEP_RETENTION_MS),
+    at: sdk.FieldValue.serverTimestamp(),
+    expiresAt: sdk.Timestamp.fromMillis(Math.ceil(nowMs) + STEP_RETENTION_MS),
   };
 }
 
@@ -196,7 +198,7 @@ const STEP: Checks = {
   status: among(STATUSES),
   attempt: isCount,
   body: orNull(isText),
-  sentAt: orNull((value) => value instanceof Timestamp),
+  sentAt: orNull(isTimestamp),
   waitMs: orNull(isTime),
   known: isFlag,
   reply: orNull(isText),

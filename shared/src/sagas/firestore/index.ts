@@ -11,7 +11,7 @@
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
 import { givenProjectOf } from '../../firestore/project.ts';
 import { selectFields } from '../../firestore/select.ts';
@@ -62,11 +62,12 @@ export function firestoreSagas(
   firestore: Firestore,
   options: FirestoreSagasOptions = {},
 ): SagaStore<Transaction> {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreSagasOptions>(options, { ...CALL_SHAPE, collection: text, shards: someShards });
+  const sdk = sdkOf(firestore);
   const { collection = 'pubsub-guarantees-sagas', shards = SHARDS } = options;
   const calls = boundedCalls(options);
-  const instances = sameFirestore(firestore).collection(collection);
+  const instances = checkedFirestore(firestore).collection(collection);
   const at = (ref: SagaRef) => instances.doc(instanceId(ref));
 
   // The server's clock minus this process's, from the latest query: it says until when instances are due.
@@ -80,7 +81,7 @@ export function firestoreSagas(
       return { instance: instanceOf(snapshot), nowMs: snapshot.readTime.toMillis() };
     },
     writeIn: (transaction, instance) =>
-      void transaction.set(at(instance.ref), instanceFields(instance, shards, SAGA_TIMES)),
+      void transaction.set(at(instance.ref), instanceFields(sdk, instance, shards, SAGA_TIMES)),
     read: (ref) =>
       calls.call('read of a saga', async () => {
         const snapshot = await at(ref).get();
@@ -119,18 +120,19 @@ export function firestoreStepRecords(
   firestore: Firestore,
   options: FirestoreStepRecordsOptions = {},
 ): StepRecords<Transaction> {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreStepRecordsOptions>(options, { ...CALL_SHAPE, collection: text });
+  const sdk = sdkOf(firestore);
   const { collection = 'pubsub-guarantees-saga-steps' } = options;
   const calls = boundedCalls(options);
-  const records = sameFirestore(firestore).collection(collection);
+  const records = checkedFirestore(firestore).collection(collection);
   const at = (ref: StepRef) => records.doc(stepRecordId(ref));
 
   return {
     project: () => givenProjectOf(firestore),
     readIn: async (transaction, ref) => recordOf(await transaction.get(at(ref))),
     writeIn: (transaction, record) =>
-      void transaction.set(at(record.ref), recordFields(record, calls.clock.now())),
+      void transaction.set(at(record.ref), recordFields(sdk, record, calls.clock.now())),
     buffered: bufferedTransactions(),
     change: (ref, rule) =>
       calls.transaction('change of a step record', (alive) =>
@@ -138,7 +140,7 @@ export function firestoreStepRecords(
           async (transaction) => {
             alive();
             const { answer, record } = rule(recordOf(await transaction.get(at(ref))));
-            if (record !== undefined) transaction.set(at(ref), recordFields(record, calls.clock.now()));
+            if (record !== undefined) transaction.set(at(ref), recordFields(sdk, record, calls.clock.now()));
             alive();
             return answer;
           },

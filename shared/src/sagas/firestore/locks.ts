@@ -5,12 +5,11 @@
  *
  * A lock is a field of the document. It has no lease, for a saga ends; whatever does not look at it is not kept out.
  */
-import {
-  type CollectionReference,
-  type DocumentReference,
-  type DocumentSnapshot,
-  FieldValue,
-  type Transaction,
+import type {
+  CollectionReference,
+  DocumentReference,
+  DocumentSnapshot,
+  Transaction,
 } from '@google-cloud/firestore';
 import { ConfigError } from '../../core/errors.ts';
 import { toVersion } from '../../firestore/timestamps.ts';
@@ -18,6 +17,7 @@ import { boundedCalls } from '../../firestore/calls.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { checkOptions, port, text } from '../../core/options.ts';
 import type { SagaStep } from '../participant.ts';
+import { sdkOf } from '../../firestore/copy.ts';
 
 export type FirestoreLocksOptions = Readonly<{
   /** The field that holds the lock, default `lockedBy`. */
@@ -93,7 +93,8 @@ export function firestoreLocks(
           if (status === 'free') transaction.update(snapshot.ref, { [field]: own });
         },
         release() {
-          if (status === 'mine') transaction.update(snapshot.ref, { [field]: FieldValue.delete() });
+          if (status === 'mine')
+            transaction.update(snapshot.ref, { [field]: sdkOf(snapshot.ref.firestore).FieldValue.delete() });
         },
       };
     },

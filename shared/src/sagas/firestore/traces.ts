@@ -5,19 +5,17 @@
  * What is open is found by one field (`openSince`), which Firestore indexes by itself; all others should be exempt from
  * indexing, and `expiresAt` wants a TTL policy.
  */
-import {
-  type DocumentData,
-  type DocumentSnapshot,
-  FieldPath,
-  FieldValue,
-  type Firestore,
+import type {
+  DocumentData,
+  DocumentSnapshot,
+  Firestore,
   Timestamp,
-  type Transaction,
+  Transaction,
 } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
-import { toTime, toVersion } from '../../firestore/timestamps.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { isTimestamp, toTime, toVersion } from '../../firestore/timestamps.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
 import {
@@ -51,33 +49,34 @@ export function firestoreTraces(
   firestore: Firestore,
   options: FirestoreTracesOptions = {},
 ): TraceStore<Transaction> {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreTracesOptions>(options, { ...CALL_SHAPE, collection: text });
+  const sdk = sdkOf(firestore);
   const { collection = 'pubsub-guarantees-saga-traces' } = options;
   const calls = boundedCalls(options);
-  const traces = sameFirestore(firestore).collection(collection);
+  const traces = checkedFirestore(firestore).collection(collection);
   const at = (correlationId: string) => traces.doc(correlationName(correlationId));
   const common = (correlationId: string): DocumentData => ({
     v: VERSION,
     correlationId,
-    expiresAt: Timestamp.fromMillis(Math.ceil(calls.clock.now()) + TRACE_RETENTION_MS),
+    expiresAt: sdk.Timestamp.fromMillis(Math.ceil(calls.clock.now()) + TRACE_RETENTION_MS),
   });
 
   return {
     isKnownIn: async (transaction, id) => (await transaction.get(at(id))).exists,
     beginIn(transaction, id) {
-      const now = FieldValue.serverTimestamp();
+      const now = sdk.FieldValue.serverTimestamp();
       const fields = { ...common(id), beganAt: now, openSince: now, end: null, endedAt: null };
       transaction.set(at(id), fields);
     },
     endIn(transaction, id, end) {
-      const fields = { ...common(id), end, endedAt: FieldValue.serverTimestamp(), openSince: null };
+      const fields = { ...common(id), end, endedAt: sdk.FieldValue.serverTimestamp(), openSince: null };
       transaction.set(at(id), fields, { merge: true });
     },
     writeIn(transaction, row) {
       const { correlationId, consumer, dedupId, causationId, outcome, sent } = row;
       const own = { consumer, dedupId, causationId: causationId ?? null, outcome, sent: [...sent] };
-      const fields = { ...common(correlationId), ...own, at: FieldValue.serverTimestamp() };
+      const fields = { ...common(correlationId), ...own, at: sdk.FieldValue.serverTimestamp() };
       transaction.set(traces.doc(rowName(row)), fields);
     },
     read: (id) =>
@@ -86,22 +85,25 @@ export function firestoreTraces(
         const [head, { docs }] = await Promise.all([
           at(id).get(),
           traces
-            .where(FieldPath.documentId(), '>=', `${name}.`)
-            .where(FieldPath.documentId(), '<', `${name}.${LAST}`)
+            .where(sdk.FieldPath.documentId(), '>=', `${name}.`)
+            .where(sdk.FieldPath.documentId(), '<', `${name}.${LAST}`)
             .get(),
         ]);
         return { head: headOf(head), rows: inOrder(docs.map(rowOf)) };
       }),
     open: (olderMs, limit, after) =>
       calls.call('query of open traces', async () => {
-        const until = Timestamp.fromMillis(calls.clock.now() - olderMs);
+        const until = sdk.Timestamp.fromMillis(calls.clock.now() - olderMs);
         const query = traces
           .where('openSince', '<=', until)
           .orderBy('openSince')
-          .orderBy(FieldPath.documentId())
+          .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
         const [version = '', last = ''] = (after ?? '').split('/');
-        const { docs } = await (after === undefined ? query : query.startAfter(toTime(version), last)).get();
+        const { docs } = await (after === undefined
+          ? query
+          : query.startAfter(toTime(sdk, version), last)
+        ).get();
         const items = docs.map((document) => headOf(document)).filter((head) => head !== undefined);
         const final = docs.at(-1);
         if (docs.length < limit || final === undefined) return { items };
@@ -110,8 +112,7 @@ export function firestoreTraces(
   };
 }
 
-const millisOf = (value: unknown): number | undefined =>
-  value instanceof Timestamp ? value.toMillis() : undefined;
+const millisOf = (value: unknown): number | undefined => (isTimestamp(value) ? value.toMillis() : undefined);
 
 function headOf(snapshot: DocumentSnapshot): TraceHead | undefined {
   const data = dataOf(snapshot);

@@ -5,8 +5,8 @@
  * `expiresAt` serves the TTL policy alone and is there exactly once an entry has ended. Every time comes from a read time
  * of the store, or from a message's publish time.
  */
-import { type DocumentData, type DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
-import { timestampAt } from '../../firestore/timestamps.ts';
+import type { DocumentData, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
+import { isTimestamp, timestampAt } from '../../firestore/timestamps.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { decodeDelayed, encodeDelayed } from '../../tasks/task-body.ts';
 import { textOf, TransientError } from '../../core/errors.ts';
@@ -20,6 +20,7 @@ import {
 } from '../entry.ts';
 import { sortKeys } from '../sort-keys.ts';
 import { describeVersion } from '../../core/unmigrated.ts';
+import type { FirestoreSdk } from '../../firestore/copy.ts';
 
 type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 
@@ -37,7 +38,13 @@ const STATES: ReadonlySet<unknown> = new Set<EntryState>([
 ]);
 
 /** The whole document: what is not in it is gone. */
-export function fieldsOf(id: string, entry: Entry, times: LedgerTimes, shards: number): DocumentData {
+export function fieldsOf(
+  sdk: FirestoreSdk,
+  id: string,
+  entry: Entry,
+  times: LedgerTimes,
+  shards: number,
+): DocumentData {
   const { ref, version, floor, state, generation, attempt, dueTimeMs, delayed, firing, atMs } = entry;
   const { inFlight = [], tried } = entry;
   const endsMs = expiresAtMs(entry, times);
@@ -52,16 +59,16 @@ export function fieldsOf(id: string, entry: Entry, times: LedgerTimes, shards: n
     floor: floor === undefined ? null : { ...floor },
     generation,
     attempt,
-    dueAt: dueTimeMs === undefined ? null : timestampAt(dueTimeMs),
+    dueAt: dueTimeMs === undefined ? null : timestampAt(sdk, dueTimeMs),
     delayed: delayed === undefined ? null : encodeDelayed(delayed),
     token: firing?.token ?? null,
-    until: firing === undefined ? null : timestampAt(firing.untilMs),
+    until: firing === undefined ? null : timestampAt(sdk, firing.untilMs),
     inFlight: inFlight.map((run) => ({ ...run })),
     tried: tried === undefined ? null : { ...tried },
-    at: timestampAt(atMs),
+    at: timestampAt(sdk, atMs),
     ...sortKeys(id, entry, times, shards),
     // Always there, or a TTL policy would act on what a replaced record left behind.
-    expiresAt: endsMs === undefined ? null : timestampAt(endsMs),
+    expiresAt: endsMs === undefined ? null : timestampAt(sdk, endsMs),
   };
 }
 
@@ -107,15 +114,15 @@ function wrongField(data: DocumentData): string | undefined {
     floor: data['floor'] === null || isVersion(data['floor']),
     generation: typeof data['generation'] === 'string' && data['generation'] !== '',
     attempt: Number.isSafeInteger(data['attempt']) && data['attempt'] >= 0,
-    dueAt: data['dueAt'] === null || data['dueAt'] instanceof Timestamp,
+    dueAt: data['dueAt'] === null || isTimestamp(data['dueAt']),
     delayed: isPending
       ? data['delayed'] instanceof Uint8Array
       : data['delayed'] === null || (data['state'] === 'refused' && data['delayed'] instanceof Uint8Array),
     token: data['state'] === 'firing' ? typeof data['token'] === 'string' : data['token'] === null,
-    until: data['state'] === 'firing' ? data['until'] instanceof Timestamp : data['until'] === null,
+    until: data['state'] === 'firing' ? isTimestamp(data['until']) : data['until'] === null,
     inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isRun),
     tried: data['tried'] === null || isTried(data['tried']),
-    at: data['at'] instanceof Timestamp,
+    at: isTimestamp(data['at']),
   };
   const wrong = Object.entries(checks).find(([, isRight]) => !isRight)?.[0];
   return wrong === undefined ? undefined : `its field ${wrong} has no value of its kind`;

@@ -13,7 +13,7 @@ import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { toMilliseconds, type Duration } from '../../core/duration.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { isRefused } from '../../firestore/errors.ts';
-import { sameFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
 import { at, toVersion } from '../../firestore/timestamps.ts';
 import { oldSchedules } from '../../firestore/unmigrated.ts';
@@ -68,7 +68,7 @@ export function firestoreLedger(
   firestore: Firestore,
   options: FirestoreLedgerOptions = {},
 ): TransactionalLedger<Transaction> {
-  sameFirestore(firestore);
+  checkedFirestore(firestore);
   checkOptions<FirestoreLedgerOptions>(options, {
     ...CALL_SHAPE,
     collection: text,
@@ -76,6 +76,7 @@ export function firestoreLedger(
     lostAfter: durationFrom('1s'),
     shards: someShards,
   });
+  const sdk = sdkOf(firestore);
   const {
     collection = 'pubsub-guarantees-schedules',
     retention = '32d',
@@ -85,7 +86,7 @@ export function firestoreLedger(
   const calls = boundedCalls(options);
   const endedRetentionMs = toMilliseconds(retention, 'retention');
   const times = { ...LEDGER_TIMES, endedRetentionMs, lostGraceMs: toMilliseconds(lostAfter, 'lostAfter') };
-  const entries = sameFirestore(firestore).collection(collection);
+  const entries = checkedFirestore(firestore).collection(collection);
 
   // The server's clock minus this process's, from the latest query: it says until when entries are due.
   let skewMs = 0;
@@ -117,7 +118,7 @@ export function firestoreLedger(
       return { entry: entryOf(snapshot), nowMs: millisOf(snapshot.readTime) };
     },
     writeIn: (transaction, id, entry) =>
-      void transaction.set(entries.doc(id), fieldsOf(id, entry, times, shards)),
+      void transaction.set(entries.doc(id), fieldsOf(sdk, id, entry, times, shards)),
     shards,
     due: (consumer, shard, limit, after) =>
       calls.call('query of schedules to look at', async () => {
@@ -137,7 +138,7 @@ export function firestoreLedger(
     async defer({ id, version }, consumer, untilMs) {
       try {
         await calls.call('write of a schedule', () =>
-          entries.doc(id).update({ sweep: dueText(id, consumer, untilMs, shards) }, at(version)),
+          entries.doc(id).update({ sweep: dueText(id, consumer, untilMs, shards) }, at(sdk, version)),
         );
       } catch (error) {
         if (!isRefused(error)) throw error;
