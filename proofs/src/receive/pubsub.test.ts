@@ -195,6 +195,15 @@ test('close waits for what is running, acks it, and gives back what waits', asyn
   assert.equal(server.stats().backlog, 1);
 });
 
+test('nacked messages of an exactly-once subscription free their places in flow control', async (t) => {
+  const { start, publish, handled, server } = await setUp(t, { enableExactlyOnceDelivery: true });
+  const failFiveTimes = async () => (handled.length > 5 ? ack() : Promise.reject(new Error('down')));
+  start(failFiveTimes, { concurrency: 1, retry: { min: '1ms', max: '1ms' } });
+  await publish('a');
+  await until(() => server.stats().outstanding + server.stats().backlog === 0);
+  assert.equal(handled.length, 6);
+});
+
 test('close does not wait for ever', async (t) => {
   const { start, publish, handled, server, lines } = await setUp(t);
   const receiver = start(() => new Promise(() => {}), { closeTimeout: '200ms' });

@@ -5,6 +5,7 @@ import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsu
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
+import { releaseNacked } from '../google/pubsub-versions.ts';
 import { delivery } from './envelope.ts';
 import { publishTimeOf } from './publish-time.ts';
 
@@ -12,6 +13,7 @@ import { publishTimeOf } from './publish-time.ts';
 export async function answer(received: ClientMessage, isDone: boolean, log: Log): Promise<void> {
   try {
     await (isDone ? received.ackWithResponse() : received.nackWithResponse());
+    if (!isDone) releaseNacked(received);
   } catch (error) {
     log.warn('an answer was refused: the message comes again', {
       messageId: received.id,

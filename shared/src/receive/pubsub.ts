@@ -42,6 +42,7 @@ import {
   whole,
 } from '../core/options.ts';
 import { checkEmulator, checkNode, emulatorOf, textWithAdvice } from '../google/pubsub-start.ts';
+import { drainAndClose } from '../google/pubsub-versions.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { deliver, logOutcome } from './deliver.ts';
 import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
@@ -250,8 +251,14 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   announce(subscription, consumer, options.log ?? fullConsoleLog());
   guardedPubsub(subscription.pubsub);
   // Messages leave the client at once and wait here: the client's own close would leave them unanswered.
+  // Version 4 reads `maxExtensionMinutes` instead of `maxExtensionTime`.
+  const flowControl = {
+    maxMessages: concurrency + maxWaiting,
+    allowExcessMessages: true,
+    maxExtensionMinutes: maxExtensionMs / 60_000,
+  };
   subscription.setOptions({
-    flowControl: { maxMessages: concurrency + maxWaiting, allowExcessMessages: true },
+    flowControl,
     // More streams would each bring as many messages.
     streamingOptions: { maxStreams: 1 },
     maxExtensionTime: ClientDuration.from({ milliseconds: maxExtensionMs }),
@@ -273,7 +280,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
       handlerStop.abort();
     });
     // Ends the stream at once, then waits until every message in flight is answered.
-    await subscription.close().catch(onError);
+    await drainAndClose(subscription, () => Promise.all(begun)).catch(onError);
     await Promise.all(begun);
     cancel();
     subscription.off('message', onMessage);

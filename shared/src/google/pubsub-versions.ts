@@ -1,0 +1,44 @@
+/**
+ * Makes older versions of Google's Pub/Sub client behave like the newest. The private fields used here are the same in
+ * all affected releases, and `npm run test:oldest` runs the receiver's tests on them.
+ */
+import type { Message, Subscription } from '@google-cloud/pubsub';
+
+type Subscriber = {
+  isOpen: boolean;
+  _stream: { destroy(): void };
+  _inventory?: { isEmpty?: unknown; remove(message: Message): void };
+};
+
+const subscriberOf = (owner: Message | Subscription): Subscriber | undefined =>
+  Reflect.get(owner, '_subscriber') as Subscriber | undefined;
+
+/**
+ * Ends the stream at once, and closes the subscription after its messages have been acked or nacked. `answered` resolves
+ * then. Since 5.2 the client does this itself. Earlier versions drop every ack that follows `close`.
+ */
+export async function drainAndClose(
+  subscription: Subscription,
+  answered: () => Promise<unknown>,
+): Promise<void> {
+  const subscriber = subscriberOf(subscription);
+  // `isEmpty` was added together with `closeOptions`.
+  if (subscriber?.isOpen && subscriber._inventory && !('isEmpty' in subscriber._inventory)) {
+    // The end of the stream would close an open subscriber.
+    subscriber.isOpen = false;
+    subscriber._stream.destroy();
+    await answered();
+    // The stream reports its end in a later tick, and `close` does nothing unless the subscriber is open.
+    await new Promise((resolve) => setImmediate(resolve));
+    subscriber.isOpen = true;
+  }
+  await subscription.close();
+}
+
+/**
+ * On an exactly-once subscription, older versions keep a nacked message in their flow control until its lease is over,
+ * so a few failures would pause the stream. This does nothing if the client has released the message.
+ */
+export function releaseNacked(message: Message): void {
+  subscriberOf(message)?._inventory?.remove(message);
+}
