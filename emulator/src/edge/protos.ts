@@ -23,10 +23,10 @@ export type Definition = Readonly<Record<string, Rpc>>;
 /** How messages look to the methods: camel case, 64-bit numbers as strings, enums as names, defaults filled in. */
 const FORM = { longs: String, enums: String, bytes: Buffer, defaults: true, oneofs: true };
 
-/** The package that ships the protos of a folder, behind the one that depends on it; google-gax ships all others. */
+/** The package that ships the protos of a folder; google-gax ships all others. */
 const PACKAGES = [
   ['google/pubsub/', '@google-cloud/pubsub'],
-  ['google/firestore/', '@google-cloud/firestore', '@google-cloud/firestore-api'],
+  ['google/firestore/', '@google-cloud/firestore'],
   ['google/cloud/tasks/', '@google-cloud/tasks'],
 ] as const;
 
@@ -124,11 +124,21 @@ function load(...files: string[]): protobuf.Root {
 
 /** The packages' `exports` hide their protos, so the search goes upwards from the main entry. */
 function pathOf(file: string): string {
-  const [, ...names] = PACKAGES.find(([folder]) => file.startsWith(folder)) ?? ['', 'google-gax'];
-  const entry = names.reduce<string>((from, name) => createRequire(from).resolve(name), import.meta.url);
+  const name = PACKAGES.find(([folder]) => file.startsWith(folder))?.[1] ?? 'google-gax';
+  const entry = generatedClientOf(createRequire(import.meta.url).resolve(name), name);
   for (let folder = dirname(entry); folder !== dirname(folder); folder = dirname(folder)) {
     const path = join(folder, 'protos', file);
     if (existsSync(path)) return path;
   }
   throw new Error(`the package at ${entry} does not ship ${file}`);
+}
+
+/** Firestore 9 keeps its generated client and current protos in a second package. Earlier versions have only one. */
+function generatedClientOf(entry: string, name: string): string {
+  if (name !== '@google-cloud/firestore') return entry;
+  try {
+    return createRequire(entry).resolve('@google-cloud/firestore-api');
+  } catch {
+    return entry;
+  }
 }
