@@ -320,7 +320,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
 const WITHOUT = new Set(
   `ack decide done memoryStepRecords refused reread sagaTraces undone versionOf voided bytesFor contextFor checkOutgoing compose consoleLog deadLetter decodeDelayed decodeMessage identifierHash lazyPayloads
   memoryCounters parseDeliveryOptions readWake retry schemaOf settle severalQueues sleep systemClock taskHeaders toMilliseconds
-  keepDeadLetters parseDescription perform sweepPlans
+  cloudEventOf keepDeadLetters parseDescription perform sweepPlans
   inTransaction jobOutbox enqueueing timestampOf memoryPublisher recorded untilStopped virtualClock bad badSecret calledUrl choice delayQueues drainingQueues duration email emulators
   declaredWindows redisNames redisTls firestoreNames fullName isHttpUrl maxBytesInFlight optional payloadsThatFit project republisherService required taskQueue topic`.split(
     /\s+/,

@@ -75,11 +75,11 @@ function encodeData(data: unknown): Buffer {
  * `INVALID_OPTION` if the message has no event, such as a message that `inOrder` has stored and runs later.
  *
  * @example
- * const handler: Handler = async (message) => {
+ * const audit = cloudEventHandler(async (message) => {
  *   const { subject, time } = cloudEventOf(message);
  *   console.log(`${subject} changed at ${time}`);
  *   return ack();
- * };
+ * }, { consumer: 'audit' });
  */
 export function cloudEventOf<Event extends CloudEvent = CloudEvent>(message: Message): Event {
   const event: unknown = Reflect.get(Object(message), EVENT);
