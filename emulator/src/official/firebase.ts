@@ -3,18 +3,16 @@
  * Skipped with a line where firebase-tools or Google's emulators are not installed. It takes the ports of firebase.json.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, symlinkSync, writeFileSync } from 'node:fs';
-import { test, type TestContext } from 'node:test';
+import { existsSync } from 'node:fs';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
-import { zipSync } from 'fflate';
-import { folder, ready, run } from '../stack/cli-fixture.ts';
+import { ready, run } from '../stack/cli-fixture.ts';
 import { DEFAULT_PROJECT } from '../stack/services.ts';
 import { until } from '../until.ts';
-import { type FoundOfficial, findOfficial } from './find.ts';
+import { findOfficial } from './find.ts';
+import { startFirebase } from './firebase-fixture.ts';
 
 const PROJECT_FOLDER = fileURLToPath(new URL('../../firebase/', import.meta.url));
 const FIREBASE = `${PROJECT_FOLDER}node_modules/.bin/firebase`;
@@ -26,7 +24,7 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   const official = findOfficial();
   if (!official.ok) return t.skip(official.missing);
   process.env['METADATA_SERVER_DETECTION'] = 'none';
-  const written = await startFirebase(t, official);
+  const written = await startFirebase(t, official, FIREBASE, PROJECT_FOLDER);
   process.env['PUBSUB_EMULATOR_HOST'] = '127.0.0.1:8690';
   process.env['FIRESTORE_EMULATOR_HOST'] = '127.0.0.1:8691';
   const toolkit = run(t, ['--toolkit', '--external', '--json', '--port-base', '0']);
@@ -62,44 +60,3 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   );
   assert.ok((arrived[3]?.createTime.toMillis() ?? 0) >= dueMs, 'the delayed message is not early');
 });
-
-/** Resolves when it is ready, with a function that gives what it has written. */
-async function startFirebase(t: TestContext, official: FoundOfficial): Promise<() => string> {
-  const firebase = spawn(process.execPath, [FIREBASE, 'emulators:start'], {
-    cwd: PROJECT_FOLDER,
-    env: { ...process.env, ...withoutDownloads(t, official), CI: 'true', FUNCTIONS_DISCOVERY_TIMEOUT: '120' },
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  const exited = once(firebase, 'exit');
-  // After SIGKILL its two JVMs would go on running.
-  t.after(() => (firebase.kill('SIGTERM'), exited));
-  let written = '';
-  for (const stream of [firebase.stdout, firebase.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => (written += text));
-  }
-  await until(
-    () => {
-      assert.equal(firebase.exitCode, null, written);
-      return written.includes('All emulators ready');
-    },
-    () => `firebase-tools is ready\n${written}`,
-  );
-  return () => written;
-}
-
-/** Variables that lead firebase-tools to gcloud's jars. It wants a script for one, and a main class in the other. */
-function withoutDownloads(t: TestContext, { java, jars }: FoundOfficial): NodeJS.ProcessEnv {
-  const path = folder(t);
-  writeFileSync(path('pubsub'), `#!/bin/sh\nexec '${java}' -jar '${jars.pubsub}' "$@"\n`);
-  symlinkSync(jars.firestore, path('classes.jar'));
-  const manifest = [
-    'Manifest-Version: 1.0',
-    'Main-Class: com.google.cloud.datastore.emulator.firestore.CloudFirestore',
-    'Class-Path: classes.jar\n',
-  ];
-  writeFileSync(path('firestore.jar'), zipSync({ 'META-INF/MANIFEST.MF': Buffer.from(manifest.join('\n')) }));
-  return {
-    PUBSUB_EMULATOR_BINARY_PATH: path('pubsub'),
-    FIRESTORE_EMULATOR_BINARY_PATH: path('firestore.jar'),
-  };
-}

@@ -1,0 +1,5 @@
+project: my-shop
+region: europe-west1
+
+subscribers:
+  billing: { topic: orders, once: true }

@@ -1,0 +1,25 @@
+import { Body, Controller, Module, Post } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { BillingService, type Order } from './billing.service';
+import { Payments } from './payments';
+
+@Controller('orders')
+class OrdersController {
+  constructor(private readonly billing: BillingService) {}
+
+  @Post()
+  place(@Body() order: Order): Promise<string> {
+    return this.billing.place(order);
+  }
+}
+
+@Module({ controllers: [OrdersController], providers: [BillingService, Payments] })
+class AppModule {}
+
+async function bootstrap(): Promise<void> {
+  const app = await NestFactory.create(AppModule);
+  app.enableShutdownHooks(); // SIGTERM then calls onModuleDestroy.
+  await app.listen(process.env.PORT ?? 3000, process.env.HOST ?? '127.0.0.1');
+  console.log(`process ${process.pid} listens on ${await app.getUrl()}`);
+}
+void bootstrap();
