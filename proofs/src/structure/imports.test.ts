@@ -9,7 +9,7 @@ const ROOT = join(import.meta.dirname, '../../..');
 
 /** The entries of shared/src, lowest layer first. A file may import from its own layer and from lower layers. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  basics: ['core', 'async', 'input', 'environment', 'telemetry', 'google', 'firestore', 'postgres'],
+  basics: ['core', 'async', 'input', 'environment', 'telemetry', 'google', 'firestore', 'postgres', 'orm'],
   mechanisms: ['attributes', 'body-schema.ts', 'dead-letter', 'payload', 'publish', 'receive', 'tasks'],
   capabilities: ['dedup', 'delay', 'jobs', 'order', 'outbox', 'sagas', 'schedules', 'sequence'],
   composition: ['guarded.ts', 'app', 'index.ts', 'desk', 'upgrade', 'cli', 'cli.ts', 'testing'],

@@ -5,6 +5,7 @@
  * its write may have been applied, or may be applied later.
  */
 import type { TransientError } from '../core/errors.ts';
+import type { OutgoingMessage } from '../core/message.ts';
 import type { Place, Row, StreamRef } from './rows.ts';
 
 export type CounterHead = Readonly<{
@@ -39,19 +40,32 @@ export type OutboxWriter<Tx> = Readonly<{
     transaction: Tx,
     firstRow: string,
     key: string | undefined,
-  ): Promise<Readonly<{ committed?: Written; head?: CounterHead }>>;
+  ): Promise<Readonly<{ committed?: Written; head?: CounterHead; transactionId?: string | undefined }>>;
   /**
    * Creates the rows as pending, stamped with the store's time of the commit, and moves the counter to `head`.
    * `isNew`: the counter is created. `lease`: rows without order belong to their writer for so long after the commit.
    * Of the rows of a group the first alone is selected, and leased, for all of them.
    */
   writeSlot(transaction: Tx, slot: SlotWrite): void;
+  /** Throws ConfigError for a transaction that could commit before `writeSlot` has taken effect. */
+  checkReserve?(transaction: Tx): void;
+  /**
+   * Runs `add`, which reads and writes one slot, and resolves when the rows are in the transaction. A store whose
+   * `writeSlot` takes effect at once does not need it.
+   */
+  send?<Result>(
+    transaction: Tx,
+    slot: Readonly<{ messages: readonly OutgoingMessage[]; sequenceKey: string | undefined }>,
+    add: () => Promise<Result>,
+  ): Promise<Result>;
 }>;
 
 type SlotWrite = Readonly<{
   rows: readonly Row[];
   head?: CounterHead & Readonly<{ key: string; isNew: boolean }>;
   lease?: Readonly<{ owner: string; leaseMs: number }>;
+  /** From `readSlot`. If the transaction has ended since, nothing is written. */
+  transactionId?: string | undefined;
 }>;
 
 export type RowFailure = Readonly<{ number: number; code: string; text: string }>;

@@ -103,9 +103,24 @@ export type Outbox<Tx> = Readonly<{
   /**
    * Reads in the transaction, so before its first write: two documents with a `sequenceKey`, else one. One slot for each
    * `sequenceKey` (and one without, or one for each `id`) in a transaction: a later one takes its place, and `add` of the
-   * earlier one throws. Rejects with ConfigError `INVALID_OPTION` for an option that there is not.
+   * earlier one throws. Rejects with ConfigError `INVALID_OPTION` for an unknown option, and for an ORM's transaction,
+   * which needs `send`.
    */
   reserve(transaction: Tx, options?: SlotOptions): Promise<OutboxSlot>;
+  /**
+   * Writes one message, or a list in its order, in the transaction, or rejects with the errors of `reserve` and `add`. In
+   * Postgres it takes a transaction of `pg` or an adapter from `pubsub-guarantees/orm`, logs `outbox_write_failed` if it
+   * fails, and writes nothing after the transaction has ended. In Firestore it reads, so call it before your first write.
+   *
+   * @example
+   * const added = await prisma.$transaction((tx) => box.send(fromPrisma(tx), message, { sequenceKey: 'order-42' }));
+   * await added.afterCommit();
+   */
+  send(
+    transaction: Tx,
+    messages: OutgoingMessage | readonly OutgoingMessage[],
+    options?: SlotOptions,
+  ): Promise<Added>;
 }>;
 
 /** For what is checked alone, and not stored: the client may not know its own before its first request. */
@@ -154,6 +169,56 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   const apart = new WeakMap<OutgoingMessage, PayloadRef>();
   const calls = callsOf<Tx>(newId, writer.neverReruns);
 
+  const reserve: Outbox<Tx>['reserve'] = async (transaction, slot = {}) => {
+    isObject('transaction', transaction);
+    checkOptions<SlotOptions>(slot, SLOT_SHAPE);
+    const { sequenceKey, id } = slot;
+    if (sequenceKey !== undefined) checkSequenceKey(sequenceKey);
+    if (id !== undefined) checkId(id);
+    const { call, isLatest } = calls(transaction, slot);
+    const rowId = (index: number): string =>
+      hashOf('outbox', sequenceKey ?? '', sequenceKey === undefined ? '' : 'key', call, String(index));
+    const { committed, head, transactionId } = await writer.readSlot(transaction, rowId(0), sequenceKey);
+    let isAdded = false;
+    return {
+      isRepeat: committed !== undefined,
+      add(...messages) {
+        checkAdd(isAdded, isLatest(), messages.length);
+        if (committed !== undefined) {
+          isAdded = true;
+          return repeated(committed, rowId, relay);
+        }
+        const limits = limitsNow(options.projectId ?? writer.project());
+        const rowAt = (message: OutgoingMessage, index: number, place?: Place): Row =>
+          rowOf(rowId(index), message, limits, place, apart.get(message));
+        if (sequenceKey === undefined) {
+          const rows = messages.map((message, index) => rowAt(message, index));
+          const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
+          isAdded = true;
+          writer.writeSlot(transaction, { rows, transactionId, ...(relay !== undefined && { lease }) });
+          const afterCommit = async () => relay?.publishRows(rows);
+          return { numbers: [], isRepeat: false, afterCommit };
+        }
+        const { epoch, next, outboxed }: CounterHead = head ?? { epoch: newId(), next: 1, outboxed: 0 };
+        const rows = messages.map((message, index): Row => {
+          const place = { key: sequenceKey, epoch, number: next + index };
+          const after = index === 0 ? outboxed : next + index - 1;
+          return rowAt(message, index, { ...place, after });
+        });
+        const end = next + messages.length;
+        const moved = { key: sequenceKey, epoch, next: end, outboxed: end - 1, isNew: head === undefined };
+        isAdded = true;
+        writer.writeSlot(transaction, { rows, head: moved, transactionId });
+        const numbers = rows.map((_, index) => next + index);
+        return {
+          numbers,
+          isRepeat: false,
+          afterCommit: async () => relay?.flush({ key: sequenceKey, epoch }, end - 1),
+        };
+      },
+    };
+  };
+
   return {
     async prepare(...messages) {
       if (payloads === undefined) return;
@@ -167,54 +232,16 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
         if (ref !== undefined) apart.set(message, ref);
       }
     },
-    async reserve(transaction, slot = {}) {
-      isObject('transaction', transaction);
+    async reserve(transaction, slot) {
+      writer.checkReserve?.(transaction);
+      return reserve(transaction, slot);
+    },
+    async send(transaction, given, slot = {}) {
+      const messages: readonly OutgoingMessage[] = Array.isArray(given) ? given : [given];
+      for (const message of messages) isObject('message', message);
       checkOptions<SlotOptions>(slot, SLOT_SHAPE);
-      const { sequenceKey, id } = slot;
-      if (sequenceKey !== undefined) checkSequenceKey(sequenceKey);
-      if (id !== undefined) checkId(id);
-      const { call, isLatest } = calls(transaction, slot);
-      const rowId = (index: number): string =>
-        hashOf('outbox', sequenceKey ?? '', sequenceKey === undefined ? '' : 'key', call, String(index));
-      const { committed, head } = await writer.readSlot(transaction, rowId(0), sequenceKey);
-      let isAdded = false;
-      return {
-        isRepeat: committed !== undefined,
-        add(...messages) {
-          checkAdd(isAdded, isLatest(), messages.length);
-          if (committed !== undefined) {
-            isAdded = true;
-            return repeated(committed, rowId, relay);
-          }
-          const limits = limitsNow(options.projectId ?? writer.project());
-          const rowAt = (message: OutgoingMessage, index: number, place?: Place): Row =>
-            rowOf(rowId(index), message, limits, place, apart.get(message));
-          if (sequenceKey === undefined) {
-            const rows = messages.map((message, index) => rowAt(message, index));
-            const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
-            isAdded = true;
-            writer.writeSlot(transaction, { rows, ...(relay !== undefined && { lease }) });
-            const afterCommit = async () => relay?.publishRows(rows);
-            return { numbers: [], isRepeat: false, afterCommit };
-          }
-          const { epoch, next, outboxed }: CounterHead = head ?? { epoch: newId(), next: 1, outboxed: 0 };
-          const rows = messages.map((message, index): Row => {
-            const place = { key: sequenceKey, epoch, number: next + index };
-            const after = index === 0 ? outboxed : next + index - 1;
-            return rowAt(message, index, { ...place, after });
-          });
-          const end = next + messages.length;
-          const moved = { key: sequenceKey, epoch, next: end, outboxed: end - 1, isNew: head === undefined };
-          isAdded = true;
-          writer.writeSlot(transaction, { rows, head: moved });
-          const numbers = rows.map((_, index) => next + index);
-          return {
-            numbers,
-            isRepeat: false,
-            afterCommit: async () => relay?.flush({ key: sequenceKey, epoch }, end - 1),
-          };
-        },
-      };
+      const add = async (): Promise<Added> => (await reserve(transaction, slot)).add(...messages);
+      return writer.send?.(transaction, { messages, sequenceKey: slot.sequenceKey }, add) ?? add();
     },
   };
 }

@@ -42,6 +42,10 @@ const settingMs = (name: string): string =>
   `(extract(epoch from current_setting('${name}')::interval) * 1000)::bigint::text`;
 const READ_LIMITS = `values (${['statement', 'lock', 'idle_in_transaction_session'].map((name) => settingMs(`${name}_timeout`)).join(', ')})`;
 
+/** An SQL expression that lowers a timeout setting for a transaction that the caller has begun. */
+export const lowerLimitSql = (name: string, ms: number): string =>
+  `set_config('${name}', least(nullif(${settingMs(name)}::bigint, 0), ${Math.ceil(ms)})::text, true)`;
+
 const sessionLimits = new WeakMap<PostgresPool, SessionLimits>();
 
 /**

@@ -89,6 +89,9 @@ export const isUnknown = (error: unknown): boolean =>
 /** A statement ran into its `statement_timeout`. */
 export const isTooSlow = (error: unknown): boolean => sqlState(error) === '57014';
 
+/** Postgres rolled the transaction back because of a deadlock or a serialization failure. */
+export const isConflict = (error: unknown): boolean => sqlState(error)?.startsWith('40') === true;
+
 /** Of a translated error: above READ COMMITTED, another transaction has written since the statement's snapshot. */
 export const isSerializationFailure = (error: unknown): boolean =>
   error instanceof TransientError && sqlState(error.cause) === '40001';

@@ -2,6 +2,7 @@
  * Statements of a store in a transaction that is another's: read under a lock that holds until its end, and written in the
  * order in which they are sent.
  */
+import type { OrmTransaction } from './caller-transaction.ts';
 import { jsonOf, type PostgresRow, type Statement } from './connection.ts';
 import { translate } from './errors.ts';
 import { checkParameters } from './text.ts';
@@ -21,6 +22,9 @@ export async function statementIn(
     throw translate(what, error);
   }
 }
+
+export const transactionIdOf = (tx: OrmTransaction): Promise<string> =>
+  tx.transactionId.catch((error: unknown) => Promise.reject(translate('the transaction', error)));
 
 /** Lets code that expects a transaction run its statements under the library's call timeout. */
 export const asQueries = (query: Statement, what: string): PostgresTransaction => ({

@@ -40,7 +40,7 @@ export function documentInbox<Tx>(
       reschedule: (...asked) =>
         within('the rescheduling of outgoing messages')(() => outbox.reschedule(...asked)),
     },
-    transact: (attempt) => documents.transact(attempt),
+    transact: (attempt, runningHandler) => documents.transact(attempt, runningHandler),
     look: async (held) =>
       statusOf(await within('the reading of a claim')(() => documents.read(held.request.key)), held),
     async withdraw(held) {

@@ -131,8 +131,14 @@ export function runInTransaction<Tx>(
     // Of the latest call of the handler: of several, only its writes can have been committed.
     let wanted: readonly (() => void)[] = [];
 
-    let latestCall: Promise<unknown> = Promise.resolve();
-    const onCall = (call: Promise<unknown>): void => void (latestCall = call);
+    let running: Promise<unknown> | undefined;
+    const onCall = (call: Promise<unknown>): void => {
+      running = call;
+      const ended = (): void => {
+        if (running === call) running = undefined;
+      };
+      call.then(ended, ended);
+    };
 
     const confirmed = async (): Promise<HeldClaim> => {
       const status = await store.look(held);
@@ -159,7 +165,12 @@ export function runInTransaction<Tx>(
 
     let failure: unknown;
     try {
-      await withSilenceLimit(clock, (watch) => store.transact((tx) => watch(() => attempt(tx))));
+      await withSilenceLimit(clock, (watch) =>
+        store.transact(
+          (tx) => watch(() => attempt(tx)),
+          () => running,
+        ),
+      );
       callEach(wanted, context);
       return { kind: 'committed', outcome: said ?? ack(), rows };
     } catch (error) {
@@ -175,7 +186,7 @@ export function runInTransaction<Tx>(
     }
     const outcome = outcomeAfter({ end, said, failure, isLost: lease.isLost() });
     if (outcome.kind === 'retry' && !countsAsAttempt(outcome.error)) {
-      await awaitAbandoned(clock, latestCall, context, store.transactionMs);
+      await awaitAbandoned(clock, running, context, store.transactionMs);
     }
     return { kind: 'rolledBack', outcome };
   };
@@ -190,11 +201,11 @@ const HANG_MS = 2_000;
  */
 async function awaitAbandoned(
   clock: Clock,
-  call: Promise<unknown>,
+  call: Promise<unknown> | undefined,
   { fencingToken, deadline }: Context,
   transactionMs: number,
 ): Promise<void> {
-  if (fencingToken === undefined) return;
+  if (call === undefined || fencingToken === undefined) return;
   const leftMs = Math.min(Math.max(deadline - clock.monotonic(), 0), transactionMs);
   await inTime(clock, leftMs + HANG_MS, new AbortController().signal, Promise.allSettled([call]));
 }

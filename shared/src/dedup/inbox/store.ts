@@ -43,8 +43,13 @@ export type InboxStore<Tx> = ClaimStore &
      * claim has another revision or a write of the handler's is not possible; with TRANSACTION_CONTENTION when others
      * were in the way each time; with STORE_UNAVAILABLE when nothing is known. Whatever it rejects with, an earlier
      * attempt may have been committed, or be yet: `withdraw` tells and ends that.
+     *
+     * An attempt rejects without waiting for a handler that has timed out. `runningHandler` then returns its promise.
      */
-    transact(attempt: (transaction: Tx) => Promise<Completion>): Promise<void>;
+    transact(
+      attempt: (transaction: Tx) => Promise<Completion>,
+      runningHandler?: () => Promise<unknown> | undefined,
+    ): Promise<void>;
     /** Reads the claim, outside of any transaction. */
     look(held: HeldClaim): Promise<ClaimStatus>;
     /**

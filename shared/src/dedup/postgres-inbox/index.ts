@@ -6,13 +6,12 @@
  * A crash at any point leaves all of it or nothing. A commit whose outcome is not known is asked for; what arrives later
  * waits for the row of its record, and finds another revision.
  */
-import { randomUUID } from 'node:crypto';
 import { type Growth, pauseAfter } from '../../async/backoff.ts';
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { ConfigError, textOf, TransientError } from '../../core/errors.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
 import {
+  callable,
   checkOptions,
   clock as aClock,
   durationFrom,
@@ -24,27 +23,34 @@ import {
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
 import { expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool, Statement } from '../../postgres/connection.ts';
-import { isCausedBy, isSerializationFailure, mayRunAgain, translate } from '../../postgres/errors.ts';
-import { lendTransaction } from '../../postgres/lent-transaction.ts';
+import { isSerializationFailure } from '../../postgres/errors.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
-import { asQueries } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { documentInbox } from '../inbox/documents.ts';
-import type { Completion, InboxStore } from '../inbox/store.ts';
-import { completionStatement, postgresDocuments, tidyStatement } from './documents.ts';
+import type { InboxStore } from '../inbox/store.ts';
+import { Again, attemptInOrm, attemptOnPool, type OpenOrmTransaction } from './attempts.ts';
+import { postgresDocuments, tidyStatement } from './documents.ts';
 import { INBOX_TABLES, INBOX_VERSION } from './tables.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 
-export type PostgresInboxOptions = Readonly<{
+export type PostgresInboxOptions<Tx = PostgresTransaction> = Readonly<{
   /**
    * Where outgoing messages wait: `postgresOutbox(pool, { projectId })`, over the same database. One relay over it serves
    * both. Required.
    */
   outbox: PostgresOutbox;
+  /**
+   * Runs the handler in your ORM's transaction, which it gets as `context.transaction`. The ORM must use the same database
+   * as the pool. Default: a transaction of `pg` on the pool.
+   *
+   * @example
+   * transaction: (run) => prisma.$transaction((tx) => run(fromPrisma(tx)), { timeout: 60_000 })
+   */
+  transaction?: OpenOrmTransaction<Tx>;
   /** Where the table is (default `inbox`). */
   schema?: string;
   /** Bound on each operation but the transaction, with all its calls (default `5s`, at least `1ms`). */
@@ -63,7 +69,7 @@ export type PostgresInboxOptions = Readonly<{
 }>;
 
 /** The store that `postgresInbox` makes for `inbox`. */
-export type PostgresInbox = InboxStore<PostgresTransaction> &
+export type PostgresInbox<Tx = PostgresTransaction> = InboxStore<Tx> &
   Readonly<{
     /**
      * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
@@ -75,8 +81,6 @@ export type PostgresInbox = InboxStore<PostgresTransaction> &
 const PAUSES: Growth = { minMs: 50, maxMs: 2_000 };
 /** A single statement runs at the database's default isolation, where a lost race fails it: it is sent so often at most. */
 const SENDS = 3;
-/** Of the transaction alone: it is gone with it. */
-const MARK = 'pubsub_guarantees.inbox';
 
 /**
  * Makes the table of the inbox, or brings it to this version. Any number of processes at once. Rejects with
@@ -87,16 +91,6 @@ const MARK = 'pubsub_guarantees.inbox';
  */
 export async function migrateInbox(pool: PostgresPool, options: MigrateStoreOptions = {}): Promise<void> {
   await migrateStore(pool, options, INBOX_TABLES);
-}
-
-/** The transaction may be begun again, for as long as attempts are left. */
-class Again extends Error {
-  readonly reason: TransientError;
-
-  constructor(reason: TransientError) {
-    super(reason.message, { cause: reason });
-    this.reason = reason;
-  }
 }
 
 /**
@@ -113,15 +107,19 @@ class Again extends Error {
  *   return ack('handled', [{ topic: 'deposited', data: message.data, attributes: {} }]);
  * });
  */
-export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions): PostgresInbox {
+export function postgresInbox<Tx = PostgresTransaction>(
+  pool: PostgresPool,
+  options: PostgresInboxOptions<Tx>,
+): PostgresInbox<Tx> {
   checkPool(pool);
-  checkOptions<PostgresInboxOptions>(options, {
+  checkOptions<PostgresInboxOptions<Tx>>(options, {
     outbox: required(
       port(
         ['writeSlot', 'written'],
         'an outbox in Postgres, for example postgresOutbox(pool, { projectId })',
       ),
     ),
+    transaction: callable,
     schema: checkIdentifier,
     callTimeout: durationFrom('1ms'),
     attemptTimeout: durationFrom('1ms', '1h'),
@@ -157,43 +155,12 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
   const query = guarded(connections.query);
   const documents = postgresDocuments({ schema: s, query, kept: guarded(connections.kept) });
 
-  const once = async (attempt: (transaction: PostgresTransaction) => Promise<Completion>): Promise<void> => {
-    const mark = randomUUID();
-    const transaction = await connections
-      .begin({ timeoutMs: transactionMs + limitMs, setup: `set local ${MARK} = '${mark}'` })
-      .catch(orAgain);
-    const inner = lendTransaction(transaction.own);
-    const ended = (error: unknown): Error => {
-      const known = translate('a commit', error);
-      if (known instanceof ConfigError || isRefusal(known)) return known;
-      // In a transaction that has failed every statement fails: what it failed of is said.
-      const cause = mayRunAgain(known) ? known : (inner.failure() ?? known);
-      if (mayRunAgain(cause)) return new Again(cause);
-      return new TransientError('TRANSACTION_REFUSED', textOf(cause), { cause });
-    };
-    try {
-      const { held, rows } = await attempted(() => attempt(inner.tx), inner.failure);
-      inner.close();
-      inner.assertNoneRefused();
-      try {
-        const { key, owner, leaseMs } = held.request;
-        const complete = `${completionStatement(s, MARK)}, ${transaction.shortenIdleSql}`;
-        const done = await transaction.query('a completion', complete, [key, held.revision, owner, mark]);
-        if (done.length === 0) throw refusal();
-        if (rows.length > 0) {
-          const tx = asQueries(transaction.query, 'rows');
-          outbox.writeSlot(tx, { rows, lease: { owner, leaseMs } });
-          await outbox.written(tx);
-        }
-        await transaction.commit();
-      } catch (error) {
-        throw ended(error);
-      }
-    } finally {
-      inner.close();
-      await transaction.rollback();
-    }
-  };
+  const ports = { schema: s, outbox, timeoutMs: transactionMs + limitMs };
+  // Without the option, `Tx` has its default.
+  const once =
+    options.transaction === undefined
+      ? (attemptOnPool(ports, connections) as InboxStore<Tx>['transact'])
+      : attemptInOrm(ports, options.transaction);
 
   const cleanup = expiryCleanup({
     query,
@@ -202,11 +169,11 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
     event: 'inbox_tidy_failed',
     statements: [tidyStatement(s)],
   });
-  const transact: PostgresInbox['transact'] = async (attempt) => {
+  const transact: InboxStore<Tx>['transact'] = async (attempt, runningHandler) => {
     await connections.version();
     for (let number = 1; ; number += 1) {
       try {
-        return await once(attempt);
+        return await once(attempt, runningHandler);
       } catch (error) {
         if (!(error instanceof Again)) throw error;
         if (number >= maxAttempts) throw error.reason;
@@ -230,26 +197,4 @@ export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions)
     },
     tidy: cleanup.tidy,
   };
-}
-
-const refusal = (): TransientError =>
-  new TransientError(
-    'TRANSACTION_REFUSED',
-    'the claim has another revision, or the handler has ended the transaction',
-  );
-const isRefusal = (error: unknown): boolean =>
-  error instanceof TransientError && error.code === 'TRANSACTION_REFUSED';
-
-function orAgain(error: unknown): never {
-  throw mayRunAgain(error) ? new Again(error) : error;
-}
-
-/** What the attempt throws comes back as it is, unless it is about others that were in the way of its transaction. */
-async function attempted(attempt: () => Promise<Completion>, failure: () => unknown): Promise<Completion> {
-  try {
-    return await attempt();
-  } catch (error) {
-    const cause = failure();
-    throw mayRunAgain(cause) && isCausedBy(error, cause) ? new Again(cause) : error;
-  }
 }

@@ -23,7 +23,6 @@ import { MIGRATION_TIMEOUT_MS, migrateBy } from '../../postgres/migrations.ts';
 import { checkIdentifier, isIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
-import { statementIn } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { checkJobs, type ClaimedJob } from '../job.ts';
 import type { HeldJob, JobStore } from '../job-store.ts';
@@ -37,8 +36,7 @@ import { recurrencesOf } from './recurrences.ts';
 import { rescueOf } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
 import { OLDEST_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
-import { handlerTransaction, type JobOutbox, writeJobs } from './transaction.ts';
-import { refused } from '../../core/errors.ts';
+import { handlerTransaction, type JobOutbox, writeJobs, writeJobsIn } from './transaction.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 export type { PostgresClient, PostgresPool, PostgresQueries } from '../../postgres/connection.ts';
@@ -163,11 +161,7 @@ export function postgresJobs(
     exchange,
     begin,
     reserve: tables.keepUntil,
-    async write(tx, jobs) {
-      const own = checkJobs(jobs);
-      if (typeof tx?.query !== 'function') throw refused('tx', tx, 'a transaction: what has a method query');
-      return writeJobs(s, (what, text, values) => statementIn(tx, what, text, values), own);
-    },
+    write: async (tx, jobs) => writeJobsIn(s, tx, checkJobs(jobs)),
     submit: async (jobs) => writeJobs(s, query, checkJobs(jobs)),
     async adopt(owner, call) {
       const text = `select ${claimedJobSql(await tables.version())}::text as job from ${s}.job t where t.state = 1 and t.owner = $1 and t.call = $2

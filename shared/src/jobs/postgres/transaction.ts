@@ -4,9 +4,16 @@
  */
 import { ConfigError, PermanentError } from '../../core/errors.ts';
 import type { Transaction } from '../../postgres/begin.ts';
+import {
+  checkTransaction,
+  inSameTransaction,
+  isOrmTransaction,
+  transactionOver,
+} from '../../postgres/caller-transaction.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import { isUnknown, translate } from '../../postgres/errors.ts';
 import { lendTransaction } from '../../postgres/lent-transaction.ts';
+import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import {
   type CheckedJob,
@@ -107,15 +114,30 @@ export function handlerTransaction(
   };
 }
 
-/** In whatever transaction the statement runs. */
+/** `pg` queues the statement at once, so it precedes the caller's COMMIT. An ORM may send it later. */
+export async function writeJobsIn(
+  schema: string,
+  tx: PostgresTransaction,
+  jobs: readonly CheckedJob[],
+): Promise<readonly Enqueued[]> {
+  checkTransaction(tx, 'inTransaction(pool, (tx) => queue.enqueue(tx, jobs)), or queue.submit(jobs)');
+  const transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
+  return writeJobs(schema, (what, text, values) => statementIn(tx, what, text, values), jobs, transactionId);
+}
+
+/** Writes in whichever transaction the statement runs, or only in the one with `transactionId`. */
 export async function writeJobs(
   schema: string,
   query: Statement,
   jobs: readonly CheckedJob[],
+  transactionId?: string,
 ): Promise<readonly Enqueued[]> {
   if (jobs.length === 0) return [];
-  const text = `select n::text as n, answer, id::text as id, state from ${schema}.enqueue_jobs($1::jsonb)`;
-  const rows = await query('an enqueue', text, [JSON.stringify(jobs.map(lineOf))]);
+  // postgres.js would encode a `jsonb` parameter again. A false condition keeps the function from being called.
+  const text = `select n::text as n, answer, id::text as id, state from ${schema}.enqueue_jobs($1::text::jsonb)
+    where ${inSameTransaction('$2')}`;
+  const rows = await query('an enqueue', text, [JSON.stringify(jobs.map(lineOf)), transactionId ?? null]);
+  if (rows.length === 0) throw transactionOver();
   const answers: Enqueued[] = [];
   for (const { n, answer, id, state } of rows) {
     const ours = typeof id === 'string' ? id : '';

@@ -1,0 +1,129 @@
+/** One adapter for each ORM. Each rejects the ORM's root client, whose statements would commit by themselves. */
+import { refused } from '../core/errors.ts';
+import { propertyOf } from '../core/shown-value.ts';
+import { type OrmTransaction, ormTransaction } from '../postgres/caller-transaction.ts';
+
+const hasMethod = (value: unknown, name: string): boolean => typeof propertyOf(value, name) === 'function';
+
+const notATransaction = (tx: unknown, call: string): Error =>
+  refused('tx', tx, `an open transaction, not the root client. Use ${call}`);
+
+type PrismaTransaction = { $queryRawUnsafe(text: string, ...values: unknown[]): PromiseLike<unknown> };
+
+/**
+ * Adapts an interactive transaction of Prisma. Throws ConfigError for the root client.
+ *
+ * @example
+ * await prisma.$transaction((tx) => box.send(fromPrisma(tx), message));
+ */
+export function fromPrisma<Tx extends PrismaTransaction>(tx: Tx): OrmTransaction<Tx> {
+  if (!hasMethod(tx, '$queryRawUnsafe') || hasMethod(tx, '$connect'))
+    throw notATransaction(tx, 'prisma.$transaction(async (tx) => …)');
+  return ormTransaction(tx, async (text, values) => tx.$queryRawUnsafe(text, ...values));
+}
+
+type DrizzleTransaction = { execute(query: never): PromiseLike<unknown>; rollback(): unknown };
+
+/**
+ * Adapts a transaction of Drizzle. `sql` is the tag that `drizzle-orm` exports. With `pg`, create the database with
+ * `drizzle(guardPool(pool))`. Throws ConfigError for the database itself.
+ *
+ * @example
+ * await db.transaction((tx) => box.send(fromDrizzle(tx, sql), message));
+ */
+export function fromDrizzle<Tx extends DrizzleTransaction>(
+  tx: Tx,
+  sql: (strings: TemplateStringsArray, ...values: unknown[]) => unknown,
+): OrmTransaction<Tx> {
+  if (!hasMethod(tx, 'execute') || !hasMethod(tx, 'rollback'))
+    throw notATransaction(tx, 'db.transaction(async (tx) => …)');
+  if (typeof sql !== 'function')
+    throw refused('sql', sql, 'the sql tag of drizzle-orm: fromDrizzle(tx, sql)');
+  return ormTransaction(tx, async (text, values) => {
+    const { strings, bindings } = splitAtPlaceholders(text, values);
+    const result = await tx.execute(sql(Object.assign(strings, { raw: strings }), ...bindings) as never);
+    // Over postgres.js, the result is the array of rows.
+    return propertyOf(result, 'rows') ?? result;
+  });
+}
+
+type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): Promise<{ rows: unknown[] }> };
+
+/**
+ * Adapts a transaction of Kysely. Throws ConfigError for the root instance.
+ *
+ * @example
+ * await db.transaction().execute((tx) => box.send(fromKysely(tx), message));
+ */
+export function fromKysely<Tx extends KyselyTransaction>(tx: Tx): OrmTransaction<Tx> {
+  if (!hasMethod(tx, 'executeQuery') || !tx.isTransaction)
+    throw notATransaction(tx, 'db.transaction().execute(async (tx) => …)');
+  return ormTransaction(tx, async (sql, parameters) => {
+    // The same object as `CompiledQuery.raw(sql, parameters)`.
+    const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
+    const compiled = { sql, parameters, query, queryId: { queryId: 'pubsub-guarantees' } };
+    return (await tx.executeQuery(compiled as never)).rows;
+  });
+}
+
+type KnexTransaction = { isCompleted(): boolean; raw(text: string, bindings: never): PromiseLike<unknown> };
+
+/**
+ * Adapts a transaction of Knex. Throws ConfigError for the root instance.
+ *
+ * @example
+ * await knex.transaction((tx) => box.send(fromKnex(tx), message));
+ */
+export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx> {
+  if (!hasMethod(tx, 'raw') || !hasMethod(tx, 'isCompleted'))
+    throw notATransaction(tx, 'knex.transaction(async (tx) => …)');
+  return ormTransaction(tx, async (text, values) => {
+    const { strings, bindings } = splitAtPlaceholders(text, values);
+    return propertyOf(await tx.raw(strings.join('?'), bindings as never), 'rows');
+  });
+}
+
+type TypeOrmManager = {
+  queryRunner?:
+    | {
+        isTransactionActive: boolean;
+        query(text: string, values: unknown[], isStructured: true): Promise<{ records: unknown[] }>;
+      }
+    | undefined;
+};
+
+/**
+ * Adapts the entity manager of a TypeORM transaction. If you use a query runner, pass `queryRunner.manager`. Throws
+ * ConfigError for a data source, and for a manager without an active transaction.
+ *
+ * @example
+ * await dataSource.transaction((manager) => box.send(fromTypeOrm(manager), message));
+ */
+export function fromTypeOrm<Tx extends TypeOrmManager>(tx: Tx): OrmTransaction<Tx> {
+  const runner = tx?.queryRunner;
+  if (!runner?.isTransactionActive) throw notATransaction(tx, 'dataSource.transaction(async (manager) => …)');
+  return ormTransaction(tx, async (text, values) => (await runner.query(text, values, true)).records);
+}
+
+type PostgresJsTransaction = {
+  savepoint: unknown;
+  unsafe(text: string, values: never): PromiseLike<unknown>;
+};
+
+/**
+ * Adapts a transaction of postgres.js. Throws ConfigError for the root `sql`.
+ *
+ * @example
+ * await sql.begin((tx) => box.send(fromPostgresJs(tx), message));
+ */
+export function fromPostgresJs<Tx extends PostgresJsTransaction>(tx: Tx): OrmTransaction<Tx> {
+  if (!hasMethod(tx, 'unsafe') || !hasMethod(tx, 'savepoint'))
+    throw notATransaction(tx, 'sql.begin(async (tx) => …)');
+  return ormTransaction(tx, async (text, values) => tx.unsafe(text, values as never));
+}
+
+/** For ORMs that number the placeholders themselves. The library's statements have `$` and `?` in no literal or name. */
+function splitAtPlaceholders(text: string, values: readonly unknown[]) {
+  const bindings = [...text.matchAll(/\$(\d+)/g)].map(([, number]) => values[Number(number) - 1]);
+  return { strings: text.split(/\$\d+/), bindings };
+}

@@ -1,0 +1,194 @@
+/**
+ * Writes outbox rows in the caller's transaction. A message is never lost silently: if its row is not written, the call
+ * rejects or the error is logged.
+ */
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { refusedAs, textOf } from '../../core/errors.ts';
+import { type Log, withoutIdentifiers } from '../../core/log.ts';
+import type { OutgoingMessage } from '../../core/message.ts';
+import { shardOf } from '../../core/shards.ts';
+import {
+  checkTransaction,
+  inSameTransaction,
+  isOrmTransaction,
+  TRANSACTION_ID,
+  transactionOver,
+} from '../../postgres/caller-transaction.ts';
+import { jsonOf } from '../../postgres/connection.ts';
+import { quote } from '../../postgres/names.ts';
+import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
+import type { PostgresTransaction } from '../../postgres/transaction.ts';
+import type { CounterHead, OutboxWriter, Written } from '../outbox-store.ts';
+import { outgoingOf, type Row } from '../rows.ts';
+import { NOW } from './relay.ts';
+import { WRITERS } from './tables.ts';
+
+type WriterPorts = Readonly<{ schema: string; shards: number; log: Log; onWrite(rows: number): void }>;
+
+type PostgresWriter = Required<
+  Pick<OutboxWriter<PostgresTransaction>, 'readSlot' | 'writeSlot' | 'checkReserve' | 'send'>
+> &
+  Readonly<{ written(tx: PostgresTransaction): Promise<void> }>;
+
+type Found = Readonly<{
+  committed: (Omit<Written, 'place'> & Readonly<{ place: Written['place'] | null }>) | null;
+  head: CounterHead | null;
+}>;
+
+/** The inserts of one transaction since its last `written`. */
+type Inserts = {
+  readonly transactionId: string | undefined;
+  readonly all: Promise<unknown>[];
+  isAwaited: boolean;
+};
+
+const INSTEAD_OF_POOL = 'inTransaction(pool, (tx) => box.send(tx, message))';
+
+/** Prisma cannot read the `void` that the lock function returns. */
+const LOCK = `select pg_advisory_xact_lock(hashtextextended($1, 1))::text as locked, ${TRANSACTION_ID} as id
+  where ${inSameTransaction('$2')}`;
+
+const readSlotSql = (s: string): string =>
+  `select json_build_object('committed', (select json_build_object('count', slot_count, 'place',
+      case when key is not null then json_build_object('key', key, 'epoch', epoch, 'number', number, 'after', after) end)
+      from ${s}.outbox_row where id = $1),
+    'head', (select json_build_object('epoch', epoch, 'next', next, 'outboxed', outboxed)
+      from ${s}.outbox_counter where key = $2))::text as answer
+    where ${inSameTransaction('$3')}`;
+
+/** One statement, so that no other statement runs between its parts. postgres.js would encode a `jsonb` parameter again. */
+const writeSlotSql = (s: string): string =>
+  `with moved as (insert into ${s}.outbox_counter (key, epoch, next, outboxed)
+      select $5::text, $6::text, $7::bigint, $8::bigint where $5::text is not null and ${inSameTransaction('$9')}
+      on conflict (key) do update set epoch = excluded.epoch, next = excluded.next, outboxed = excluded.outboxed),
+    added as (insert into ${s}.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count,
+        shard, created_ms, due_ms, owner, until_ms)
+      select x.id, x.topic, decode(x.message, 'base64'), x.key, x.epoch, x.number, x.after, x.payload, x."group",
+        $2::integer, x.shard, now_ms, case when not x."isBehind" then now_ms end,
+        case when not x."isBehind" then $3::text end,
+        case when x."isBehind" or $3::text is null then 0 else now_ms + $4::bigint end
+      from jsonb_to_recordset($1::text::jsonb) as x(id text, topic text, message text, key text, epoch text, number bigint,
+        after bigint, payload jsonb, "group" text, shard smallint, "isBehind" boolean), (select ${NOW} as now_ms) c
+      where ${inSameTransaction('$9')})
+    select 1 as written where ${inSameTransaction('$9')}`;
+
+/** For a statement that returns no row outside its transaction. */
+async function guarded(tx: PostgresTransaction, what: string, text: string, values: readonly unknown[]) {
+  const [row] = await statementIn(tx, what, text, values);
+  if (row === undefined) throw transactionOver();
+  return row;
+}
+
+type Headers = Pick<OutgoingMessage, 'topic' | 'attributes'>;
+
+/** Never throws, because it serves a log line. */
+function headersOf(row: Row): Headers {
+  try {
+    return outgoingOf(row);
+  } catch {
+    return { topic: row.topic, attributes: {} };
+  }
+}
+
+export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): PostgresWriter {
+  const readSql = readSlotSql(quote(schema));
+  const writeSql = writeSlotSql(quote(schema));
+  const inserts = new WeakMap<PostgresTransaction, Inserts>();
+  const latestSends = new WeakMap<object, Promise<unknown>>();
+
+  const logLost = ({ topic, attributes }: Headers, sequenceKey: string | undefined, error: unknown) =>
+    withoutIdentifiers(log).error('A message was not written to the outbox and will not be published.', {
+      event: 'outbox_write_failed',
+      topic,
+      dedupId: attributes?.[ATTRIBUTE.dedupId],
+      sequenceKey,
+      error: textOf(error),
+    });
+
+  const written = async (tx: PostgresTransaction): Promise<void> => {
+    const pending = inserts.get(tx);
+    if (pending === undefined) return;
+    inserts.delete(tx);
+    pending.isAwaited = true;
+    await Promise.all(pending.all);
+  };
+
+  return {
+    written,
+    checkReserve(tx) {
+      if (!isOrmTransaction(tx)) return;
+      const why = "an ORM's transaction, which could commit before add() has written its row";
+      throw refusedAs('tx', why, 'a transaction of pg. With an ORM, use await box.send(tx, message)');
+    },
+    async send(tx, { messages, sequenceKey }, add) {
+      checkTransaction(tx, INSTEAD_OF_POOL);
+      const owner = isOrmTransaction(tx) ? (tx.orm as object) : tx;
+      // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
+      // the calls that wait for it fail too.
+      const sending = Promise.resolve(latestSends.get(owner)).then(async () => {
+        const added = await add();
+        await written(tx);
+        return added;
+      });
+      latestSends.set(owner, sending);
+      try {
+        return await sending;
+      } catch (error) {
+        // Nothing tells whether the caller awaits this call.
+        for (const message of messages) logLost(message, sequenceKey, error);
+        throw error;
+      } finally {
+        if (latestSends.get(owner) === sending) latestSends.delete(owner);
+      }
+    },
+    async readSlot(tx, firstRow, key) {
+      checkTransaction(tx, INSTEAD_OF_POOL);
+      let transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
+      // Whatever another transaction writes under this key or this ID is committed before the read.
+      for (const name of key === undefined ? [firstRow] : [key, firstRow]) {
+        const row = await guarded(tx, 'a lock', LOCK, [`${schema} ${name}`, transactionId ?? null]);
+        transactionId = String(row['id']);
+      }
+      // A pooled client comes back for other transactions, which must not inherit an error.
+      if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
+      const row = await guarded(tx, 'a slot', readSql, [firstRow, key ?? null, transactionId]);
+      const { committed, head } = jsonOf<Found>(row, 'answer');
+      return {
+        transactionId,
+        ...(committed !== null && {
+          committed: { count: committed.count, ...(committed.place && { place: committed.place }) },
+        }),
+        ...(head !== null && { head }),
+      };
+    },
+    writeSlot(tx, { rows, head, lease, transactionId }) {
+      const shard = ({ place, group, id }: Row): number =>
+        shardOf(place === undefined ? (group ?? id) : JSON.stringify([place.key, place.epoch]), shards);
+      const lines = rows.map((row, index) => ({
+        ...row,
+        ...row.place,
+        message: Buffer.from(row.message).toString('base64'),
+        shard: shard(row),
+        isBehind: row.group !== undefined && index > 0,
+      }));
+      const { key = null, epoch = null, next = null, outboxed = null } = head ?? {};
+      const owner = lease === undefined ? null : `${WRITERS}${lease.owner}`;
+      const own = [JSON.stringify(lines), rows.length, owner, lease?.leaseMs ?? 0];
+      const insert = guarded(tx, 'rows', writeSql, [
+        ...own,
+        key,
+        epoch,
+        next,
+        outboxed,
+        transactionId ?? null,
+      ]);
+      const pending = inserts.get(tx) ?? { transactionId, all: [], isAwaited: false };
+      inserts.set(tx, pending);
+      pending.all.push(insert);
+      insert.catch((error: unknown) => {
+        if (!pending.isAwaited) for (const row of rows) logLost(headersOf(row), row.place?.key, error);
+      });
+      onWrite(rows.length);
+    },
+  };
+}

@@ -1,0 +1,89 @@
+/**
+ * Transactions that the caller opens and ends, with `pg` or with an ORM.
+ *
+ * After a forgotten `await`, a statement may be sent when its transaction has ended. Some clients pass it on to the pooled
+ * connection, where it would commit by itself or join another transaction. The library therefore reads the transaction's
+ * ID first, and its later statements have no effect under any other ID.
+ */
+import { PermanentError, refused, refusedAs } from '../core/errors.ts';
+import { propertyOf } from '../core/shown-value.ts';
+import type { PostgresQueries, PostgresRow } from './client-types.ts';
+
+/** The open transaction of an ORM, as `send`, `enqueue` and the inbox take it. `Tx` is the ORM's own type. */
+export type OrmTransaction<Tx = unknown> = PostgresQueries &
+  Readonly<{
+    /** The ORM's own transaction object. */
+    orm: Tx;
+    /** The server's ID of the transaction that was open when the adapter was called. */
+    transactionId: Promise<string>;
+  }>;
+
+export const TRANSACTION_ID = 'pg_current_xact_id()::text';
+
+/** An SQL condition: the statement runs in the transaction whose ID is this parameter, or the parameter is null. */
+export const inSameTransaction = (parameter: string): string =>
+  `(${parameter}::text is null or ${parameter}::text = pg_current_xact_id_if_assigned()::text)`;
+
+export const transactionOver = (cause?: unknown): PermanentError =>
+  new PermanentError(
+    'TRANSACTION_OVER',
+    'The transaction has ended or was never begun, so nothing was written. Await the call inside the transaction.',
+    { cause },
+  );
+
+export const isOrmTransaction = (tx: unknown): tx is OrmTransaction =>
+  propertyOf(tx, 'transactionId') instanceof Promise;
+
+/** `query` runs one statement with `$1` placeholders in the ORM's transaction and returns its rows. */
+export function ormTransaction<Tx>(
+  orm: Tx,
+  query: (text: string, values: unknown[]) => Promise<unknown>,
+): OrmTransaction<Tx> {
+  const rowsOf = async (text: string, values: unknown[]): Promise<PostgresRow[]> => {
+    try {
+      return (await query(text, values)) as PostgresRow[];
+    } catch (error) {
+      throw driverErrorOf(error);
+    }
+  };
+  const transactionId = rowsOf(`select ${TRANSACTION_ID} as id`, []).then(([row]) => String(row?.['id']));
+  // Every statement waits for the ID and reports this error.
+  transactionId.catch(() => {});
+  return {
+    orm,
+    transactionId,
+    async query(text, values = []) {
+      await transactionId;
+      return { rows: await rowsOf(text, values) };
+    },
+  };
+}
+
+/** Prisma and Drizzle wrap the error that has the SQLSTATE. Drizzle's wrapper also quotes the parameters. */
+export function driverErrorOf(error: unknown): unknown {
+  if (propertyOf(error, 'params') !== undefined) return propertyOf(error, 'cause') ?? error;
+  if (propertyOf(error, 'code') === 'P2028') return transactionOver(error);
+  const adapterError = propertyOf(propertyOf(error, 'meta'), 'driverAdapterError') ?? error;
+  const details = propertyOf(adapterError, 'cause');
+  const code = propertyOf(details, 'originalCode');
+  if (code === undefined) return error;
+  return Object.assign(new Error(String(propertyOf(details, 'originalMessage')), { cause: error }), { code });
+}
+
+/** Throws ConfigError unless `tx` can be a transaction. `instead` names the call to use with a pool. */
+export function checkTransaction(tx: unknown, instead: string): void {
+  if (typeof propertyOf(tx, 'totalCount') === 'number')
+    throw refusedAs(
+      'tx',
+      'a pool, whose statements a rollback does not undo',
+      `a transaction. Use ${instead}`,
+    );
+  // Knex and TypeORM have a `query` method with another meaning.
+  const isOrm = ['queryBuilder', 'createQueryBuilder', 'startTransaction'].some(
+    (method) => propertyOf(tx, method) !== undefined,
+  );
+  if (isOrm || typeof propertyOf(tx, 'query') !== 'function') {
+    const adapter = 'an adapter from pubsub-guarantees/orm, such as fromPrisma(tx)';
+    throw refused('tx', tx, `a transaction of pg, or an ORM's transaction in ${adapter}`);
+  }
+}
