@@ -1,0 +1,17 @@
+import { sql } from 'drizzle-orm';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { fromDrizzle } from 'pubsub-guarantees/orm';
+import { orders } from '../../src/drizzle.ts';
+import { pool } from '../../src/shop.ts';
+import { defineClient } from '../client.ts';
+
+/** Without `guardPool`, Drizzle sends late statements to the pooled connection. */
+const db = drizzle(pool);
+
+export const client = defineClient({
+  root: db,
+  transaction: (run) => db.transaction((tx) => run(fromDrizzle(tx, sql))),
+  transact: (work) => db.transaction(work),
+  adapt: (tx) => fromDrizzle(tx, sql),
+  insert: (tx, id) => tx.insert(orders).values({ id }),
+});
