@@ -1,7 +1,8 @@
-/** The database of `DATABASE_URL`, where programs keep jobs and sagas. The first call loads its client and connects. */
+/** The database of `DATABASE_URL`, where programs keep jobs, sagas and an outbox. The first call loads its client and connects. */
 import { loadOnce } from '../async/load-once.ts';
 import { type Environment, optional } from '../environment/index.ts';
 import { ConfigError, refusedAs } from '../core/errors.ts';
+import { checkIdentifier } from '../postgres/names.ts';
 import type { Desk, Stores } from './core/desk.ts';
 
 const CLIENTS = {
@@ -9,15 +10,16 @@ const CLIENTS = {
   mongodb: { name: 'mongodb', load: () => import('./mongodb-database.ts') },
 } as const;
 
-type Database = Pick<Desk, 'jobs'> &
+type Database = Pick<Desk, 'jobs' | 'postgresOutbox'> &
   Readonly<{ sagasIn(schema: string): Stores['sagas']; close(): Promise<void> }>;
 
 export function lazyDatabase(environment: Environment): Database {
   const url = optional(environment, 'DATABASE_URL');
   const jobsSchema = optional(environment, 'JOBS_SCHEMA') ?? 'jobs';
+  const outboxSchema = optional(environment, 'OUTBOX_SCHEMA');
   let close: (() => Promise<void>) | undefined;
   const open = loadOnce(async () => {
-    if (url === undefined) throw refusedAs('DATABASE_URL', 'not set', FOR_SAGAS);
+    if (url === undefined) throw refusedAs('DATABASE_URL', 'not set', POSTGRES_URL);
     const kind = url.startsWith('mongodb') ? 'mongodb' : 'postgres';
     const { name, load } = CLIENTS[kind];
     const client = await load().catch((cause: unknown) => {
@@ -28,14 +30,20 @@ export function lazyDatabase(environment: Environment): Database {
     close = opened.close;
     return opened;
   });
+  const openPostgres = async () => {
+    const opened = await open();
+    if ('sagasIn' in opened) return opened;
+    throw refusedAs('DATABASE_URL', 'a URL of MongoDB', POSTGRES_URL);
+  };
+  if (outboxSchema !== undefined) checkIdentifier('OUTBOX_SCHEMA', outboxSchema);
   return {
+    postgresOutbox:
+      outboxSchema === undefined
+        ? undefined
+        : loadOnce(async () => (await openPostgres()).outboxIn(outboxSchema)),
     jobs: url === undefined || jobsSchema === 'none' ? undefined : open,
     sagasIn(schema) {
-      const store = loadOnce(async () => {
-        const opened = await open();
-        if ('sagasIn' in opened) return opened.sagasIn(schema);
-        throw refusedAs('DATABASE_URL', 'a URL of MongoDB', FOR_SAGAS);
-      });
+      const store = loadOnce(async () => (await openPostgres()).sagasIn(schema));
       return {
         read: async (ref) => (await store()).read(ref),
         list: async (query) => (await store()).list(query),
@@ -45,4 +53,4 @@ export function lazyDatabase(environment: Environment): Database {
   };
 }
 
-const FOR_SAGAS = 'the URL of the Postgres that has these sagas';
+const POSTGRES_URL = 'the URL of the Postgres that has these sagas or this outbox';

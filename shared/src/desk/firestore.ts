@@ -26,6 +26,7 @@ export type DeskOptions = Readonly<{
    * The desk's own variables (default: none). `FIRESTORE_DATABASE` and `COLLECTION_PREFIX` say where it keeps its records,
    * by default where the first described function keeps its own. `REDIS_URL` and `POSTGRES_URL` lead to claims there,
    * `DATABASE_URL` to jobs in Postgres or MongoDB, under `JOBS_SCHEMA` (default `jobs`, or `none`), and to sagas in Postgres.
+   * `OUTBOX_SCHEMA` names an outbox in that Postgres database.
    */
   environment?: Environment;
   /** Default: the machine's. */
@@ -83,6 +84,7 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
       return { ...storesIn(firestore, described, clock), ...claims.of(described, firestore) };
     },
     jobs: database.jobs,
+    postgresOutbox: database.postgresOutbox,
     sagasOf: (orchestrator) =>
       'schema' in orchestrator
         ? database.sagasIn(orchestrator.schema)

@@ -1,8 +1,9 @@
-/** Jobs and sagas in Postgres. The client `pg` is an optional peer, so the first action that needs it loads this file. */
+/** Jobs, sagas and the outbox in Postgres. The client `pg` is an optional peer, so the first action that needs it loads this file. */
 import pg from 'pg';
 import { jobs } from '../jobs/jobs.ts';
 import { postgresJobs } from '../jobs/postgres/index.ts';
 import { postgresJobViews } from '../jobs/postgres/views.ts';
+import { postgresOutboxAdmin } from '../outbox/postgres/admin.ts';
 import { postgresSagas } from '../sagas/postgres/index.ts';
 
 /** By default `pg` waits without end for a host that does not answer, and `close` with it. */
@@ -21,6 +22,7 @@ export function open(connectionString: string, jobsSchema: string) {
     queue: jobs(postgresJobs(pool, { schema: jobsSchema })),
     views: postgresJobViews(pool, jobsSchema),
     sagasIn: (schema: string) => postgresSagas(pool, { schema }),
+    outboxIn: (schema: string) => postgresOutboxAdmin(pool, schema),
     close: () => pool.end(),
   };
 }

@@ -24,6 +24,7 @@ locals {
     local.environment,
     contains(keys(local.certificates), "/etc/redis") ? { NODE_EXTRA_CA_CERTS = "/etc/redis/ca.pem" } : {},
     var.database_url_secret == null ? {} : { JOBS_SCHEMA = var.jobs_schema },
+    var.database_url_secret == null || var.outbox_schema == null ? {} : { OUTBOX_SCHEMA = var.outbox_schema },
   )
 
   secrets       = setunion(values(local.secret_variables), values(local.certificates))

@@ -119,6 +119,17 @@ variable "jobs_schema" {
   }
 }
 
+variable "outbox_schema" {
+  description = "Schema of the Postgres outbox in that database. If null, Desk shows only outboxes in Firestore."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.outbox_schema == null || can(regex("^[\\p{L}\\p{N}_][\\p{L}\\p{M}\\p{N}_.@+-]{0,62}$", var.outbox_schema))
+    error_message = "outbox_schema must have at most 63 characters: letters, digits, _ and, after the first character, -.@+."
+  }
+}
+
 variable "bundle" {
   description = "Bucket of sources, and path of the `functions.zip` that `npm run package` makes."
   type = object({

@@ -1,6 +1,6 @@
 /**
- * The publishers' side at the desk: their outbox in Firestore, and their counters. Each change is one write about one key or
- * row, so it needs no plan; the next sweep of a function publishes what it has set free.
+ * The publishers' side at the desk: their outbox and their counters. Each change is one write about one key or row, so it
+ * needs no plan; the next pass of a relay publishes the rows.
  */
 import { resume, skip } from '../../outbox/operations.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
@@ -27,6 +27,10 @@ function storesFor({ description, storesOf }: Desk, named: string | undefined): 
   return storesOf(functionOf(among, named ?? (places.size === 1 ? among[0]?.consumer : undefined)));
 }
 
+/** A named function selects its outbox in Firestore. Otherwise the Postgres outbox takes precedence. */
+const outboxFor = async (desk: Desk, named: string | undefined): Promise<RelayStore> =>
+  named === undefined && desk.postgresOutbox ? desk.postgresOutbox() : storesFor(desk, named).outbox;
+
 /** The age of the row that has been due longest, 0 for none. One read for each shard. */
 export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
   const pages = await Promise.all(
@@ -35,23 +39,23 @@ export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
   return Math.max(0, ...pages.flatMap(({ rows, readMs }) => rows.map(({ createdMs }) => readMs - createdMs)));
 }
 
-export function outboxWatches({ description, storesOf }: Desk): readonly Watch[] {
+export function outboxWatches(desk: Desk): readonly Watch[] {
   const sharing = Map.groupBy(
-    description.functions.filter(({ hasOutbox }) => hasOutbox),
+    desk.description.functions.filter(({ hasOutbox }) => hasOutbox),
     placeOf,
   );
-  return [...sharing.values()]
+  const watch = (name: string, input: Readonly<{ consumer?: string }>): Watch => ({
+    subject: `the outbox ${name}`,
+    link: link(`The outbox ${name} cannot publish some rows`, 'outbox status', input),
+    async holds() {
+      const { streams, rows } = await (await outboxFor(desk, input.consumer)).listFailures(1);
+      return streams.length + rows.length > 0;
+    },
+  });
+  const inFirestore = [...sharing.values()]
     .flatMap((all) => all.slice(0, 1))
-    .map((described) => ({
-      subject: `the outbox of ${described.consumer}`,
-      link: link(`The outbox of ${described.consumer} cannot publish some rows`, 'outbox status', {
-        consumer: described.consumer,
-      }),
-      async holds() {
-        const { streams, rows } = await storesOf(described).outbox.listFailures(1);
-        return streams.length + rows.length > 0;
-      },
-    }));
+    .map((described) => watch(`of ${described.consumer}`, { consumer: described.consumer }));
+  return desk.postgresOutbox ? [...inFirestore, watch('in Postgres', {})] : inFirestore;
 }
 
 const status = action({
@@ -63,7 +67,7 @@ const status = action({
   isLive: 'slowly',
   parameters: { consumer },
   async run(desk, input) {
-    const { outbox } = storesFor(desk, input.consumer);
+    const outbox = await outboxFor(desk, input.consumer);
     return { oldestPendingMs: await oldestPendingMs(outbox), ...(await outbox.listFailures(MOST_FAILURES)) };
   },
   view: ({ oldestPendingMs: ageMs, streams, rows }, input) => [
@@ -120,7 +124,7 @@ const resumeStream = action({
   parameters: { key, reason, consumer },
   operand: 'key',
   async run(desk, input) {
-    const isResumed = await resume(storesFor(desk, input.consumer).outbox, input.key);
+    const isResumed = await resume(await outboxFor(desk, input.consumer), input.key);
     return changed(isResumed, 'The stream is resumed.', 'no stream of this key is blocked');
   },
 });
@@ -138,7 +142,7 @@ const skipRow = action({
   },
   operand: 'key',
   async run(desk, input) {
-    const skipped = await skip(storesFor(desk, input.consumer).outbox, input.key, input.number);
+    const skipped = await skip(await outboxFor(desk, input.consumer), input.key, input.number);
     return changed(
       skipped !== undefined,
       `Number ${skipped} is skipped.`,
@@ -157,7 +161,7 @@ const reopenRow = action({
   async run(desk, input) {
     // Firestore has no document of such a name, and would answer with an error.
     if (/\/|^\.\.?$|^__.*__$/s.test(input.row)) throw notFound('row with such an ID');
-    const isReopened = await storesFor(desk, input.consumer).outbox.reopen(input.row);
+    const isReopened = await (await outboxFor(desk, input.consumer)).reopen(input.row);
     return changed(isReopened, 'The row is pending again.', 'no row of this ID has failed');
   },
 });

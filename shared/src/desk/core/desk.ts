@@ -42,6 +42,8 @@ export type Desk = Readonly<{
   publisher: Publisher;
   storesOf(described: DescribedFunction): Stores;
   sagasOf(orchestrator: Orchestrator): Stores['sagas'];
+  /** Opens the Postgres outbox. Absent unless `OUTBOX_SCHEMA` is set. */
+  postgresOutbox?: (() => Promise<RelayStore>) | undefined;
   /** Undefined where the desk knows no database of jobs. */
   jobs:
     | (() => Promise<
