@@ -20,6 +20,7 @@ import { onceFirestore } from './once-firestore/once-firestore.ts';
 import { oncePostgres } from './once-postgres/once-postgres.ts';
 import { onceRedis } from './once-redis/once-redis.ts';
 import { orderCost } from './order-cost/order-cost.ts';
+import { outboxTail } from './outbox-tail/outbox-tail.ts';
 import { ready } from './ready/ready.ts';
 import { realTime } from './real-time/real-time.ts';
 import { sagasBench } from './sagas/sagas.ts';
@@ -109,6 +110,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'order-cost': {
     what: 'Firestore operations per message in order, counted on the wire; many keys beside one',
     run: orderCost,
+  },
+  'outbox-tail': {
+    what: 'commit-to-publish latency of the Postgres outbox: log tailing against polling',
+    run: outboxTail,
+    hasSizes: true,
   },
   ready: {
     what: 'time until npm start is ready; until the servers answer, against the official Java emulators',

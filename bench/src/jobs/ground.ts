@@ -26,13 +26,21 @@ export type Ground = Readonly<{
 const CONNECTIONS = 20;
 
 /** Undefined, with a line that says so, where this machine has no Postgres. */
-export async function openGround(print: Print): Promise<Ground | undefined> {
+export async function openGround(
+  print: Print,
+  settings: Readonly<Record<string, string>> = {},
+): Promise<Ground | undefined> {
   const [binaries] = postgresBinaries();
   if (binaries === undefined) {
     print('skipped: no postgres on this machine');
     return undefined;
   }
-  const server = await startPostgres(binaries, { fsync: 'on', shared_buffers: '256MB', max_wal_size: '4GB' });
+  const server = await startPostgres(binaries, {
+    fsync: 'on',
+    shared_buffers: '256MB',
+    max_wal_size: '4GB',
+    ...settings,
+  });
   const pool = new pg.Pool({ ...server.config, max: CONNECTIONS });
   let isClosing = false;
   const tell = (error: Error): void => {

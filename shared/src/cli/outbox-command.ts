@@ -25,7 +25,8 @@ const command = commandGroup({
   },
   read(input, operation: OutboxCommand, environment) {
     const variable = optional(environment, 'DATABASE_URL');
-    const hasPostgres = /^postgres/.test(variable ?? '') || optional(environment, 'PGHOST') !== undefined;
+    const hasPostgres =
+      variable?.startsWith('postgres') === true || optional(environment, 'PGHOST') !== undefined;
     // A project selects Firestore even if DATABASE_URL is set, because that database may hold only jobs.
     if ((input.url ?? input.schema) !== undefined || (hasPostgres && input.project === undefined)) {
       if ((input.collection ?? input.counters) !== undefined)

@@ -1,4 +1,5 @@
 /** The HTTP endpoints of a long-running command: `/health`, `/ready` and `/metrics`. */
+/* oxlint-disable no-restricted-imports -- this file is the command's HTTP adapter */
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -16,6 +16,8 @@ type LoopOptions = Readonly<{ clock: Clock; log: Log; intervalMs: number; tail: 
 
 /** Postgres logs a commit before queries can see it, so a second pass follows the latest report after this delay. */
 const VISIBILITY_DELAY_MS = 100;
+/** After a failed pass, reports wait this long, so that a stream of commits causes no storm of retries. */
+const FAILURE_BACKOFF_MS = 1_000;
 
 /** `pass` returns true if more rows are waiting, and undefined if it failed. Reports during a pass share the next one. */
 export async function runPasses(
@@ -36,8 +38,12 @@ export async function runPasses(
   while (!signal.aborted) {
     wakeUp = new AbortController();
     const isBehind = await pass();
-    // After a failure, commits must not raise the rate of retries.
-    if (!isBehind) await sleep(clock, intervalMs, isBehind === undefined ? signal : wakeUp.signal);
+    if (isBehind) continue;
+    const backoffMs = isBehind === undefined ? Math.min(FAILURE_BACKOFF_MS, intervalMs) : 0;
+    await Promise.all([
+      sleep(clock, intervalMs, wakeUp.signal),
+      backoffMs > 0 && sleep(clock, backoffMs, signal),
+    ]);
   }
   await watching;
   cancelSecondPass?.();
