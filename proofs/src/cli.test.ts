@@ -151,7 +151,7 @@ test('a command line is refused by the name of what is wrong', () => {
     [['streams', 'list', 'k'], /Expected: streams list/],
     [['streams', 'inspect', 'k'], /Missing --source.* or --scope consumer/],
     [['streams', 'inspect', 'k', '--scope', 'topic'], /--scope is "topic"\. Expected: source, consumer/],
-    [['order', 'list'], /^Unknown command "order".* Commands: init, .*desk, streams, outbox, sagas/],
+    [['order', 'list'], /^Unknown command "order".* Commands: init, .*desk, streams, outbox, inbox, sagas/],
     [['streams', 'inspect'], /^Missing KEY/],
     [['streams', 'inspect', ''], /Expected: streams inspect KEY/],
     [['streams', 'skip', 'k', '0'], /NUMBER is "0"/],
