@@ -5,8 +5,8 @@ type Versions = Readonly<Record<string, string>>;
 export const OLDEST: Versions = {
   '@google-cloud/firestore': '7.11.0',
   '@google-cloud/pubsub': '4.11.0',
-  ioredis: '5.0.0',
-  mongodb: '6.0.0',
+  ioredis: '5.2.5',
+  mongodb: '6.13.0',
 };
 
 /** The first releases of the majors between the oldest and the newest. */
