@@ -134,6 +134,8 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
   };
   const callOptions = {
     timeout: timeoutMs,
+    // Older clients would merge the requests of different ordering keys.
+    isBundling: false,
     retry: {
       // Short pauses: what does not come back soon is delivered again anyway.
       backoffSettings: {
