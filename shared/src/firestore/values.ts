@@ -17,6 +17,10 @@ export const fieldOf = (snapshot: DocumentSnapshot, path: string): unknown =>
 export const countMatches = async (query: Query): Promise<number> =>
   Number((await query.count().get()).data().count as number | bigint);
 
+/** If the query stream breaks after the last document, older clients resume it without a limit. */
+export const getAtMost = async (query: Query, limit: number): Promise<readonly QueryDocumentSnapshot[]> =>
+  (await query.limit(limit).get()).docs.slice(0, limit);
+
 /** An integer beyond 2^53 becomes an unsafe number, which each adapter's own validation rejects. */
 function withoutBigInts(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value);

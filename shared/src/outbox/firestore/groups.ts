@@ -7,7 +7,7 @@ import type { Calls } from '../../firestore/calls.ts';
 import { freeMsOf, leaseFields, movedFields, rowOfFields } from './rows.ts';
 import { at, refusable, timestampAt } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { dataOf } from '../../firestore/values.ts';
+import { dataOf, getAtMost } from '../../firestore/values.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { sdkOf } from '../../firestore/copy.ts';
 
@@ -74,7 +74,7 @@ export function firestoreGroups(
       }),
     behind: (group, id, limit) =>
       call('query of the rows of a delivery', async () => {
-        const { docs } = await byName.startAfter(id).endAt(`${group}.~`).limit(limit).get();
+        const docs = await getAtMost(byName.startAfter(id).endAt(`${group}.~`), limit);
         return docs.map((document) => rowOfFields(document.id, dataOf(document)));
       }),
     async defer({ id, version }, untilMs) {

@@ -3,7 +3,7 @@ import type { CollectionReference, DocumentReference, Firestore, Timestamp } fro
 import type { Calls } from '../../firestore/calls.ts';
 import { at, isTimestamp, refusable, timestampAt, toTime, toVersion } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { countMatches, dataOf } from '../../firestore/values.ts';
+import { countMatches, dataOf, getAtMost } from '../../firestore/values.ts';
 import { counterOf } from '../../sequence/firestore.ts';
 import {
   createdMsOf,
@@ -92,9 +92,8 @@ export function firestoreRelay(
         const query = rows
           .where('place', '>', placeOf(ref, number))
           .where('place', '<', placesEnd(ref))
-          .orderBy('place')
-          .limit(limit);
-        return (await query.get()).docs.map((document) => streamRowOf(document, ref));
+          .orderBy('place');
+        return (await getAtMost(query, limit)).map((document) => streamRowOf(document, ref));
       }),
     streamOf: (key) =>
       call('read of a counter', async () => {
