@@ -250,6 +250,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   postgresStepRecords: { before: [postgres], valid: { clock }, near: ['clocc', 'clock'] },
   postgresTraces: { before: [postgres], valid: {}, near: ['callTimeot', 'callTimeout'] },
   postgresOutbox: { before: [postgres], valid: { projectId: 'p' }, near: ['projectid', 'projectId'] },
+  postgresTail: { before: [], valid: { schema: 's' }, near: ['conection', 'connection'] },
   migrateMongodbJobs: { before: [mongodb], valid: {}, near: ['colection', 'collection'] },
   mongodbJobs: { before: [mongodb], valid: { clock }, near: ['outbx', 'outbox'] },
   postgresJobs: { before: [postgres], valid: { clock }, near: ['outbx', 'outbox'] },

@@ -44,7 +44,7 @@ async function exportMetrics(): Promise<RequestListener> {
     import('@opentelemetry/sdk-metrics'),
   ]).catch((cause: unknown) => {
     const install = 'npm install @opentelemetry/exporter-prometheus @opentelemetry/sdk-metrics';
-    throw new ConfigError('CLIENT_MISSING', `--metrics needs two more packages. Run "${install}".`, {
+    throw new ConfigError('CLIENT_MISSING', `--metrics needs two more packages (${install})`, {
       cause,
     });
   });
