@@ -3,11 +3,13 @@
  * tree. The clients come from the registry. Test files given as arguments replace each case's own list.
  */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { parseArgs } from 'node:util';
-import { copyWorkingTree, installOrSkip, ROOT, run, temporaryFolder } from '../projects/project.ts';
+import { copyWorkingTree, env, installOrSkip, ROOT, temporaryFolder } from '../projects/project.ts';
 import { MIDDLE, OLDEST, toSpecs } from './versions.ts';
 
 const FIRESTORE = '@google-cloud/firestore';
@@ -29,7 +31,7 @@ const GOOGLE = [
 type Case = Readonly<{
   versions: Readonly<Record<string, string>>;
   files: readonly string[];
-  /** Only this workspace gets the versions. The library keeps the versions of the lock file. */
+  /** Only this workspace gets the versions. The library keeps those of the lock file, and must not load them. */
   workspace?: string;
 }>;
 
@@ -84,24 +86,23 @@ for (const name of givenCases.length > 0 ? givenCases : ['oldest']) {
 
     const record = join(clients, 'loaded.txt');
     const runner = ['--conditions=source', 'proofs/src/runner/cli.ts', '--slowest'];
-    const report = await run(
-      tree,
-      process.execPath,
-      [...runner, ...(givenFiles.length > 0 ? givenFiles : files)],
-      {
+    const tests = spawn(process.execPath, [...runner, ...(givenFiles.length > 0 ? givenFiles : files)], {
+      cwd: tree,
+      stdio: 'inherit',
+      env: {
+        ...env,
         NODE_OPTIONS: `--import=${import.meta.resolve('./record-loaded.ts')}`,
         LOADED_PACKAGES_FILE: record,
       },
-    );
-    t.diagnostic(report.slice(report.lastIndexOf(' seconds ')));
+    });
+    assert.deepEqual(await once(tests, 'exit'), [0, null], 'the suites pass');
 
     const folders = [...new Set(readFileSync(record, 'utf8').split('\n'))];
     for (const [client, version] of Object.entries(versions)) {
       const loaded = folders.filter((folder) => folder.endsWith(`/node_modules/${client}`)).map(versionIn);
       t.diagnostic(`${client} loaded: ${loaded.join(', ') || 'none'}`);
       if (givenFiles.length > 0 && loaded.length === 0) continue;
-      const locked = workspace === undefined ? [] : [versionIn(join(ROOT, 'node_modules', client))];
-      assert.deepEqual(new Set(loaded), new Set([version, ...locked]), client);
+      assert.deepEqual(loaded, [version], client);
     }
   });
 }
