@@ -32,6 +32,8 @@ function observed(client: Startable, stub: Promise<unknown>): Promise<unknown> {
     if (error instanceof Error && !('code' in error)) Object.assign(error, { code: UNAUTHENTICATED });
     throw error;
   });
+  // Older clients call `this.initialize()` and ignore the result.
+  shown.then(undefined, () => undefined);
   const rethrown = (onFailure: (error: unknown) => unknown): Promise<unknown> => {
     const next = shown.then(undefined, onFailure);
     next.then(undefined, () => undefined);
