@@ -14,6 +14,9 @@ const COMPILER = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', 
 const GIVEN = `
 import { type CollectionReference, Firestore, type Transaction } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
+import { sql } from 'drizzle-orm';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import type { Kysely } from 'kysely';
 import { Redis } from 'ioredis';
 import { MongoClient } from 'mongodb';
 import { Client, Pool } from 'pg';
@@ -58,6 +61,16 @@ declare const saga: sagasTypes.SagaStep;
 declare const transaction: Transaction;
 declare const accountId: string;
 declare const pool: Pool;
+declare const box: outboxTypes.Outbox<PostgresTransaction>;
+declare const placed: library.OutgoingMessage;
+declare const db: ReturnType<typeof drizzle>;
+declare const kysely: Kysely<object>;
+// These ORMs are not installed here. examples/projects/orms checks their real types.
+type Transact<Adapter extends (tx: never) => unknown> = <T>(work: (tx: Parameters<Adapter>[0]) => Promise<T>) => Promise<T>;
+declare const prisma: { $transaction: Transact<typeof fromPrisma> };
+declare const knex: { transaction: Transact<typeof fromKnex> };
+declare const dataSource: { transaction: Transact<typeof fromTypeOrm> };
+declare const postgresJs: { begin: Transact<typeof fromPostgresJs> };
 declare const jobStore: jobsTypes.JobStore<PostgresTransaction>;
 declare const ingest: jobsTypes.Jobs<PostgresTransaction>;
 declare const steps: Readonly<Record<string, sagasTypes.ParticipantStep<Transaction>>>;

@@ -322,6 +322,7 @@ const WITHOUT = new Set(
   `ack decide done memoryStepRecords refused reread sagaTraces undone versionOf voided bytesFor contextFor checkOutgoing compose consoleLog deadLetter decodeDelayed decodeMessage identifierHash lazyPayloads
   memoryCounters parseDeliveryOptions readWake retry schemaOf settle severalQueues sleep systemClock taskHeaders toMilliseconds
   cloudEventOf keepDeadLetters parseDescription perform sweepPlans
+  fromDrizzle fromKnex fromKysely fromPostgresJs fromPrisma fromTypeOrm guardPool
   inTransaction jobOutbox enqueueing timestampOf memoryPublisher recorded untilStopped virtualClock bad badSecret calledUrl choice delayQueues drainingQueues duration email emulators
   declaredWindows redisNames redisTls firestoreNames fullName isHttpUrl maxBytesInFlight optional payloadsThatFit project republisherService required taskQueue topic`.split(
     /\s+/,

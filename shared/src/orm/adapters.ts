@@ -14,7 +14,7 @@ type PrismaTransaction = { $queryRawUnsafe(text: string, ...values: unknown[]): 
  * Adapts an interactive transaction of Prisma. Throws ConfigError for the root client.
  *
  * @example
- * await prisma.$transaction((tx) => box.send(fromPrisma(tx), message));
+ * await prisma.$transaction((tx) => box.send(fromPrisma(tx), placed));
  */
 export function fromPrisma<Tx extends PrismaTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, '$queryRawUnsafe') || hasMethod(tx, '$connect'))
@@ -29,7 +29,7 @@ type DrizzleTransaction = { execute(query: never): PromiseLike<unknown>; rollbac
  * `drizzle(guardPool(pool))`. Throws ConfigError for the database itself.
  *
  * @example
- * await db.transaction((tx) => box.send(fromDrizzle(tx, sql), message));
+ * await db.transaction((tx) => box.send(fromDrizzle(tx, sql), placed));
  */
 export function fromDrizzle<Tx extends DrizzleTransaction>(
   tx: Tx,
@@ -53,7 +53,7 @@ type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): P
  * Adapts a transaction of Kysely. Throws ConfigError for the root instance.
  *
  * @example
- * await db.transaction().execute((tx) => box.send(fromKysely(tx), message));
+ * await kysely.transaction().execute((tx) => box.send(fromKysely(tx), placed));
  */
 export function fromKysely<Tx extends KyselyTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'executeQuery') || !tx.isTransaction)
@@ -72,7 +72,7 @@ type KnexTransaction = { isCompleted(): boolean; raw(text: string, bindings: nev
  * Adapts a transaction of Knex. Throws ConfigError for the root instance.
  *
  * @example
- * await knex.transaction((tx) => box.send(fromKnex(tx), message));
+ * await knex.transaction((tx) => box.send(fromKnex(tx), placed));
  */
 export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'raw') || !hasMethod(tx, 'isCompleted'))
@@ -97,7 +97,7 @@ type TypeOrmManager = {
  * ConfigError for a data source, and for a manager without an active transaction.
  *
  * @example
- * await dataSource.transaction((manager) => box.send(fromTypeOrm(manager), message));
+ * await dataSource.transaction((manager) => box.send(fromTypeOrm(manager), placed));
  */
 export function fromTypeOrm<Tx extends TypeOrmManager>(tx: Tx): OrmTransaction<Tx> {
   const runner = tx?.queryRunner;
@@ -114,7 +114,7 @@ type PostgresJsTransaction = {
  * Adapts a transaction of postgres.js. Throws ConfigError for the root `sql`.
  *
  * @example
- * await sql.begin((tx) => box.send(fromPostgresJs(tx), message));
+ * await postgresJs.begin((tx) => box.send(fromPostgresJs(tx), placed));
  */
 export function fromPostgresJs<Tx extends PostgresJsTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'unsafe') || !hasMethod(tx, 'savepoint'))

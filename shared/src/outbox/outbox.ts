@@ -113,7 +113,7 @@ export type Outbox<Tx> = Readonly<{
    * fails, and writes nothing after the transaction has ended. In Firestore it reads, so call it before your first write.
    *
    * @example
-   * const added = await prisma.$transaction((tx) => box.send(fromPrisma(tx), message, { sequenceKey: 'order-42' }));
+   * const added = await prisma.$transaction((tx) => box.send(fromPrisma(tx), placed, { sequenceKey: 'order-42' }));
    * await added.afterCommit();
    */
   send(

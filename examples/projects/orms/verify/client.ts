@@ -1,4 +1,4 @@
-import type { PostgresInboxOptions } from 'pubsub-guarantees/dedup/postgres-inbox';
+import type { OrmInboxOptions } from 'pubsub-guarantees/dedup/postgres-inbox';
 import type { OrmTransaction } from 'pubsub-guarantees/orm';
 
 /** One ORM, as the checks use it. */
@@ -7,7 +7,7 @@ export type Client<Tx = unknown> = {
   transact<Result>(work: (tx: Tx) => Promise<Result>): Promise<Result>;
   adapt(tx: Tx): OrmTransaction<Tx>;
   /** The inbox's option. The types of the other members are checked against the type that it infers. */
-  transaction: NonNullable<PostgresInboxOptions<Tx>['transaction']>;
+  transaction: OrmInboxOptions<Tx>['transaction'];
   /** Inserts an order with the ORM's own API. */
   insert(tx: Tx, id: string): PromiseLike<unknown>;
   close?(): Promise<unknown>;

@@ -37,20 +37,12 @@ import { INBOX_TABLES, INBOX_VERSION } from './tables.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 
-export type PostgresInboxOptions<Tx = PostgresTransaction> = Readonly<{
+export type PostgresInboxOptions = Readonly<{
   /**
    * Where outgoing messages wait: `postgresOutbox(pool, { projectId })`, over the same database. One relay over it serves
    * both. Required.
    */
   outbox: PostgresOutbox;
-  /**
-   * Runs the handler in your ORM's transaction, which it gets as `context.transaction`. The ORM must use the same database
-   * as the pool. Default: a transaction of `pg` on the pool.
-   *
-   * @example
-   * transaction: (run) => prisma.$transaction((tx) => run(fromPrisma(tx)), { timeout: 60_000 })
-   */
-  transaction?: OpenOrmTransaction<Tx>;
   /** Where the table is (default `inbox`). */
   schema?: string;
   /** Bound on each operation but the transaction, with all its calls (default `5s`, at least `1ms`). */
@@ -68,8 +60,18 @@ export type PostgresInboxOptions<Tx = PostgresTransaction> = Readonly<{
   log?: Log;
 }>;
 
+/** The options of an inbox whose handlers write through an ORM. `Tx` is the type of the ORM's transaction. */
+export type OrmInboxOptions<Tx> = PostgresInboxOptions &
+  Readonly<{
+    /**
+     * Opens a transaction of your ORM, which the handler gets as `context.transaction`. The ORM must use the same database
+     * as the pool. Default: a transaction of `pg` on the pool.
+     */
+    transaction: OpenOrmTransaction<Tx>;
+  }>;
+
 /** The store that `postgresInbox` makes for `inbox`. */
-export type PostgresInbox<Tx = PostgresTransaction> = InboxStore<Tx> &
+export type PostgresInbox = InboxStore<PostgresTransaction> &
   Readonly<{
     /**
      * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
@@ -94,6 +96,19 @@ export async function migrateInbox(pool: PostgresPool, options: MigrateStoreOpti
 }
 
 /**
+ * A store for `inbox` that writes its record in your ORM's transaction. Use READ COMMITTED.
+ *
+ * @example
+ * const store = postgresInbox(pool, {
+ *   outbox: postgresOutbox(pool, { projectId: 'shop' }),
+ *   transaction: (run) => prisma.$transaction((tx) => run(fromPrisma(tx))),
+ * });
+ */
+export function postgresInbox<Tx>(
+  pool: PostgresPool,
+  options: OrmInboxOptions<Tx>,
+): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'>;
+/**
  * A store for `inbox`. The pool stays the caller's, and needs a connection for each handler that runs at once, and one more.
  * Throws ConfigError for an option that is not valid.
  *
@@ -107,12 +122,13 @@ export async function migrateInbox(pool: PostgresPool, options: MigrateStoreOpti
  *   return ack('handled', [{ topic: 'deposited', data: message.data, attributes: {} }]);
  * });
  */
-export function postgresInbox<Tx = PostgresTransaction>(
+export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions): PostgresInbox;
+export function postgresInbox<Tx>(
   pool: PostgresPool,
-  options: PostgresInboxOptions<Tx>,
-): PostgresInbox<Tx> {
+  options: PostgresInboxOptions & Partial<OrmInboxOptions<Tx>>,
+): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'> {
   checkPool(pool);
-  checkOptions<PostgresInboxOptions<Tx>>(options, {
+  checkOptions<typeof options>(options, {
     outbox: required(
       port(
         ['writeSlot', 'written'],
@@ -156,7 +172,7 @@ export function postgresInbox<Tx = PostgresTransaction>(
   const documents = postgresDocuments({ schema: s, query, kept: guarded(connections.kept) });
 
   const ports = { schema: s, outbox, timeoutMs: transactionMs + limitMs };
-  // Without the option, `Tx` has its default.
+  // Without the option, `Tx` is `PostgresTransaction`.
   const once =
     options.transaction === undefined
       ? (attemptOnPool(ports, connections) as InboxStore<Tx>['transact'])

@@ -19,6 +19,7 @@ import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { SHARDS, someShards } from '../../core/shards.ts';
 import type { OutboxStore } from '../outbox-store.ts';
 import { postgresRelay } from './relay.ts';
+import { MAX_MESSAGE_BYTES } from './sql-writer.ts';
 import { OUTBOX_TABLES, OUTBOX_VERSION } from './tables.ts';
 import { postgresWriter } from './writer.ts';
 
@@ -62,8 +63,6 @@ export type PostgresOutbox = OutboxStore<PostgresTransaction> &
   }>;
 
 const LIMIT_MS = 5_000;
-/** As of the other stores, so that a message that fits one fits all. */
-const MAX_MESSAGE_BYTES = 1_040_000;
 
 /**
  * Makes the tables of the outbox. Any number of processes at once. Rejects with STORE_UNAVAILABLE.
