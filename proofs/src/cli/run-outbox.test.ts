@@ -132,7 +132,7 @@ suite('outbox commands', () => {
 
 test('a command line is refused by the name of what is wrong', () => {
   const refused: [readonly string[], RegExp][] = [
-    [['outbox'], /Commands: list, resume, skip, reopen/],
+    [['outbox'], /Commands: relay, list, resume, skip, reopen, migrate/],
     [['outbox', 'list', 'k'], /Expected: outbox list/],
     [['outbox', 'list', '--page-size', '0'], /--page-size is "0"/],
     [['outbox', 'resume'], /^Missing KEY/],
