@@ -1,0 +1,31 @@
+/** The packed library installs and type-checks beside older clients. `npm run test:oldest` tests its behaviour there. */
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
+import { OLDEST, toSpecs } from '../clients/versions.ts';
+import { installProject, run } from './project.ts';
+
+const TSC = 'node_modules/typescript/bin/tsc';
+
+test('the oldest clients install without overrides, and their types fit', async (t) => {
+  const folder = await installProject(t, 'old-clients', { packages: toSpecs(OLDEST) });
+  if (folder === undefined) return;
+  rmSync(join(folder, 'src/admin.ts'));
+  await run(folder, process.execPath, [TSC]);
+});
+
+test('the client of firebase-admin 13 works beside a second copy of Firestore', async (t) => {
+  const packages = ['firebase-admin@13.10.0', '@google-cloud/firestore@9.4.1'];
+  const folder = await installProject(t, 'old-clients', { packages });
+  if (folder === undefined) return;
+  const server = await startFirestore({ clock: systemClock() });
+  t.after(() => server.close());
+  const output = await run(folder, process.execPath, ['src/admin.ts'], {
+    FIRESTORE_EMULATOR_HOST: server.address,
+  });
+  assert.equal(output, 'two copies\nclaimed\ninProgress\n');
+  rmSync(join(folder, 'src/clients.ts'));
+  await run(folder, process.execPath, [TSC]);
+});
