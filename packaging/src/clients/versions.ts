@@ -5,7 +5,7 @@ type Versions = Readonly<Record<string, string>>;
 export const OLDEST: Versions = {
   '@google-cloud/firestore': '7.11.0',
   '@google-cloud/pubsub': '4.11.0',
-  ioredis: '5.2.5',
+  ioredis: '5.4.1',
   mongodb: '6.13.0',
 };
 
