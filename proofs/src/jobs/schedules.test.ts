@@ -4,7 +4,7 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
 
-/** A deep search demands deaths at each request. `npm run test:deep` takes 10,000, and CI sets `TEST_PROGRAMS` to 3,000. */
+/** A deep search demands deaths at each request. `npm run test:deep` takes 10,000, or `TEST_PROGRAMS`. */
 const DEEP = 3_000;
 const ASKED = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SCHEDULES = ASKED < DEEP ? ASKED : Number(process.env['TEST_PROGRAMS'] ?? Math.max(ASKED, 10_000));

@@ -165,6 +165,12 @@ test('searches are the files that read how many schedules to try', (t) => {
   const search = `${IMPORTS}test(\`\${process.env['${name}']} schedules\`, () => {});\n`;
   const { lines } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': search }, '--searches');
   assert.equal(lines.at(-1), '1 passed, 0 failed, 0 skipped');
+  const long = suite(
+    t,
+    { 'b.test.ts': search, 'kills.test.ts': PASSES, 'mutants.test.ts': PASSES },
+    '--long',
+  );
+  assert.equal(long.lines.at(-1), '2 passed, 0 failed, 0 skipped');
 });
 
 test('mutants and kill runs are left to the searches, unless they are named', (t) => {

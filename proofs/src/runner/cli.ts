@@ -4,6 +4,7 @@
  * - No arguments: all test files, except those in a lane (`lanes.ts`), mutants and kill runs.
  * - `FILE…`: only these files.
  * - `--lane NAME`: one lane, or `all`. You can repeat the flag.
+ * - `--long`: only mutants and kill runs.
  * - `--searches` (`npm run test:deep`): mutants, kill runs and the files that search random schedules.
  * - `--full`: afterwards, 10,000 random programs against the local servers and Google's emulators.
  * - `--slowest`: print the slowest files, even after a failure.
@@ -32,6 +33,7 @@ const { values, positionals } = parseArgs({
     slowest: { type: 'boolean' },
     lane: { type: 'string', multiple: true, default: [] },
     full: { type: 'boolean' },
+    long: { type: 'boolean' },
     searches: { type: 'boolean' },
     root: { type: 'string', default: fileURLToPath(new URL('../../../', import.meta.url)) },
   },
@@ -60,8 +62,11 @@ const isInChosenLane = (file: string): boolean => {
 const isSearch = (file: string): boolean =>
   readFileSync(join(root, file), 'utf8').includes("env['TEST_SCHEDULES']");
 const isLong = (file: string): boolean => /(?:mutants|kills|killer)\.test\.ts$/.test(file);
-const isChosen = (file: string): boolean =>
-  values.searches ? isLong(file) || isSearch(file) : !isLong(file) && isInChosenLane(file);
+const isDeep = values.long === true || values.searches === true;
+function isChosen(file: string): boolean {
+  if (isLong(file)) return isDeep;
+  return isDeep ? values.searches === true && isSearch(file) : isInChosenLane(file);
+}
 const chosen = positionals.length > 0 ? positionals : known.filter(isChosen);
 
 const reporter = new spec();
@@ -90,11 +95,11 @@ function ended(ran: Ran): void {
 const cores = availableParallelism();
 const mark = `${process.pid}.${Date.now()}:`;
 const planned = units(root, chosen);
-await runUnits(values.searches ? planned.flatMap(apart) : planned, {
+await runUnits(isDeep ? planned.flatMap(apart) : planned, {
   root,
   // Files that start processes mostly wait for them, so that as many others run beside them.
   slots: { waiting: cores, working: cores },
-  testTimeoutMs: values.searches ? SEARCH_TIMEOUT_MS : TEST_TIMEOUT_MS,
+  testTimeoutMs: isDeep ? SEARCH_TIMEOUT_MS : TEST_TIMEOUT_MS,
   mark,
   ended,
 });
