@@ -26,6 +26,7 @@ test('ORMs', { skip: binaries === undefined && 'no postgres on this machine' }, 
       const { user, host, port, database } = postgres.config;
       const output = await run(folder, process.execPath, ['--test-reporter=tap', 'verify/run.ts', name], {
         DATABASE_URL: `postgres://${user}@${host}:${port}/${database}`,
+        GOOGLE_CLOUD_PROJECT: 'shop',
         PUBSUB_EMULATOR_HOST: pubsub.address,
       });
       assert.match(output, /^ok \d+ - the inbox has one effect per message under SIGKILL$/m);

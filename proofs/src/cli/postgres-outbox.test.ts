@@ -1,11 +1,12 @@
 /** The `outbox` commands as processes, and Desk's outbox actions, against a real Postgres. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
-import { PermanentError } from '../../../shared/src/core/errors.ts';
+import { promisify } from 'node:util';
+import { startFirestore, startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
+import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
@@ -114,6 +115,60 @@ test('the commands and Desk show and unblock a Postgres outbox', { skip }, async
   await ask('outbox resume', { key: 'order-2', reason: 'fixed' });
   await ask('outbox reopen', { row: listed.rows[0].id, reason: 'fixed' });
   assert.deepEqual(await store.listFailures(10), { streams: [], rows: [] });
+});
+
+test('a stream that is being retried is listed, and skipped only by its number', { skip }, async (t) => {
+  const { url, store, write } = await openOutbox(t, server!);
+  for (const text of ['lost', 'next']) await write(text, 'o1');
+  const published: string[] = [];
+  const publish = async ({ data }: { data: Uint8Array }) => {
+    if (String(data) === 'lost') throw new TransientError('TOPIC_NOT_FOUND', 'no such topic');
+    return String(published.push(String(data)));
+  };
+  const messages = relay(store, { publish }, { log: silent });
+  await messages.sweep({ signal: t.signal });
+  const { output } = await start(t, url, 'list').result;
+  assert.match(output, /being retried.*\n.*\no1 +1 +\d+ +\S+ +projects\/shop\/topics\/orders\n$/);
+  assert.deepEqual(await store.listFailures(10), { streams: [], rows: [] });
+  assert.equal(await messages.skip('o1'), undefined);
+  await assert.rejects(messages.skip('o1', 2), /accepted: 1$/);
+
+  const ref = (await store.streamOf('o1'))!;
+  const lease = async (leaseMs: number) => {
+    const { state, version } = await store.readStream(ref);
+    await store.writeStream(ref, version, { ...state!, owner: 'another relay', leaseMs }, []);
+  };
+  await lease(60_000);
+  await assert.rejects(messages.skip('o1', 1), /right now/);
+  await lease(0);
+  assert.match((await start(t, url, 'skip', 'o1', '1').result).output, /^skipped 1/);
+  await until(async () => {
+    await messages.sweep({ signal: t.signal });
+    return published.length > 0;
+  });
+  assert.deepEqual(published, ['next']);
+});
+
+test('the relay names the grant that its role lacks', { skip }, async (t) => {
+  const { url, pool } = await openOutbox(t, server!);
+  await pool.query('create role stranger login');
+  const stranger = Object.assign(new URL(url), { username: 'stranger' }).href;
+  const { code, output } = await start(t, stranger, 'relay', '--project', 'shop').result;
+  assert.equal(code, 1);
+  assert.match(output, /outbox migrate .*--grant ROLE/);
+});
+
+test('a command that selects Firestore beside DATABASE_URL names --url', async (t) => {
+  const firestore = await startFirestore({ clock: systemClock() });
+  t.after(() => firestore.close());
+  const env = {
+    METADATA_SERVER_DETECTION: 'none',
+    FIRESTORE_EMULATOR_HOST: firestore.address,
+    DATABASE_URL: 'postgresql://localhost/unused',
+  };
+  const args = [BIN, 'outbox', 'list', '--project', 'shop'];
+  const { stderr } = await promisify(execFile)(process.execPath, args, { env });
+  assert.match(stderr, /in Firestore. For Postgres, pass --url/);
 });
 
 test('a project selects Firestore unless --url or --schema is given', () => {

@@ -44,7 +44,7 @@ if (binaries === undefined) {
         (_error, stdout, stderr) => resolve(`${stdout}${stderr}`),
       );
     });
-    assert.equal(out, 'the tables are those of this version\n');
+    assert.equal(out, 'Schema "once" is up to date.\n');
     await pool.query('create role worker login');
     assert.deepEqual(await run('migrate', '--grant', 'worker'), { migrated: true });
     const { rows } = await pool.query(`select has_table_privilege('worker', 'once.claim', 'delete') as may`);

@@ -50,7 +50,9 @@ const command = commandGroup({
     if ('schema' in request) return (await import('./postgres-outbox.ts')).runInPostgres(request);
     const { hasPostgres, ...line } = request;
     if (hasPostgres)
-      process.stderr.write('Using the outbox in Firestore. For Postgres, pass --schema outbox.\n');
+      process.stderr.write(
+        'Using the outbox in Firestore. For Postgres, pass --url "$DATABASE_URL" or --schema outbox.\n',
+      );
     return (await import('./firestore-outbox.ts')).runInFirestore(line);
   },
 });

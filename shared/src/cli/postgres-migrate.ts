@@ -30,7 +30,7 @@ export async function runMigrate(line: MigrateLine): Promise<Printed> {
   const { pool, close } = await openDatabase(line, 2);
   const migrate = async (): Promise<Printed> => {
     await migrateStore(pool, { schema, grants }, TABLES[store]);
-    return { object: { migrated: true }, lines: ['the tables are those of this version'] };
+    return { object: { migrated: true }, lines: [`Schema "${schema}" is up to date.`] };
   };
   return closeAfter(migrate(), close);
 }

@@ -4,6 +4,7 @@
 import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
 import type { RelayStore, OutboxFailures } from '../outbox/outbox-store.ts';
+import type { OutboxAdmin, RetryingStream } from '../outbox/postgres/admin.ts';
 import type { StreamRef } from '../outbox/rows.ts';
 import { columns, type Printed, shown } from './usage.ts';
 
@@ -13,12 +14,17 @@ export type OutboxCommand =
   | Readonly<{ kind: 'skip'; key: string; epoch?: string; number: number }>
   | Readonly<{ kind: 'reopen'; row: string }>;
 
-export async function runOutbox(store: RelayStore, command: OutboxCommand): Promise<Printed> {
+export async function runOutbox(store: RelayStore | OutboxAdmin, command: OutboxCommand): Promise<Printed> {
   switch (command.kind) {
     case 'list': {
       const failures = await store.listFailures(command.limit);
       const streams = failures.streams.map(({ ref, sent, blocked }) => ({ ...ref, sent, ...blocked }));
-      return { object: { streams, rows: failures.rows }, lines: failureLines(failures) };
+      const retrying = 'listRetrying' in store ? await store.listRetrying(command.limit) : undefined;
+      const lines = [...failureLines(failures), ...retryingLines(retrying ?? [])];
+      return {
+        object: { streams, rows: failures.rows, ...(retrying && { retrying }) },
+        lines: lines.length > 0 ? lines : ['no stream is blocked, and no row has failed'],
+      };
     }
     case 'resume': {
       const ref = await streamOf(store, command);
@@ -61,8 +67,22 @@ async function streamOf(
   );
 }
 
+function retryingLines(streams: readonly RetryingStream[]): readonly string[] {
+  if (streams.length === 0) return [];
+  const cells = streams.map(({ key, number, attempts, epoch, topic }) => [
+    shown(key),
+    String(number),
+    String(attempts),
+    shown(epoch),
+    shown(topic),
+  ]);
+  return [
+    `These streams are being retried. Fix the error in the relay's log, or run "outbox skip KEY NUMBER".`,
+    ...columns([['KEY', 'NUMBER', 'ATTEMPTS', 'EPOCH', 'TOPIC'], ...cells]),
+  ];
+}
+
 function failureLines({ streams, rows }: OutboxFailures): readonly string[] {
-  if (streams.length === 0 && rows.length === 0) return ['no stream is blocked, and no row has failed'];
   const ofStreams = streams.map(({ ref, sent, blocked }) => [
     shown(ref.key),
     String(blocked.number),

@@ -2,6 +2,7 @@
 import { inTime } from '../async/time-limit.ts';
 import { systemClock } from '../core/clock.ts';
 import type { Duration } from '../core/duration.ts';
+import { codeOf, ConfigError, textOf } from '../core/errors.ts';
 import { fullConsoleLog } from '../core/log.ts';
 import { postgresOutbox } from '../outbox/postgres/index.ts';
 import { postgresTail } from '../outbox/postgres/tail.ts';
@@ -45,7 +46,11 @@ export async function runRelay(request: RelayRequest): Promise<number> {
   const messages = relay(store, publisher, { log, ...defined({ interval, tail }) });
   const checkStore = (): Promise<unknown> => store.countBlocked();
   // A wrong URL or a missing migration fails the start. Later failures are logged and retried.
-  await checkStore();
+  await checkStore().catch((cause: unknown) => {
+    if (codeOf(cause) !== 'STORE_DENIED') throw cause;
+    const hint = `If the role lacks rights, run "outbox migrate --schema ${schema} --grant ROLE" as the owner`;
+    throw new ConfigError('STORE_DENIED', `${textOf(cause)}. ${hint}`, { cause });
+  });
   const listening = port === undefined ? undefined : await serveProbes({ port, host, metrics }, checkStore);
 
   const [stop, force] = [new AbortController(), new AbortController()];

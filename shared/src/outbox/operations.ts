@@ -3,7 +3,7 @@
  */
 import { PermanentError, storeUnavailable } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
-import { next } from './decide.ts';
+import { availabilityOf, next } from './decide.ts';
 import type { RelayStore, StreamState, StreamWrite } from './outbox-store.ts';
 import type { StreamRef } from './rows.ts';
 
@@ -22,19 +22,22 @@ export async function resume(store: RelayStore, stream: string | StreamRef): Pro
 /**
  * Answers the last number that was skipped: the one that blocks the stream, or those whose rows are missing. Where
  * `number` is given and the stream is not blocked at it, nothing is skipped: PermanentError where it is yet to be
- * published.
+ * published. A row that is being retried may still succeed, so it is skipped only by its `number`, between two attempts.
  */
 export async function skip(
   store: RelayStore,
   stream: string | StreamRef,
   number?: number,
 ): Promise<number | undefined> {
-  const written = await changed(store, stream, async (state, ref) => {
+  const written = await changed(store, stream, async (state, ref, isBusy) => {
     if (number !== undefined && number <= state.sent) return undefined;
     const [row] = await store.after(ref, state.sent, 1);
     const isMissing = row !== undefined && next(row, state.sent) === 'missing';
     const at = isMissing ? row.place.after : row?.place.number;
-    const isBlocked = isMissing || (at !== undefined && state.blocked?.number === at);
+    const isRetried = state.blocked === undefined && state.attempts > 0 && row?.problem === undefined;
+    if (number !== undefined && isRetried && isBusy) throw beingPublished(ref);
+    const isStuck = state.blocked?.number === at || (number !== undefined && isRetried);
+    const isBlocked = isMissing || (at !== undefined && isStuck);
     if (number !== undefined && (!isBlocked || at !== number))
       throw notThere(ref, number, isBlocked ? at : undefined);
     if (!isBlocked || at === undefined) return undefined;
@@ -47,13 +50,14 @@ export async function skip(
 async function changed(
   store: RelayStore,
   stream: string | StreamRef,
-  change: (state: StreamState, ref: StreamRef) => Promise<Change | undefined>,
+  change: (state: StreamState, ref: StreamRef, isBusy: boolean) => Promise<Change | undefined>,
 ): Promise<StreamWrite | undefined> {
   const ref = typeof stream === 'string' ? await store.streamOf(stream) : stream;
   if (ref === undefined) return undefined;
   for (let round = 0; round < ROUNDS; round += 1) {
-    const { state, version } = await store.readStream(ref);
-    const wanted = state && (await change(state, ref));
+    const view = await store.readStream(ref);
+    const { state, version } = view;
+    const wanted = state && (await change(state, ref, availabilityOf(view) === 'busy'));
     if (state === undefined || wanted === undefined) return undefined;
     const { untilMs: _until, ...before } = state;
     const open = { blocked: undefined, attempts: 0, nextTryMs: 0, owner: undefined, leaseMs: 0 };
@@ -69,6 +73,12 @@ const notThere = (ref: StreamRef, number: number, at: number | undefined): Perma
     'STREAM_NOT_BLOCKED',
     `the stream of ${shown(ref)} is not blocked at ${number}; accepted: ` +
       (at === undefined ? 'the number at which it is blocked, and it is not now' : `${at}`),
+  );
+
+const beingPublished = (ref: StreamRef): PermanentError =>
+  new PermanentError(
+    'STREAM_NOT_BLOCKED',
+    `a relay is publishing the stream of ${shown(ref)} right now; try again when that attempt has ended`,
   );
 
 const shown = ({ key }: StreamRef): string => identifierHash(key);

@@ -120,7 +120,7 @@ export type Relay = Readonly<{
    * Skips the row that blocks the stream, or that is missing: the stream goes on behind it. Answers the last number
    * that was skipped, undefined where there was nothing to skip. It is a gap for every consumer. With a `number` it
    * skips that one or nothing: undefined where the stream has passed it, PermanentError `STREAM_NOT_BLOCKED` where it
-   * has not come to it.
+   * has not come to it. With a `number` it also skips a row that is being retried, between two attempts.
    */
   skip(stream: string | StreamRef, number?: number): Promise<number | undefined>;
   /** For `gap` of a consumer's `orderedDelivery`: publishes numbers again that were lost on their way. */

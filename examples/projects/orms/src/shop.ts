@@ -7,10 +7,12 @@ import { outbox, relay } from 'pubsub-guarantees/outbox';
 import { postgresOutbox } from 'pubsub-guarantees/outbox/postgres';
 import { pubsubPublisher } from 'pubsub-guarantees/publish/pubsub';
 
+const projectId = process.env.GOOGLE_CLOUD_PROJECT!;
+
 export const pool = new Pool({ connectionString: process.env.DATABASE_URL });
-export const pubsub = new PubSub({ projectId: 'shop' });
+export const pubsub = new PubSub({ projectId });
 export const publisher = pubsubPublisher(pubsub);
-export const rows = postgresOutbox(pool, { projectId: 'shop' });
+export const rows = postgresOutbox(pool, { projectId });
 export const box = outbox(rows, { relay: relay(rows, publisher) });
 export const queue = jobs(postgresJobs(pool));
 // #endregion

@@ -1,16 +1,43 @@
 /** The outbox for operator tools. Unlike `postgresOutbox`, it never deletes expired rows: it does not know the retention. */
 import { systemClock } from '../../core/clock.ts';
 import { SHARDS } from '../../core/shards.ts';
-import type { PostgresPool } from '../../postgres/connection.ts';
+import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
 import { openSchema } from '../../postgres/schema.ts';
 import type { RelayStore } from '../outbox-store.ts';
+import type { StreamRef } from '../rows.ts';
 import { postgresRelay } from './relay.ts';
 import { OUTBOX_TABLES, OUTBOX_VERSION } from './tables.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 
-export function postgresOutboxAdmin(pool: PostgresPool, schema: string): RelayStore {
+/** A stream whose next row has failed and will be tried again. */
+export type RetryingStream = StreamRef & Readonly<{ number: number; attempts: number; topic: string }>;
+
+export type OutboxAdmin = RelayStore &
+  Readonly<{
+    /** Most attempts first. */
+    listRetrying(limit: number): Promise<readonly RetryingStream[]>;
+  }>;
+
+export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
   const spec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
-  return postgresRelay(quote(schema), openSchema(pool, systemClock(), CALL_TIMEOUT_MS, spec), SHARDS);
+  const s = quote(schema);
+  const tables = openSchema(pool, systemClock(), CALL_TIMEOUT_MS, spec);
+  return {
+    ...postgresRelay(s, tables, SHARDS),
+    async listRetrying(limit) {
+      // `attempts` has no index, so the search starts from the indexes of pending rows and parked streams.
+      const text = `select json_build_object('key', t.key, 'epoch', t.epoch, 'number', r.number,
+          'attempts', t.attempts, 'topic', r.topic)::text as answer
+        from (select key, epoch from ${s}.outbox_row where due_ms is not null
+          union select key, epoch from ${s}.outbox_stream where watch_due_ms is not null) pending
+        join ${s}.outbox_stream t using (key, epoch)
+        cross join lateral (select number, topic from ${s}.outbox_row
+          where key = t.key and epoch = t.epoch and number > t.sent order by number limit 1) r
+        where t.attempts > 0 and t.blocked is null order by t.attempts desc, t.key limit $1`;
+      const rows = await tables.query('streams', text, [limit]);
+      return rows.map((row) => jsonOf<RetryingStream>(row, 'answer'));
+    },
+  };
 }
