@@ -21,6 +21,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   Guides: [
     'docs/guarantees',
     'docs/wire-contract',
+    'docs/policies',
     'docs/library',
     'docs/transactions',
     'docs/{sagas,jobs,testing}*',
