@@ -20,6 +20,7 @@ const KEYS = 10;
 const [PROJECT, TOPIC] = ['bench', 'orders'];
 
 export async function outboxTail(print: Print, size: number): Promise<object> {
+  process.env['METADATA_SERVER_DETECTION'] = 'none';
   const ground = await openGround(print, { wal_level: 'logical' });
   if (ground === undefined) return { skipped: 'postgres' };
   const broker = await startPubsub({ clock: systemClock() });

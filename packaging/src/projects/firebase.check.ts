@@ -13,7 +13,6 @@ import { installOrSkip, ROOT, run, tarballs, temporaryFolder } from './project.t
 /** Supplies the template. The emulators run on the version in emulator/firebase, which accepts Java 17. */
 const TEMPLATE_VERSION = '15.38.1';
 const projectId = 'demo-project';
-process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const tools = temporaryFolder('firebase-tools');
 let installed: Promise<boolean> | undefined;

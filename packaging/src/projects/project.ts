@@ -10,6 +10,9 @@ import { noRegistry } from '../npm/published.ts';
 
 export const ROOT = resolve(import.meta.dirname, '../../..');
 
+// For the clients of the checks themselves, and through `env` for their child processes.
+process.env['METADATA_SERVER_DETECTION'] = 'none';
+
 /** Without the variables and tools that `npm run` and `node --test` add, which would hide a missing dependency. */
 export const env: NodeJS.ProcessEnv = {
   ...Object.fromEntries(
@@ -19,7 +22,6 @@ export const env: NodeJS.ProcessEnv = {
     dirname(process.execPath),
     ...(process.env['PATH'] ?? '').split(delimiter).filter((path) => !path.endsWith('.bin')),
   ].join(delimiter),
-  METADATA_SERVER_DETECTION: 'none',
   npm_config_prefer_offline: 'true',
   npm_config_audit: 'false',
 };
