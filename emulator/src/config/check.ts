@@ -2,8 +2,9 @@
 import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
-import type { Config, Problem, Variables } from './config.ts';
+import type { Config, Keys, Problem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
+import { policySettings } from './policies.ts';
 import type { Subscription } from './topology.ts';
 
 /** functions/src/config-check.ts, which this package cannot import. */
@@ -29,17 +30,20 @@ export async function checkConfig(config: Config): Promise<void> {
     const { WAKE_QUEUE: _queue, ...environment } = variables;
     const subscription = subscriptions.find(({ pushTo }) => pushTo === name);
     for (const problem of checkFunction(kind, environment, windowsOf(subscription))) {
-      const written = problem.variables.filter(
-        (variable) => config.functions[name]?.env[variable] !== undefined,
-      );
-      problems.push({
-        keys: ['functions', name, 'env', ...written.slice(0, 1)],
-        text: `${name}: ${problem.text}`,
-      });
+      const [keys = ['env']] = problem.variables
+        .map((variable) => keysOf(config, name, variable))
+        .filter((each) => each !== undefined);
+      problems.push({ keys: ['functions', name, ...keys], text: `${name}: ${problem.text}` });
     }
   }
   if (problems.length > 0)
     throw new Error(problems.map(({ keys, text }) => `${config.locate(keys)}: ${text}`).join('\n'));
+}
+
+/** Returns the keys below a function that set a variable, if the file sets it. */
+function keysOf({ functions }: Config, name: string, variable: string): Keys | undefined {
+  if (functions[name]?.env[variable] !== undefined) return ['env', variable];
+  return policySettings(functions[name] ?? {}).find((setting) => setting.variable === variable)?.keys;
 }
 
 function windowsOf(subscription: Subscription | undefined): object {

@@ -5,13 +5,27 @@ export const CONFIG_FILE = 'pubsub-guarantees.yaml';
 export type FunctionKind = 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'saga';
 export type Variables = Readonly<Record<string, string>>;
 
+/** A list is a composite key. */
+type Key = string | readonly string[];
+
+export type Policies = Readonly<{
+  select?: Readonly<
+    Partial<Record<'dedupId' | 'scheduleKey' | 'sequenceKey', Key>> &
+      Partial<Record<'delay' | 'deliverAt' | 'sequence', string>> & { onMissing?: 'deadLetter' | 'continue' }
+  >;
+  expire?: Readonly<{ after: string; onExpired?: 'deadLetter' | 'ack' }>;
+  debounce?: Readonly<{ key: Key; wait: string; maxWait: string }>;
+  latest?: Readonly<{ key: Key; version: string; retention?: string }>;
+}>;
+
 type Route =
   | Readonly<{ kind: Exclude<FunctionKind, 'saga'>; from: string; to: string }>
   /** `module` is relative to the config file. */
   | Readonly<{ kind: 'saga'; from: string; steps: readonly string[]; module: string }>;
 
-export type FunctionConfig = Route & Readonly<{ env: Variables }>;
-export type SubscriberConfig = Readonly<{ topic: string; once: boolean; inOrder: boolean; later: boolean }>;
+export type FunctionConfig = Route & Policies & Readonly<{ env: Variables }>;
+export type SubscriberConfig = Policies &
+  Readonly<{ topic: string; once: boolean; inOrder: boolean; later: boolean }>;
 
 export type Config = Readonly<{
   /** The absolute path of the file. */
@@ -40,7 +54,9 @@ export type ConfigFile = Readonly<{
   project?: string;
   region?: string;
   topics?: Readonly<Record<string, Readonly<{ existing?: boolean }>>>;
-  functions?: Readonly<Record<string, Route & Readonly<{ env?: Readonly<Record<string, string | number>> }>>>;
+  functions?: Readonly<
+    Record<string, Route & Policies & Readonly<{ env?: Readonly<Record<string, string | number>> }>>
+  >;
   subscribers?: Readonly<Record<string, Pick<SubscriberConfig, 'topic'> & Partial<SubscriberConfig>>>;
   database?: Partial<Config['database']>;
   republisher?: Partial<Config['republisher']>;

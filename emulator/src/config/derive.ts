@@ -8,6 +8,7 @@ import {
   type Variables,
 } from './config.ts';
 import { DELAYING, maxBytesInFlight, ORDERING, policyVariables, timeoutsOf } from './function-settings.ts';
+import { messagePolicyVariables, usesReturnTopic } from './policies.ts';
 import type { DerivedFunction, DerivedSubscriber, Subscription, Topology } from './topology.ts';
 
 /** The names that differ between a project and the stack of `npm start`. */
@@ -90,6 +91,7 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
   const { kind, from } = each;
   const subscription = naming.pushSubscription(name, from);
   const deadLetterTopic = naming.deadLetterTopic(name);
+  const returnTopic = returnTopicOf(name);
   const policy = policyVariables(each);
   const hasOutbox = policy['OUTBOX'] === 'on';
   const isStateless =
@@ -102,7 +104,7 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
     ...(each.kind === 'saga' && { module: resolve(dirname(config.path), each.module) }),
     subscription,
     deadLetterTopic,
-    ...(config.desk && { returnTopic: `${name}-return` }),
+    ...((config.desk || usesReturnTopic(each)) && { returnTopic }),
     ...(each.env['OUTBOX'] === 'on' && { outboxTopics: namedTopics(config) }),
     swept: kind !== 'dedup' || hasOutbox,
     variables: {
@@ -121,20 +123,26 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
         DELAY_QUEUES: context.delayQueue,
         REPUBLISHER_SERVICE: config.republisher.service,
       }),
+      ...(usesReturnTopic(each) && { RETURN_TOPIC: returnTopic, RETURN_SUBSCRIPTION: returnTopic }),
       ...policy,
+      ...messagePolicyVariables(each),
     },
   };
 }
 
-const deriveSubscriber = (name: string, each: SubscriberConfig, naming: Naming): DerivedSubscriber => ({
-  topic: each.topic,
+const returnTopicOf = (owner: string): string => `${owner}-return`;
+
+const deriveSubscriber = (
+  name: string,
+  { topic, ...options }: SubscriberConfig,
+  naming: Naming,
+): DerivedSubscriber => ({
+  topic,
   subscription: name,
   deadLetterTopic: naming.deadLetterTopic(name),
-  returnTopic: `${name}-return`,
-  returnSubscription: `${name}-return`,
-  once: each.once,
-  inOrder: each.inOrder,
-  later: each.later,
+  returnTopic: returnTopicOf(name),
+  returnSubscription: returnTopicOf(name),
+  ...options,
 });
 
 function deriveRepublisher(
@@ -146,7 +154,12 @@ function deriveRepublisher(
     ...Object.values(config.functions)
       .filter(({ kind }) => DELAYING.includes(kind))
       .map((each) => (each.kind === 'delay' ? each.to : each.from)),
-    ...subscribers.filter(({ later }) => later).map(({ returnTopic }) => returnTopic),
+    ...Object.entries(config.functions)
+      .filter(([, each]) => usesReturnTopic(each))
+      .map(([name]) => returnTopicOf(name)),
+    ...subscribers
+      .filter(({ later, debounce }) => later || debounce !== undefined)
+      .map(({ returnTopic }) => returnTopic),
   ]);
   if (allowedTopics.length === 0) return undefined;
   const deadLetterTopic = naming.deadLetterTopic('republisher');

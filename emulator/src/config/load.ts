@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { InputError, parseYamlOrJson, readBytes, toUtf8 } from '../input/index.js';
 import { CONFIG_FILE, type Config, type ConfigFile, type Problem, withDefaults } from './config.ts';
+import { policyProblems } from './policies.ts';
 import { type LineProblem, portabilityProblems } from './portable-yaml.ts';
 import { shapeProblems } from './shape.ts';
 import { variableProblems } from './variables.ts';
@@ -26,7 +27,12 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
     path: resolve(path),
     locate: (keys) => `${path}:${document.lineOf(keys)}`,
   };
-  const others = [...misshapen, ...variableProblems(config), ...wiringProblems(config)]
+  const others = [
+    ...misshapen,
+    ...variableProblems(config),
+    ...policyProblems(config),
+    ...wiringProblems(config),
+  ]
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
     // On such a line, a second error is usually a consequence of the first.
     .filter(({ line }) => !unportable.some((problem) => problem.line === line));

@@ -23,7 +23,7 @@ export type DerivedFunction = Readonly<{
   module?: string;
   subscription: string;
   deadLetterTopic: string;
-  /** With Desk, the name of the return topic and of its subscription. */
+  /** With Desk or `RETURN_TOPIC`, the name of the return topic and of its subscription. */
   returnTopic?: string;
   /** With `OUTBOX: "on"` in `env:`, the topics that the sweep may publish to. */
   outboxTopics?: readonly string[];

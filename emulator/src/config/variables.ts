@@ -7,9 +7,10 @@ const UNSETTABLE: readonly (readonly [RegExp, string])[] = [
   [/^(?:FIRESTORE_DATABASE|COLLECTION_PREFIX)$/, 'it is derived from the top-level key database'],
   [/^(?:GOOGLE_CLOUD_PROJECT|TASKS_LOCATION)$/, 'it is derived from the top-level keys project and region'],
   [/^REPUBLISHER_(?:SERVICE|URL)/, 'it is derived from the top-level key republisher'],
+  [/^(?:SELECT|EXPIRE|DEBOUNCE|LATEST)_/, 'it is derived from the keys select, expire, debounce and latest'],
   [/^FUNCTION_TIMEOUT$/, 'it is derived from HANDLER_TIMEOUT'],
   [
-    /^(?:ALLOWED_TOPICS|CONSUMER|DEAD_LETTER_TOPIC|DELAY_QUEUES?|FUNCTION_TARGET|LOG_EXECUTION_ID|WAKE_\w+|\w+_EMULATOR_HOST)$/,
+    /^(?:ALLOWED_TOPICS|CONSUMER|DEAD_LETTER_TOPIC|DELAY_QUEUES?|FUNCTION_TARGET|LOG_EXECUTION_ID|RETURN_\w+|WAKE_\w+|\w+_EMULATOR_HOST)$/,
     'it is derived. Remove it',
   ],
   [

@@ -124,9 +124,10 @@ function* sharedSources({ functions, subscribers }: Config): Generator<Problem> 
 /** A subscriber handles messages concurrently, which would undo a function's ordering without any error. */
 function* lostOrder({ functions, subscribers }: Config): Generator<Problem> {
   const ordering = Object.entries(functions).filter(([, { kind }]) => ORDERING.includes(kind));
-  for (const [name, { topic, inOrder }] of Object.entries(subscribers)) {
+  for (const [name, { topic, inOrder, debounce, latest }] of Object.entries(subscribers)) {
     const [source] = ordering.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
-    if (source === undefined || inOrder) continue;
+    // Debounce and newest wins do not depend on the order of arrival.
+    if (source === undefined || inOrder || (debounce ?? latest) !== undefined) continue;
     yield {
       keys: ['subscribers', name],
       text: `${name} would lose the order in which ${source} publishes to ${topic}. Add inOrder: true`,
