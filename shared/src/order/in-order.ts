@@ -8,6 +8,7 @@
  * token.
  */
 import { parseDeliveryOptions, type Sequence } from '../core/attributes.ts';
+import { rejectBatches } from '../core/batching.ts';
 import { type Context, type Handler, leastTimeOf, type Middleware } from '../core/handler.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
@@ -65,6 +66,7 @@ export function orderedDelivery(
   /** Throws ConfigError where a part of the handler would begin nothing under the lease. */
   const fitting = (handler: Handler): Handler => {
     callable('handler', handler);
+    rejectBatches(handler, 'in-order delivery');
     const least = leastTimeOf(handler);
     if (least === undefined || least.milliseconds < policy.leaseMs) return handler;
     const accepted =

@@ -15,6 +15,7 @@ import {
   type Message as ClientMessage,
   type Subscription,
 } from '@google-cloud/pubsub';
+import { RECEIVER, type ReceiverState } from '../core/batching.ts';
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { codeOf, ConfigError, textOf } from '../core/errors.ts';
@@ -161,12 +162,15 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   const stop = new AbortController();
   const handlerStop = new AbortController();
   let closing: Promise<void> | undefined;
+  const state: ReceiverState = { concurrency, closing: stop.signal };
+  const withState: Handler = (message, context) =>
+    handler(message, Object.assign(context, { [RECEIVER]: state }));
 
   /** Never rejects. */
   const outcomeFor = async (received: ClientMessage): Promise<Outcome> => {
     try {
       const message = toMessage(received, nameOf(subscription), clock.now());
-      return await deliver(handler, message, {
+      return await deliver(withState, message, {
         consumer,
         clock,
         log,

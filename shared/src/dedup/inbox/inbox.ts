@@ -6,6 +6,7 @@
  * Outgoing messages are published after the commit and before the message is acknowledged. A crash in between publishes
  * them with the next delivery of the message, or with the pass of a relay: they are rows of the outbox.
  */
+import { rejectBatches } from '../../core/batching.ts';
 import { sleep, systemClock } from '../../core/clock.ts';
 import { inProgressElsewhere, textOf, TransientError } from '../../core/errors.ts';
 import { type Handler, withLeastTime } from '../../core/handler.ts';
@@ -134,6 +135,7 @@ export function inbox<Tx>(
 
   return (handler) => {
     callable('handler', handler);
+    rejectBatches(handler, 'the inbox');
     const run = runInTransaction(observed, handler, {
       clock,
       settings,

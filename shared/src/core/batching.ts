@@ -1,0 +1,20 @@
+/** What receivers and stages share with `batched`, without loading it. */
+import { ConfigError } from './errors.ts';
+
+/** A symbol key survives the copies that stages make of a context, and stays out of the public type. */
+export const RECEIVER = Symbol('receiver');
+
+/** The limits that keep a pull receiver from filling a batch. */
+export type ReceiverState = Readonly<{ concurrency: number; closing: AbortSignal }>;
+
+/** The handlers that `batched` returned, and those that `compose` built around them. */
+export const batchHandlers = new WeakSet<object>();
+
+/** Throws ConfigError if `handler` is a batch handler. `stage` completes "cannot be combined with …". */
+export function rejectBatches(handler: object, stage: string): void {
+  if (!batchHandlers.has(handler)) return;
+  throw new ConfigError(
+    'INVALID_OPTION',
+    `Batches cannot be combined with ${stage}, which handles each message separately. Remove one of the two.`,
+  );
+}
