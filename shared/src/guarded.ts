@@ -1,15 +1,17 @@
 /**
  * A handler with the guarantees that it asks for around it, in the one order in which they hold.
  *
- * From the outside in: the wire contract is read and dead letters are published; a message that another
- * delivery works on is rescheduled; a delayed message becomes a task; a numbered message waits for its turn; a message
- * is claimed; the handler runs; what it wants published is published. `once` publishes the handler's own dead letters
- * inside its claim, so that a message that an operator sends again finds no record of itself. Inside `inOrder` it does
- * not: there the policy for poison messages decides whether a failing message keeps its place in the stream.
+ * From the outside in: selectors, the wire contract and dead letters, retry later, delay or debounce, in-order delivery
+ * or newest wins, deduplication, expiry, publishing, the handler.
+ *
+ * `once` publishes the handler's own dead letters inside its claim, so that a message that an operator sends again
+ * finds no record of itself. Inside `inOrder` it does not: there the policy for poison messages decides whether a failing
+ * message keeps its place in the stream.
  */
 import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
-import { deadLettering } from './dead-letter/dead-lettering.ts';
+import { deadLettering, publishDeadLetters } from './dead-letter/dead-lettering.ts';
+import { refusedAs } from './core/errors.ts';
 import { compose, type Handler, type Middleware } from './core/handler.ts';
 import {
   callable,
@@ -40,6 +42,20 @@ export type GuardedOptions = Readonly<{
   inOrder?: Middleware;
   /** De-duplication, as `dedup(claims, options)` makes it (default: every delivery is handled). */
   once?: Middleware;
+  /** Takes IDs, times and sequence numbers from the message, as `select(selectors)` makes it (default: attributes only). */
+  select?: Middleware;
+  /** Delivers the last message of a burst, as `debounce(queue, options)` makes it (default: none). Replaces `later`. */
+  debounce?: Middleware;
+  /** Drops outdated versions, as `latest(store, options)` makes it (default: none). Replaces `inOrder`. */
+  latest?: Middleware;
+  /** Stops old messages from starting, as `expire(options)` makes it (default: messages never expire). */
+  expire?: Middleware;
+  /**
+   * The subscription of the private topic to which `later`, `debounce` and `retryLater` return messages (default: none).
+   * Its messages skip debounce and the delay and schedule selectors. `debounce` requires it, and so does `select`
+   * together with `later` or `retryLater`.
+   */
+  returnSubscription?: string;
 }>;
 
 /** What a subscriber receives with; `inner` is what sweeps and wake-ups of `inOrder` run for a message that was held. */
@@ -64,12 +80,45 @@ export function guarded<Body>(
 ): GuardedHandler {
   checkOptions<GuardedOptions>(options, SHAPE);
   const { publisher, deadLetterTopic, retryLater, later, inOrder, once } = options;
+  const { select, debounce, latest, expire, returnSubscription } = options;
   const { attributes = checkAttributes({ applied: ['later', 'inOrder'] }) } = options;
+  checkCombination(options);
   const deadLetters = deadLettering(publisher, deadLetterTopic);
   const claimed = once === undefined ? [] : inOrder === undefined ? [once, deadLetters] : [once];
-  const inner = compose(plain(handler), [...claimed, publishing(publisher)]);
-  const outer = [deadLetters, attributes, retryLater, later, inOrder].filter((stage) => stage !== undefined);
+  const inner = compose(plain(handler), present([...claimed, expire, publishing(publisher)]));
+  const outer = present([
+    returnSubscription === undefined ? undefined : markReturns(returnSubscription),
+    ...(select === undefined ? [] : [publishDeadLetters(publisher, deadLetterTopic), select]),
+    deadLetters,
+    attributes,
+    retryLater,
+    later ?? debounce,
+    inOrder ?? latest,
+  ]);
   return Object.assign(compose(inner, outer), { inner });
+}
+
+const present = (stages: readonly (Middleware | undefined)[]): readonly Middleware[] =>
+  stages.filter((stage) => stage !== undefined);
+
+/** Compares short names, because a delivery may name the project by its ID or by its number. */
+function markReturns(subscription: string): Middleware {
+  const shortName = (name = ''): string => name.slice(name.lastIndexOf('/') + 1);
+  const expected = shortName(subscription);
+  return (next) => (message, context) =>
+    next(message, shortName(message.subscription) === expected ? { ...context, isReturn: true } : context);
+}
+
+function checkCombination(options: GuardedOptions): void {
+  const { select, retryLater, later, debounce, inOrder, latest, returnSubscription } = options;
+  const gap = 'only one of them, because a dropped number would leave a gap';
+  if (debounce && inOrder) throw refusedAs('debounce', 'set together with inOrder', gap);
+  if (latest && inOrder) throw refusedAs('latest', 'set together with inOrder', gap);
+  if (debounce && later) throw refusedAs('debounce', 'set together with later', 'only one of them');
+  if (returnSubscription === undefined && (debounce ?? (select && (later ?? retryLater)))) {
+    const accepted = 'the subscription of a private return topic, so that a message is not delayed twice';
+    throw refusedAs('returnSubscription', 'missing', accepted);
+  }
 }
 
 const SHAPE: Shape<Required<GuardedOptions>> = {
@@ -80,6 +129,11 @@ const SHAPE: Shape<Required<GuardedOptions>> = {
   later: callable,
   inOrder: callable,
   once: callable,
+  select: callable,
+  debounce: callable,
+  latest: callable,
+  expire: callable,
+  returnSubscription: text,
 };
 
 function plain<Body>(

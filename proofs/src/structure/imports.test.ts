@@ -12,6 +12,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   basics: ['core', 'async', 'input', 'environment', 'telemetry', 'google', 'firestore', 'postgres', 'orm'],
   mechanisms: ['attributes', 'body-schema.ts', 'dead-letter', 'payload', 'publish', 'receive', 'tasks'],
   capabilities: ['dedup', 'delay', 'jobs', 'order', 'outbox', 'sagas', 'schedules', 'sequence'],
+  policies: ['policies'],
   composition: ['guarded.ts', 'app', 'index.ts', 'desk', 'upgrade', 'cli', 'cli.ts', 'testing'],
   compatibility: ['legacy', 'public'],
   'test support': ['contracts', 'fixtures'],

@@ -45,8 +45,18 @@ export function deadLettering(
   text('topic', topic);
   checkOptions<DeadLetteringOptions>(options, { maxBytes: whole(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
+  const publish = publishDeadLetters(publisher, topic, maxBytes);
+  return (next) => publish(async (message, context) => refused(message) ?? next(message, context));
+}
+
+/** `deadLettering` without the check of the wire contract, for a stage that runs before the attributes are final. */
+export function publishDeadLetters(
+  publisher: Publisher,
+  topic: string,
+  maxBytes: number = LIMITS.messageBytes,
+): Middleware {
   return (next) => async (message, context) => {
-    const outcome = refused(message) ?? (await next(message, context));
+    const outcome = await next(message, context);
     if (outcome.kind !== 'deadLetter' || outcome.published === true) return outcome;
     const { error } = outcome;
     try {
