@@ -51,6 +51,7 @@ export const MESSAGE_CODES = {
   SAGA_REPLY_TOPIC_REFUSED: 'a command wants its reply at a topic that the participant does not answer to',
   SAGA_UNKNOWN: 'a reply is to a saga that was never started, or has been forgotten',
   SCHEDULE_KEY_UNSUPPORTED: 'the message has a scheduleKey, and no ledger is kept here',
+  SELECTOR_FAILED: 'a selector found no usable value in the message',
   SEQUENCE_CONFLICT: 'in order: another message has the number',
   SEQUENCE_STALE_UNKNOWN: 'in order: the number is done, and what it was is not remembered',
   SEQUENCE_TOO_FAR_AHEAD: 'in order: the number is too far beyond the last one done',
@@ -58,6 +59,7 @@ export const MESSAGE_CODES = {
   TASK_REFUSED: 'Cloud Tasks refused the task for good',
   TASK_TOO_LARGE: 'the message does not fit a task, and there is no payload store',
   UNREADABLE_MESSAGE: 'the stored bytes of a message are not the library’s',
+  VERSION_CONFLICT: 'newest wins: the version was completed with other data, or mixes integers and times',
   UNREADABLE_TASK: 'the body of a task is not the library’s',
 } as const;
 

@@ -25,10 +25,14 @@ export type Context = Readonly<{
   log: Log;
   /** Grows with every lease on this message or key: a guard for the handler's own writes. From the innermost lease. */
   fencingToken?: string;
+  /** The message's key under newest wins. `forward` uses it as the ordering key. */
+  latestKey?: string;
   /** True when the message is dead-lettered if its handler returns no outcome once more. */
   isLastTry?: boolean;
   /** True when this delivery runs without a guarantee, by configuration, because its store was down. */
   possibleDuplicate?: boolean;
+  /** True if the `returnSubscription` of `guarded` delivered the message: it was delayed, retried or relaunched. */
+  isReturn?: boolean;
 }>;
 
 /** The context of a sweep or a wake-up, which is no delivery. The messages that it runs have a source of their own. */

@@ -95,3 +95,6 @@ export type ClaimStore = Readonly<{
   /** Makes the key absent if it is still claimed by this owner. A completed record stays. */
   release(held: HeldClaim): Promise<void>;
 }>;
+
+/** The operations on a claim that a delivery already holds. */
+export type HeldClaims = Omit<ClaimStore, 'claim'>;

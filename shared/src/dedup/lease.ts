@@ -9,7 +9,7 @@
 import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
 import { leaseLost, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import type { ClaimStore, HeldClaim } from './claim-store.ts';
+import type { HeldClaim, HeldClaims } from './claim-store.ts';
 import { deadlineSignal } from '../async/deadline-signal.ts';
 
 export type Lease = Readonly<{
@@ -40,7 +40,7 @@ export type LeaseOptions = Readonly<{
 /** Pause before a renewal of unknown outcome is tried again. */
 const RETRY_MS = 1_000;
 
-export function holdLease(store: ClaimStore, clock: Clock, options: LeaseOptions): Lease {
+export function holdLease(store: HeldClaims, clock: Clock, options: LeaseOptions): Lease {
   const { deliveryDeadline, log } = options;
   const { leaseMs, key } = options.held.request;
   const pauseMs = Math.min(RETRY_MS, leaseMs / 10);

@@ -11,12 +11,11 @@ import type { Message } from '../core/message.ts';
 import { type Outcome, outcomeOf, retry } from '../core/outcome.ts';
 import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';
 import { outcomeAttributes } from '../telemetry/spans.ts';
-import type { ClaimAnswer, ClaimStore, HeldClaim } from './claim-store.ts';
-import type { Identity } from './identity.ts';
+import type { ClaimAnswer, HeldClaim, HeldClaims } from './claim-store.ts';
 import { holdLease } from './lease.ts';
 import type { DedupSettings } from './settings.ts';
 
-type Delivery = Readonly<{ message: Message; context: Context; identity: Identity; next: Handler }>;
+type Delivery = Readonly<{ message: Message; context: Context; next: Handler }>;
 
 /** `sentAt`: when the claim was sent; of an adopted one, its owner's first attempt. */
 export type RunClaimed = (
@@ -29,7 +28,12 @@ export type RunClaimed = (
 const COMPLETION_ATTEMPTS = 3;
 const COMPLETION_PAUSE_MS = 1_000;
 
-export function runClaimed(store: ClaimStore, clock: Clock, settings: DedupSettings): RunClaimed {
+export function runClaimed(
+  store: HeldClaims,
+  clock: Clock,
+  settings: DedupSettings,
+  capability: 'once' | 'latest' = 'once',
+): RunClaimed {
   return async ({ message, context, next }, claimed, sentAt) => {
     const obstacle = reasonNotToStart(clock, sentAt, context, settings);
     if (obstacle !== undefined) {
@@ -44,7 +48,7 @@ export function runClaimed(store: ClaimStore, clock: Clock, settings: DedupSetti
       log: context.log,
     });
     const began = clock.monotonic();
-    const attributes = { [ATTR.consumer]: context.consumer, [ATTR.capability]: 'once' };
+    const attributes = { [ATTR.consumer]: context.consumer, [ATTR.capability]: capability };
     let outcome: Outcome;
     try {
       outcome = await next(message, {
@@ -101,7 +105,7 @@ export function reasonNotToStart(
   return signal.aborted ? 'the delivery is over' : undefined;
 }
 
-async function complete(store: ClaimStore, clock: Clock, held: HeldClaim, context: Context): Promise<void> {
+async function complete(store: HeldClaims, clock: Clock, held: HeldClaim, context: Context): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       // Taken over meanwhile: this handler has finished all the same, and the other run has its own record.
@@ -121,7 +125,7 @@ async function complete(store: ClaimStore, clock: Clock, held: HeldClaim, contex
   }
 }
 
-async function release(store: ClaimStore, held: HeldClaim, context: Context): Promise<void> {
+async function release(store: HeldClaims, held: HeldClaim, context: Context): Promise<void> {
   try {
     await store.release(held);
   } catch (error) {

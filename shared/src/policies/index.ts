@@ -1,2 +1,5 @@
 /** `pubsub-guarantees/policies`: stages that a consumer switches on without any change to its publishers. */
 export type { Selector } from './selector.ts';
+export { type LatestOptions, latest } from './latest/latest.ts';
+export { memoryLatest } from './latest/memory.ts';
+export type { LatestStore } from './latest/store.ts';

@@ -67,7 +67,9 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
         dropped: dropped.join(' '),
       });
     }
-    const fitted = sequence === undefined ? roomy : ordered(roomy, sequence.key, maxBytes);
+    // Versions of one key must share an ordering key, whichever keys their publishers chose.
+    const orderingKey = context.latestKey ?? roomy.orderingKey ?? sequence?.key;
+    const fitted = orderingKey === undefined ? roomy : ordered(roomy, orderingKey, maxBytes);
     checkOutgoing(fitted, maxBytes);
     return ack('handled', [fitted]);
   };
@@ -86,7 +88,6 @@ const only = (attributes: Attributes, name: string): Attributes => {
  * goes without: it carries its sequence anyway.
  */
 function ordered(message: OutgoingMessage, key: string, maxBytes: number): OutgoingMessage {
-  if (message.orderingKey !== undefined) return message;
   const keyed = { ...message, orderingKey: key };
   return messageBytes(keyed) <= maxBytes ? keyed : message;
 }

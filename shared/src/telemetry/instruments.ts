@@ -32,7 +32,7 @@ export const ATTR = {
   step: 'pubsub_guarantees.step',
 } as const;
 
-export type Capability = 'delivery' | 'once' | 'later' | 'in_order' | 'republish';
+export type Capability = 'delivery' | 'once' | 'later' | 'in_order' | 'latest' | 'republish';
 
 /** The current name of every metric that the library records. Deprecated names are left out. */
 export const METRIC_NAMES: readonly string[] = [COUNTERS, HISTOGRAMS, GAUGES].flatMap((definitions) =>

@@ -16,7 +16,7 @@ import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 /** Format of the documents. */
 const VERSION = 1;
 /** Beyond the retention, for clocks that are slow. Expired documents are usually gone within another day. */
-const GARBAGE_MARGIN_MS = 86_400_000;
+export const GARBAGE_MARGIN_MS = 86_400_000;
 /** No write is later than the read that shows it. The margin is for servers that round. */
 const FUTURE_MARGIN_MS = 60_000;
 
@@ -57,7 +57,7 @@ export function firestoreDocuments(collection: CollectionReference, clock: Clock
   };
 }
 
-async function attempt(write: () => Promise<{ writeTime: Timestamp }>): Promise<Written> {
+export async function attempt(write: () => Promise<{ writeTime: Timestamp }>): Promise<Written> {
   try {
     return { kind: 'written', revision: toVersion((await write()).writeTime) };
   } catch (error) {

@@ -1,0 +1,91 @@
+/**
+ * The protocol of newest wins. One conditional write takes the key's lease and records the version as started, so no
+ * crash can separate the two. Renewal, completion and release follow the claim port, which lets `runClaimed` drive them.
+ */
+import { storeUnavailable } from '../../core/errors.ts';
+import type { ClaimAnswer, ClaimRequest, HeldClaim, HeldClaims } from '../../dedup/claim-store.ts';
+import type { FoundRecord, LatestRecord, LatestStore } from './store.ts';
+import { parseVersion, type Version } from './version.ts';
+
+type Rejection =
+  | Readonly<{ kind: 'stale' | 'duplicate' }>
+  | Readonly<{ kind: 'inProgress'; remainingMs: number }>
+  /** `data`: the version was completed with other data. `format`: an integer cannot be compared with a time. */
+  | Readonly<{ kind: 'conflict'; cause: 'data' | 'format'; record: LatestRecord }>;
+
+export type VersionAnswer = Extract<ClaimAnswer, { kind: 'claimed' }> | Rejection;
+
+/** The number of write conflicts after which an operation gives up. */
+const MAX_CONFLICTS = 3;
+
+/** Returns the reason why the version may not start now, or undefined if it may. */
+function judge(
+  { record, ageMs }: FoundRecord,
+  request: ClaimRequest,
+  version: Version,
+): Rejection | undefined {
+  if (ageMs >= record.retentionMs) return undefined;
+  const started = parseVersion(record.version);
+  if (started?.kind !== version.kind) return { kind: 'conflict', cause: 'format', record };
+  if (version.value < started.value) return { kind: 'stale' };
+  if (version.value === started.value && record.state === 'done') {
+    return record.fingerprint === request.fingerprint
+      ? { kind: 'duplicate' }
+      : { kind: 'conflict', cause: 'data', record };
+  }
+  // A delivery finds its own lease if the reply to its write was lost. It then writes again.
+  const isLeased = record.state === 'running' && record.owner !== request.owner && ageMs < record.leaseMs;
+  return isLeased ? { kind: 'inProgress', remainingMs: record.leaseMs - ageMs } : undefined;
+}
+
+/** The operations of one delivery on the record of its key. */
+export type VersionClaim = HeldClaims & Readonly<{ claim(mayStart: boolean): Promise<VersionAnswer> }>;
+
+export function versionClaim(store: LatestStore, request: ClaimRequest, version: Version): VersionClaim {
+  const { key, owner, fingerprint, messageId, leaseMs, retentionMs } = request;
+  const fields = { version: version.text, owner, fingerprint, messageId, leaseMs, retentionMs };
+  const write = (state: LatestRecord['state'], revision: string | undefined, nonce = 0) =>
+    store.write(key, { ...fields, state, nonce }, revision);
+
+  /** Returns false if another delivery has taken the key. */
+  const finish = async (state: 'done' | 'failed', { revision }: HeldClaim): Promise<boolean> => {
+    for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+      if ((await write(state, revision)).kind === 'written') return true;
+      const found = await store.read(key);
+      if (found?.record.owner !== owner) return false;
+      if (found.record.state !== 'running') return true;
+      revision = found.revision;
+    }
+    throw storeUnavailable(`Could not mark the version as ${state} after ${MAX_CONFLICTS} write conflicts.`);
+  };
+
+  return {
+    async claim(mayStart) {
+      for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+        const found = await store.read(key);
+        const rejection = found && judge(found, request, version);
+        if (rejection !== undefined) return rejection;
+        if (!mayStart) break;
+        const written = await write('running', found?.revision);
+        if (written.kind === 'refused') continue;
+        const { revision } = written;
+        const fencingToken = store.tokenOf(revision);
+        return { kind: 'claimed', held: { request, revision }, fencingToken, adopted: false };
+      }
+      return { kind: 'inProgress', remainingMs: 0 };
+    },
+    async renew({ revision }, nonce) {
+      const written = await write('running', revision, nonce);
+      if (written.kind === 'written') {
+        return { kind: 'renewed', held: { request, revision: written.revision }, nonce };
+      }
+      const found = await store.read(key);
+      if (found?.record.owner !== owner) return { kind: 'lost' };
+      return { kind: 'renewed', held: { request, revision: found.revision }, nonce: found.record.nonce };
+    },
+    complete: async (held) => ((await finish('done', held)) ? 'completed' : 'stolen'),
+    async release(held) {
+      await finish('failed', held);
+    },
+  };
+}

@@ -1,0 +1,91 @@
+/**
+ * Records of newest wins as Firestore documents. A record's age is the server's read time minus the document's update
+ * time, so the worker's clock only affects `expiresAt`, the field of the TTL policy.
+ */
+import type { DocumentData, Firestore } from '@google-cloud/firestore';
+import { systemClock } from '../../core/clock.ts';
+import { toMilliseconds } from '../../core/duration.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
+import { claimBudget } from '../../dedup/claim-budget.ts';
+import { attempt, GARBAGE_MARGIN_MS } from '../../dedup/firestore/documents.ts';
+import type { FirestoreClaimsOptions } from '../../dedup/firestore/index.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { unavailable } from '../../firestore/errors.ts';
+import { at, timestampAt, toVersion } from '../../firestore/timestamps.ts';
+import { documentTurns } from '../../firestore/turns.ts';
+import { dataOf } from '../../firestore/values.ts';
+import type { LatestRecord, LatestStore } from './store.ts';
+
+const FORMAT = 1;
+
+/**
+ * Keeps the records of `latest` in Firestore, by default in the collection of `firestoreClaims`, whose TTL policy
+ * removes them. `callTimeout` limits each read and write. You create and terminate the client. Throws ConfigError
+ * `INVALID_OPTION`.
+ *
+ * @example
+ * const newest = latest(firestoreLatest(new Firestore()), { key: 'body:/id', version: 'body:/version' });
+ */
+export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOptions = {}): LatestStore {
+  const client = checkedFirestore(firestore);
+  checkOptions<FirestoreClaimsOptions>(options, {
+    collection: text,
+    callTimeout: durationFrom('1ms'),
+    clock: aClock,
+  });
+  const { collection = 'pubsub-guarantees-claims', callTimeout = '5s', clock = systemClock() } = options;
+  const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
+  const sdk = sdkOf(client);
+  const documents = documentTurns(client.collection(collection));
+
+  return {
+    async read(id) {
+      const within = claimBudget(clock, timeoutMs, 'the read of a version');
+      const snapshot = await within(() =>
+        documents.get(id).catch((error) => Promise.reject(unavailable(error))),
+      );
+      const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
+      if (data === undefined || updateTime === undefined) return undefined;
+      const record = parseRecord(data, snapshot.ref.path);
+      return { record, revision: toVersion(updateTime), ageMs: readTime.toMillis() - updateTime.toMillis() };
+    },
+    write(id, { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce }, revision) {
+      const fields = {
+        v: FORMAT,
+        version,
+        state,
+        owner,
+        fingerprint,
+        messageId,
+        leaseMs,
+        retentionMs,
+        nonce,
+        // Firestore keeps the update time if a write changes no field. This field changes with every write.
+        writtenAt: sdk.FieldValue.serverTimestamp(),
+        expiresAt: timestampAt(sdk, clock.now() + retentionMs + GARBAGE_MARGIN_MS),
+      };
+      const send = () =>
+        revision === undefined
+          ? documents.create(id, fields)
+          : documents.update(id, fields, at(sdk, revision));
+      return claimBudget(clock, timeoutMs, 'the write of a version')(() => attempt(send));
+    },
+    // Microseconds, like the tokens of claims.
+    tokenOf: (revision) => revision.slice(0, -3),
+  };
+}
+
+/** Throws for an unknown format: running the handler regardless could let an older version win. */
+function parseRecord(data: DocumentData, path: string): LatestRecord {
+  const { v, version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce } = data;
+  const isValid =
+    v === FORMAT &&
+    ['running', 'failed', 'done'].includes(state) &&
+    [version, owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
+    [leaseMs, retentionMs, nonce].every((field) => Number.isFinite(field));
+  if (isValid) return { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce };
+  throw storeUnavailable(
+    `The document ${path} is not a newest-wins record of format ${FORMAT}. Upgrade this consumer or delete the document.`,
+  );
+}

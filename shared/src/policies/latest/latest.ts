@@ -1,0 +1,129 @@
+/**
+ * Newest wins: one handler runs at a time for each key, and once a version has started, no older version starts.
+ * A message is acknowledged without running only if a newer version has started or its own version is done.
+ */
+import { pauseAfter } from '../../async/backoff.ts';
+import { rejectBatches } from '../../core/batching.ts';
+import { momentOf, systemClock } from '../../core/clock.ts';
+import type { Duration } from '../../core/duration.ts';
+import { inProgressElsewhere, PermanentError, refused } from '../../core/errors.ts';
+import { type Context, type Middleware, withLeastTime } from '../../core/handler.ts';
+import { hashOf, identifierHash } from '../../core/hash.ts';
+import { checkOptions, callable, required } from '../../core/options.ts';
+import { ack, deadLetter, type Outcome, retry } from '../../core/outcome.ts';
+import { runClaimed } from '../../dedup/run-claimed.ts';
+import {
+  checkStore,
+  DEDUP_SHAPE,
+  type DedupOptions,
+  dedupSettings,
+  leastTime,
+} from '../../dedup/settings.ts';
+import { ATTR, count } from '../../telemetry/instruments.ts';
+import { observeStage } from '../../telemetry/stages.ts';
+import { parseSelector, readSelector, type Selector, selectorFailed } from '../selector.ts';
+import { type VersionAnswer, type VersionClaim, versionClaim } from './claims.ts';
+import { type LatestStore, latestRecordId } from './store.ts';
+import { parseVersion, VERSION_FORMAT } from './version.ts';
+import { Waiters } from './waiters.ts';
+
+export type LatestOptions = Readonly<{
+  /** Selects the entity that a message describes, for example `body:/id`. */
+  key: Selector;
+  /** Selects an integer or an RFC 3339 time with up to nine decimals. A key must keep to one of the two. */
+  version: Exclude<Selector, readonly string[]>;
+  /**
+   * How long a key's version is remembered after its last run (default `8d`, above `lease`). After that, any version
+   * is treated as new.
+   */
+  retention?: Duration;
+}> &
+  Pick<DedupOptions, 'lease' | 'waitBudget' | 'minimumHandlerTime' | 'clock'>;
+
+const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };
+
+/**
+ * Runs only the newest version of each key. The handler gets `context.latestKey` and `context.fencingToken`.
+ * Throws ConfigError `INVALID_OPTION`. Its own outcomes are: ack `stale` or `duplicate`; retry with
+ * `IN_PROGRESS_ELSEWHERE`, `LEASE_LOST` or `STORE_UNAVAILABLE`; dead letter `VERSION_CONFLICT` or `SELECTOR_FAILED`.
+ *
+ * @example
+ * const handler = guarded(book, {
+ *   publisher,
+ *   deadLetterTopic: 'dead-letters',
+ *   latest: latest(firestoreLatest(firestore), { key: 'body:/id', version: 'body:/updatedAt' }),
+ * });
+ */
+export function latest(store: LatestStore, options: LatestOptions): Middleware {
+  checkStore(store, ['read', 'write', 'tokenOf'], 'firestoreLatest(firestore)');
+  const { retention, lease, waitBudget, minimumHandlerTime } = DEDUP_SHAPE;
+  const selector = required((path, value) => void parseSelector(path, value));
+  const shape = { retention, lease, waitBudget, minimumHandlerTime, clock: DEDUP_SHAPE.clock };
+  checkOptions<LatestOptions>(options, { key: selector, version: selector, ...shape });
+  if (Array.isArray(options.version)) throw refused('version', options.version, 'one selector, not a list');
+  const keySelector = parseSelector('latest.key', options.key);
+  const versionSelector = parseSelector('latest.version', options.version);
+  const { clock = systemClock() } = options;
+  const settings = dedupSettings(options);
+  const { leaseMs, retentionMs } = settings;
+  const waiters = new Waiters(clock);
+
+  /** Polls while another delivery holds the lease, until the wait budget or the delivery's time is used up. */
+  const claimOrWait = async (id: string, claim: VersionClaim, { deadline, signal }: Context) => {
+    const lastStart = deadline - settings.minimumHandlerMs;
+    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, lastStart);
+    for (let polls = 1; ; polls += 1) {
+      const sentAt = momentOf(clock);
+      const answer = await claim.claim(sentAt.monotonicMs <= lastStart);
+      const leftMs = until - clock.monotonic();
+      if (answer.kind !== 'inProgress' || leftMs <= 0) return { answer, sentAt };
+      await waiters.sleep(id, Math.min(pauseAfter(polls, POLL_BACKOFF), leftMs), signal);
+      if (signal.aborted) return { answer, sentAt };
+    }
+  };
+
+  return (next) => {
+    callable('handler', next);
+    rejectBatches(next, 'newest wins');
+    const handler = observeStage('latest', async (message, context) => {
+      const key = readSelector(keySelector, message);
+      const version = parseVersion(readSelector(versionSelector, message));
+      if (version === undefined) throw selectorFailed(versionSelector, `the value is not ${VERSION_FORMAT}`);
+      const id = latestRecordId(context.consumer, key);
+      const request = {
+        key: id,
+        owner: settings.newId(),
+        fingerprint: hashOf(message.data),
+        messageId: message.id,
+        leaseMs,
+        retentionMs,
+        mayTakeOver: true,
+      };
+      const claim = versionClaim(store, request, version);
+      const { answer, sentAt } = await claimOrWait(id, claim, context);
+      if (answer.kind !== 'claimed') {
+        if (answer.kind === 'conflict') count('conflicts', { [ATTR.consumer]: context.consumer });
+        return toOutcome(answer, `Version ${version.text} of key ${identifierHash(key)}`);
+      }
+      const run = runClaimed(claim, clock, settings, 'latest');
+      try {
+        return await run({ message, context: { ...context, latestKey: key }, next }, answer, sentAt);
+      } finally {
+        waiters.wake(id);
+      }
+    });
+    return withLeastTime(handler, leastTime(settings));
+  };
+}
+
+function toOutcome(answer: Exclude<VersionAnswer, { kind: 'claimed' }>, subject: string): Outcome {
+  if (answer.kind === 'inProgress')
+    return retry(inProgressElsewhere(`${subject} waits for another delivery.`));
+  if (answer.kind !== 'conflict') return ack(answer.kind);
+  const { version, messageId } = answer.record;
+  const problem =
+    answer.cause === 'data'
+      ? `was completed by message ${messageId} with different data. Give each change its own version.`
+      : `cannot be compared with version ${version} of message ${messageId}. Use either integers or times.`;
+  return deadLetter(new PermanentError('VERSION_CONFLICT', `${subject} ${problem}`));
+}

@@ -1,0 +1,47 @@
+/**
+ * The port behind newest wins: one record per key, replaced under a precondition on its revision. Unlike a claim, the
+ * record outlives a failed handler, because it must keep older versions from starting.
+ */
+import type { Written } from '../../dedup/document-claims.ts';
+import { hashOf } from '../../core/hash.ts';
+
+/** The newest version of a key that has started. */
+export type LatestRecord = Readonly<{
+  /** As the message gave it. */
+  version: string;
+  state: 'running' | 'failed' | 'done';
+  /** The delivery that started the version. */
+  owner: string;
+  /** A hash of the message's data. */
+  fingerprint: string;
+  messageId: string;
+  /** Both periods count from the last write of the record. */
+  leaseMs: number;
+  retentionMs: number;
+  /** The number of the last lease renewal, or 0. */
+  nonce: number;
+}>;
+
+/** `ageMs` is the time since the last write, on the store's clock. */
+export type FoundRecord = Readonly<{ record: LatestRecord; revision: string; ageMs: number }>;
+
+/**
+ * Create one with `firestoreLatest` or `memoryLatest`. Every implementation guarantees that:
+ * - A read returns the last write. A record is never removed before its `retentionMs` has passed.
+ * - Of concurrent writes with the same revision, at most one is applied.
+ * - Each call settles within a bounded time. It rejects with TransientError `STORE_UNAVAILABLE` if its outcome is
+ *   unknown. Such a write may still be applied later, if its precondition holds.
+ */
+export type LatestStore = Readonly<{
+  read(id: string): Promise<FoundRecord | undefined>;
+  /**
+   * Replaces the record at `revision`, or creates it if `revision` is undefined. A client that retries by itself may
+   * report its own write as `refused`.
+   */
+  write(id: string, record: LatestRecord, revision: string | undefined): Promise<Written>;
+  /** Returns a decimal number that grows with every revision of a record. */
+  tokenOf(revision: string): string;
+}>;
+
+/** The subscription is not part of the ID, so a consumer's updates and deletes may arrive through different ones. */
+export const latestRecordId = (consumer: string, key: string): string => hashOf('latest', consumer, key);
