@@ -4,6 +4,7 @@
  * `compose` catches at every boundary, so a middleware always receives an outcome and never an exception:
  * nothing thrown can slip past a layer that holds a lease. What is not an outcome at all counts as a retry.
  */
+import { batchHandlers } from './batching.ts';
 import { PermanentError, TransientError } from './errors.ts';
 import type { Log } from './log.ts';
 import type { Message } from './message.ts';
@@ -83,6 +84,7 @@ function caught(handler: Handler, inner?: Handler): Handler {
   const [own, inside] = [leastTimes.get(handler), inner && leastTimes.get(inner)];
   const longest = (inside?.milliseconds ?? -1) > (own?.milliseconds ?? -1) ? inside : own;
   const catches = catching(handler);
+  if (batchHandlers.has(inner ?? handler)) batchHandlers.add(catches);
   return longest === undefined ? catches : withLeastTime(catches, longest);
 }
 

@@ -3,3 +3,4 @@ export type { Selector } from './selector.ts';
 export { type LatestOptions, latest } from './latest/latest.ts';
 export { memoryLatest } from './latest/memory.ts';
 export type { LatestStore } from './latest/store.ts';
+export { type BatchHandler, batched, type BatchMessage, type BatchOptions } from './batched.ts';
