@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { Firestore } from '@google-cloud/firestore';
 import { cloudEvent } from '@google-cloud/functions-framework';
 import { getTestServer } from '@google-cloud/functions-framework/testing';
 import {
@@ -19,6 +20,8 @@ import {
 import { dedup } from 'pubsub-guarantees/dedup';
 import { cloudEventHandler, cloudEventOf, deliver } from 'pubsub-guarantees/receive';
 import { memoryClaims, memoryPublisher } from 'pubsub-guarantees/testing';
+import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
+import { newestChange } from '../../examples/projects/firebase/src/newest.ts';
 
 const time = '2024-05-01T10:00:00.000Z';
 
@@ -137,6 +140,38 @@ test('a snapshot whose read time differs between deliveries is still a duplicate
   await run({ ...uploaded('a', '1'), data: new Snapshot() });
   await run({ ...uploaded('a', '1'), data: new Snapshot() });
   assert.equal(seen.length, 1);
+});
+
+test('the Firebase recipe keeps a document deleted when older changes arrive late', async (t) => {
+  const server = await startFirestore({ clock: systemClock() });
+  const firestore = new Firestore({ projectId: 'demo', host: server.address, ssl: false });
+  t.after(() => firestore.terminate().then(() => server.close()));
+  const handled: string[] = [];
+  const record: Handler = async (message) => (handled.push(message.id), ack());
+  const { send } = await serve(t, 'prices', compose(record, [newestChange(firestore)]));
+  // All changes happen within one millisecond.
+  const changes = [
+    ['a', 'updated', '000002'],
+    ['a', 'created', '000001'],
+    ['b', 'created', '000001'],
+    ['a', 'deleted', '000004'],
+    ['a', 'updated', '000003'],
+    ['a', 'deleted', '000004'],
+    ['a', 'created', '000005'],
+  ];
+  for (const [document, change, microseconds] of changes) {
+    const event = {
+      id: `${document} ${change} ${Number(microseconds)}`,
+      type: 'google.cloud.firestore.document.v1.written',
+      source: '//firestore.googleapis.com/projects/demo/databases/(default)',
+      subject: `documents/products/${document}`,
+      time: `2024-05-01T10:00:00.${microseconds}Z`,
+      // A DocumentEventData with an empty `value`, or only an empty `old_value` for a delete.
+      data: Uint8Array.of(change === 'deleted' ? 0x12 : 0x0a, 0),
+    };
+    assert.equal(await send(event), 204);
+  }
+  assert.deepEqual(handled, ['a updated 2', 'b created 1', 'a deleted 4', 'a created 5']);
 });
 
 test('the adapter rejects a message, and deliver rejects an event', async () => {
