@@ -11,6 +11,7 @@ import { silent } from '../../../shared/src/core/log.ts';
 import type { Message } from '../../../shared/src/core/message.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import type { PayloadStore } from '../../../shared/src/payload/payload-store.ts';
+import { debounce, type DebounceOptions } from '../../../shared/src/policies/debounce.ts';
 import { memoryPublisher } from '../../../shared/src/testing/memory-publisher.ts';
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import type { SweepContext } from '../../../shared/src/core/handler.ts';
@@ -29,6 +30,8 @@ export type PlayOptions = Readonly<{
   times?: Partial<LedgerTimes>;
   ledgerFor?: 'keys' | 'all';
   payloads?: PayloadStore;
+  /** Replaces the delay stage with debounce on the attribute `key`. */
+  debounce?: Pick<DebounceOptions, 'wait' | 'maxWait'> | undefined;
   /** Wraps the ledger, or the queue, of the stage, the republisher and the sweep. */
   wrapLedger?: (ledger: MemoryLedger) => Ledger;
   /** Of the republisher, instead of `wrapLedger`. */
@@ -58,8 +61,11 @@ export function play(options: PlayOptions = {}) {
     return ack();
   };
   const stored = payloads === undefined ? {} : { payloads };
+  const common = { clock: worker, topic: TOPIC, ledger, ...stored };
   const handler = compose(next, [
-    delay(queue, { clock: worker, topic: TOPIC, ledger, ledgerFor, ...stored }),
+    options.debounce === undefined
+      ? delay(queue, { ...common, ledgerFor })
+      : debounce(queue, { ...common, ...options.debounce, key: 'attribute:key' }),
   ]);
   const context = contextOf(worker);
   const publisher = {
@@ -107,7 +113,8 @@ export function play(options: PlayOptions = {}) {
     dispatch,
     deliver: (received: Message): Promise<Outcome> => clock.until(handler(received, context)),
     /** Without waiting on virtual time, for interleavings. */
-    handle: (received: Message): Promise<Outcome> => handler(received, context),
+    handle: (received: Message, given: Partial<Context> = {}): Promise<Outcome> =>
+      handler(received, { ...context, ...given }),
     sweep: (given: Partial<SweepContext> = {}) => clock.until(sweep({ ...sweepContext(clock), ...given })),
     schedules: schedules(memory, queue, {
       clock: worker,

@@ -80,6 +80,33 @@ export const programs: fc.Arbitrary<Program> = fc.record({
   latencies,
 });
 
+/** Scattered messages, or up to 70 in a row that leave the key no quiet time. They are published in index order. */
+const burstMessages = fc
+  .tuple(
+    fc.array(message, { minLength: 1, maxLength: 70, size: 'max' }),
+    fc.constantFrom(0, 500, 1_000, 8_000, 25_000),
+  )
+  .map(([messages, gapMs]) =>
+    messages
+      .slice(0, gapMs > 0 && gapMs <= 1_000 ? undefined : 7)
+      .map((op, index) => ({ ...op, sentMs: index * gapMs })),
+  );
+
+/** For debounce. Half of them have no failures, because time limits are only promised for those. */
+export const bursts: fc.Arbitrary<Program> = fc
+  .tuple(
+    burstMessages,
+    fc.array(purge, { maxLength: 1 }),
+    fc.array(fault, { maxLength: 6 }),
+    latencies,
+    fc.boolean(),
+  )
+  .map(([messages, purges, faults, latenciesMs, fails]) => ({
+    ops: [...messages, ...(fails ? purges : [])],
+    faults: fails ? faults : [],
+    latencies: latenciesMs,
+  }));
+
 /** Each event gets its own millisecond; equal ones keep the order of the program. */
 export const sentAt = (op: Op, index: number): number => op.sentMs + index * 7;
 export const arrivalsOf = (op: Op, index: number): readonly number[] =>

@@ -11,7 +11,7 @@ import type { PayloadStore } from '../../../shared/src/payload/payload-store.ts'
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import type { Ledger } from '../../../shared/src/schedules/ledger.ts';
 import type { MemoryLedger } from '../../../shared/src/schedules/memory.ts';
-import { play, reasonOf, START } from './play.ts';
+import { play, type PlayOptions, reasonOf, START } from './play.ts';
 import { atCalls, send } from '../../../shared/src/testing/engine/faults.ts';
 import { through } from '../../../shared/src/fixtures/through.ts';
 import { arrivalsOf, type Op, type Port, type Program, sentAt } from './programs.ts';
@@ -47,6 +47,8 @@ export type Way = Readonly<{
    * Every third schedule stays small, the others stand in a payload store, whose calls fail as those of the queue do.
    */
   isLarge?: true;
+  /** Messages are debounced, and their due times are ignored. */
+  debounce?: PlayOptions['debounce'];
 }>;
 
 const KEY = 'k';
@@ -82,6 +84,7 @@ export async function runProgram(way: Way, { ops, faults, latencies }: Program):
     },
     wrapLedger: (memory) => slow(memory),
     dispatches: false,
+    debounce: way.debounce,
     ...(payloads !== undefined && { payloads }),
   });
   const { clock } = stage;
@@ -148,7 +151,8 @@ export async function runProgram(way: Way, { ops, faults, latencies }: Program):
     if (op.kind === 'program') return void transact(write).catch(() => {});
     const due =
       dueTimeMs === null ? { cancel: 'true' } : { deliverAt: new Date(START + dueTimeMs).toISOString() };
-    const message = stage.message({ scheduleKey: KEY, name: write.name, ...due }, dataOf(write.name));
+    const asked = way.debounce === undefined ? { scheduleKey: KEY, ...due } : { key: KEY };
+    const message = stage.message({ name: write.name, ...asked }, dataOf(write.name));
     write.id = message.id;
     for (const at of arrivalsOf(op, index)) clock.after(at - now(), () => void deliver(write, message));
   };

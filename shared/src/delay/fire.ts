@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { type Clock, elapsedMs, momentOf } from '../core/clock.ts';
 import { leaseLost, refused, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { fire, markDeadLettered, markDelivered } from '../schedules/decide.ts';
+import { fireTask, markDeadLettered, markDelivered } from '../schedules/decide.ts';
 import { isPending, PUBLISH_MS } from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
@@ -17,6 +17,8 @@ import type { Delayed } from '../tasks/task-body.ts';
 
 /** The task may publish. Without an entry there is nothing to lose, and nothing to record. */
 type Fired = Readonly<{
+  /** The message to publish: the task's own, or a newer one of the same debounced burst. */
+  delayed: Delayed;
   /** Throws once the lease on the entry is over: called last before the message goes out. */
   assertLease(): void;
   /** After a confirmed publish. */
@@ -59,14 +61,16 @@ export function firing(
       return isCurrent;
     },
 
-    async fire({ entry }, log) {
-      if (entry === undefined) return UNRECORDED;
+    async fire(delayed, log) {
+      const { entry } = delayed;
+      if (entry === undefined) return { ...UNRECORDED, delayed };
       const { id, generation } = entry;
       const { change, times } = needed();
       const token = newToken();
       // Counted from before the first send: by the store's clock the lease ends later than this.
       const sentAt = momentOf(clock);
-      const { answer } = await change(id, fire({ generation, token, leaseMs: times.firingLeaseMs }));
+      const run = { generation, token, leaseMs: times.firingLeaseMs };
+      const { answer } = await change(id, fireTask(delayed, run));
       if (answer === 'drop') {
         dropped(log, generation);
         return undefined;
@@ -78,12 +82,13 @@ export function firing(
         );
       }
       return {
+        delayed: answer,
         assertLease() {
           if (elapsedMs(clock, sentAt) < times.firingLeaseMs) return;
           throw leaseLost('the lease on the entry ended before the publish began');
         },
         async delivered() {
-          await change(id, markDelivered({ generation, token }));
+          await change(id, markDelivered({ ...run, ...answer.entry }));
           countAnswer('delivered');
         },
       };
@@ -97,7 +102,7 @@ export function firing(
   };
 }
 
-const UNRECORDED: Fired = { assertLease: () => undefined, delivered: () => Promise.resolve() };
+const UNRECORDED = { assertLease: () => undefined, delivered: () => Promise.resolve() };
 
 /** What a task of a generation that was replaced, cancelled or delivered comes to. */
 function dropped(log: Log, generation: string): void {

@@ -26,6 +26,7 @@ import {
   type Decision,
   lookByMessage,
   markRefused,
+  type Retime,
   scheduleByMessage,
   type Scheduled,
   scheduleStored,
@@ -46,6 +47,8 @@ export type LedgerSchedulerParts = Readonly<{
   maxTaskBytes: number;
   payloads?: PayloadStore | undefined;
   newGeneration?: () => string;
+  /** For debounce: the rule that sets the due time, and how far ahead that can be. */
+  burst?: Readonly<{ retime: Retime; waitMs: number }>;
 }>;
 
 type Asked = Parameters<typeof scheduleByMessage>[0];
@@ -61,7 +64,7 @@ export type LedgerScheduler = (
 
 /** Rejects with what the ledger, the payload store and the queue reject with. */
 export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): LedgerScheduler {
-  const { ledger, clock, topic, payloads, newGeneration = randomUUID } = parts;
+  const { ledger, clock, topic, payloads, burst, newGeneration = randomUUID } = parts;
   const maxTaskBytes = Math.min(parts.maxTaskBytes, MAX_ENTRY_BYTES);
 
   const cancel = async (message: Message, context: Context, ref: ScheduleRef): Promise<Outcome> => {
@@ -96,20 +99,22 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     encoding: TaskEncoding & Readonly<{ plain: Message }>,
   ): Promise<Decision<Scheduled>> => {
     const { version, delayed } = asked;
+    // A stale debounced message may be the one that is being delivered. If it is not, its payload expires.
+    const mayRelease = burst === undefined;
     const ownerAfter = (after: string): string =>
       hashOf('entry', id, topic, String(version.atMs), version.id, after);
     for (let round = 0; round < ROUNDS; round += 1) {
       const { answer: look } = await ledger.change(id, lookByMessage(asked));
       // A delivery that died before the entry may have stored it.
-      if (look === 'stale')
+      if (look === 'stale' && mayRelease)
         return { answer: look, released: payloadRefOf(delayed, ownerAfter(''), encoding.plain) };
-      if (look === 'settled' || look.kind === 'enqueue') return { answer: look };
+      if (typeof look === 'string' || look.kind === 'enqueue') return { answer: look };
       const { after } = look;
       const ready = await offload(delayed, { ...encoding, owner: ownerAfter(after) });
       const decision = await ledger.change(id, scheduleStored({ ...asked, delayed: ready }, after));
       const { answer, ...rest } = decision;
       if (answer === 'again') continue;
-      const unused = await unusedOf(id, ready.payload, answer);
+      const unused = mayRelease ? await unusedOf(id, ready.payload, answer) : undefined;
       return { answer, ...rest, ...(unused !== undefined && { released: unused }) };
     }
     throw new TransientError('SCHEDULE_CONTENTION', 'other deliveries of the message were refused each time');
@@ -146,8 +151,13 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     warnOfDropped(message, context, composed);
     // Before the entry: what is too large is refused before anything is written to the ledger.
     const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
-    const asked = { ref, version: versionOf(message), generation, delayed: composed.delayed };
-    const small = withinLimit(composed.delayed, encoding);
+    // A payload is kept from the due time on, and a message from a backlog is due long after it was published.
+    const delayed = {
+      ...composed.delayed,
+      ...(burst && { dueTimeMs: Math.ceil(clock.now()) + burst.waitMs }),
+    };
+    const asked = { ref, version: versionOf(message), generation, delayed, retime: burst?.retime };
+    const small = withinLimit(delayed, encoding);
     const { answer, released, replaced } =
       small === undefined
         ? await scheduleLarge(id, asked, encoding)

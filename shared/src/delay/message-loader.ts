@@ -9,6 +9,7 @@ import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { load as loadPayload } from '../tasks/claim-check.ts';
+import { dueAt } from './due-at.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 
 export type MessageLoader = Readonly<{
@@ -29,7 +30,11 @@ export const isPayloadLost = (error: unknown): boolean => LOST.has(codeOf(error)
 export function messageLoader(payloads: PayloadStore | undefined): MessageLoader {
   const load: MessageLoader['load'] = async (delayed, log) => {
     try {
-      return await loadPayload(delayed, payloads);
+      const loaded = await loadPayload(delayed, payloads);
+      // Debounce sets the due time after the payload is stored.
+      return loaded.payload === undefined || loaded.entry === undefined
+        ? loaded
+        : dueAt(loaded, loaded.dueTimeMs);
     } catch (error) {
       if (codeOf(error) !== 'PAYLOAD_DONE') throw error;
       log.info('finished by an earlier run', { topic: delayed.topic, originId: delayed.message.id });

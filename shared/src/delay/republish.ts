@@ -169,12 +169,17 @@ export function republish(
   const loadAndPublish = async (delayed: Delayed, log: Log): Promise<Outcome> => {
     const fired = await schedules.fire(delayed, log);
     if (fired !== undefined) {
-      const loaded = await messages.load(delayed, log);
-      fired.assertLease();
-      if (loaded !== undefined) await publish(loaded, log);
+      try {
+        const loaded = await messages.load(fired.delayed, log);
+        fired.assertLease();
+        if (loaded !== undefined) await publish(loaded, log);
+      } catch (error) {
+        if (fired.delayed === delayed || outcomeOf(error).kind !== 'deadLetter') throw error;
+        return loadAndDeadLetter(fired.delayed, error, log, false);
+      }
       await fired.delivered();
     }
-    await messages.done(delayed, log);
+    await messages.done(fired?.delayed ?? delayed, log);
     return ack(fired === undefined ? 'stale' : undefined);
   };
 

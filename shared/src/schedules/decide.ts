@@ -32,8 +32,10 @@ export type Decision<Answer> = Readonly<{
 export type Rule<Answer> = (entry: Entry | undefined, nowMs: number) => Decision<Answer>;
 
 type Writer = Readonly<{ ref: ScheduleRef; version: Version }>;
+/** Sets the due time of a new entry inside the transaction, from the entry that it replaces. Debounce uses this. */
+export type Retime = (fresh: Entry & Readonly<{ delayed: Delayed }>, replaced: Entry | undefined) => Entry;
 /** `generation` is random and made before the first run of the rule. */
-type NewSchedule = Writer & Readonly<{ generation: string; delayed: Delayed }>;
+type NewSchedule = Writer & Readonly<{ generation: string; delayed: Delayed; retime?: Retime | undefined }>;
 
 /**
  * A message asks for a delivery. `enqueue`: create the task of the entry that is now current; `settled`: there is
@@ -51,8 +53,11 @@ export const scheduleByMessage =
     }
     if (order < 0) return { answer: 'stale' };
     // Over one that is firing too: a message gets no answer that it came too late, so it is a delivery of its own.
-    const fresh = begun(asked, 'scheduled', nowMs, entry);
-    return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...givenWay(entry) };
+    const plain = begun(asked, 'scheduled', nowMs, entry);
+    const fresh = asked.retime?.(plain, entry) ?? plain;
+    // A burst that is being delivered is not replaced: its run still needs the payload, and releases it.
+    const isNextBurst = fresh.burstDeadlineMs !== undefined && entry?.state === 'firing';
+    return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...(!isNextBurst && givenWay(entry)) };
   };
 
 export type Scheduled = ReturnType<ReturnType<typeof scheduleByMessage>>['answer'];
@@ -162,6 +167,26 @@ export const fire =
     };
   };
 
+/**
+ * `fire`, except that any task of a debounced entry fires its current message once that is due. Otherwise a key whose
+ * messages arrive faster than a task is dispatched would replace every task, and never be delivered.
+ */
+export const fireTask =
+  (task: Delayed, run: Parameters<typeof fire>[0]): Rule<Delayed | 'busy' | 'drop'> =>
+  (entry, nowMs) => {
+    const burst = entry?.burstDeadlineMs === undefined ? undefined : entry;
+    const current = burst?.generation === run.generation ? undefined : burst?.delayed;
+    const isDue = current?.topic === task.topic && current.dueTimeMs <= task.dueTimeMs;
+    const target = isDue ? current : task;
+    const generation = target.entry?.generation ?? run.generation;
+    const { answer, ...rest } = fire({ ...run, generation })(entry, nowMs);
+    if (answer === 'fire') return { ...rest, answer: target };
+    // A dropped task releases its payload, which another task of its burst may still be loading.
+    if (task.payload !== undefined && isInFlight(burst, nowMs)) return { answer: 'busy' };
+    // The current message has its own task, so this one need not be retried.
+    return { answer: isDue ? 'drop' : answer };
+  };
+
 /** It is published. Only the one that fired says so: anything newer is a delivery of its own. */
 export const markDelivered =
   ({ generation, token }: Firing): Rule<'delivered' | 'movedOn'> =>
@@ -236,7 +261,7 @@ function begun(
   state: 'scheduled' | 'unscheduled',
   nowMs: number,
   before?: Entry,
-): Entry {
+): Entry & Readonly<{ delayed: Delayed }> {
   const inFlight = before === undefined ? [] : runsLeftBy(before, nowMs);
   const fresh = { ref, version, state, generation, attempt: 0, dueTimeMs: delayed.dueTimeMs, delayed };
   return { ...fresh, ...(inFlight.length > 0 && { inFlight }), atMs: nowMs };

@@ -64,6 +64,8 @@ export type Entry = Readonly<{
   dueTimeMs?: number;
   /** What its tasks carry: there while the entry is pending, and while it is refused and nothing else has the message. */
   delayed?: Delayed;
+  /** Set only by debounce: the latest due time of the burst, which is `maxWait` after its first message. */
+  burstDeadlineMs?: number;
   firing?: Run;
   /** Runs of schedules that were replaced while they were firing: they may still publish until then. */
   inFlight?: readonly Run[];

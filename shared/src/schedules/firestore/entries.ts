@@ -46,7 +46,7 @@ export function fieldsOf(
   shards: number,
 ): DocumentData {
   const { ref, version, floor, state, generation, attempt, dueTimeMs, delayed, firing, atMs } = entry;
-  const { inFlight = [], tried } = entry;
+  const { inFlight = [], tried, burstDeadlineMs } = entry;
   const endsMs = expiresAtMs(entry, times);
   return {
     v: VERSION,
@@ -61,6 +61,8 @@ export function fieldsOf(
     attempt,
     dueAt: dueTimeMs === undefined ? null : timestampAt(sdk, dueTimeMs),
     delayed: delayed === undefined ? null : encodeDelayed(delayed),
+    // Absent rather than null, so that other entries keep their format. Older releases ignore the field.
+    ...(burstDeadlineMs !== undefined && { burstDeadline: timestampAt(sdk, burstDeadlineMs) }),
     token: firing?.token ?? null,
     until: firing === undefined ? null : timestampAt(sdk, firing.untilMs),
     inFlight: inFlight.map((run) => ({ ...run })),
@@ -92,6 +94,7 @@ export function entryOf(snapshot: StoredDocument): Entry | undefined {
     attempt: data['attempt'],
     ...(data['dueAt'] !== null && { dueTimeMs: millisOf(data['dueAt']) }),
     ...(data['delayed'] !== null && { delayed: delayedOf(snapshot, data['delayed']) }),
+    ...(data['burstDeadline'] !== undefined && { burstDeadlineMs: millisOf(data['burstDeadline']) }),
     ...(data['token'] !== null && { firing: { token: data['token'], untilMs: millisOf(data['until']) } }),
     ...(data['inFlight'].length > 0 && { inFlight: data['inFlight'] }),
     ...(data['tried'] !== null && { tried: data['tried'] }),
@@ -118,6 +121,7 @@ function wrongField(data: DocumentData): string | undefined {
     delayed: isPending
       ? data['delayed'] instanceof Uint8Array
       : data['delayed'] === null || (data['state'] === 'refused' && data['delayed'] instanceof Uint8Array),
+    burstDeadline: data['burstDeadline'] === undefined || isTimestamp(data['burstDeadline']),
     token: data['state'] === 'firing' ? typeof data['token'] === 'string' : data['token'] === null,
     until: data['state'] === 'firing' ? isTimestamp(data['until']) : data['until'] === null,
     inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isRun),

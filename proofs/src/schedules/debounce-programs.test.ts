@@ -1,0 +1,20 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { debounceViolations } from './debounce-model.ts';
+import { bursts } from './programs.ts';
+import type { Way } from './run-program.ts';
+
+/** `npm run test:deep` takes 3,000. */
+const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 100);
+
+const search = (way: Way, numRuns: number): Promise<void> =>
+  fc.assert(
+    fc.asyncProperty(bursts, async (program) => assert.deepEqual(await debounceViolations(way, program), [])),
+    { numRuns },
+  );
+
+test('debounce keeps its invariants under failures, duplicates and reordering', () => search({}, RUNS));
+
+test('the same holds for messages that do not fit a task', () =>
+  search({ isLarge: true }, Math.ceil(RUNS / 10)));
