@@ -11,7 +11,10 @@
 import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
 import { deadLettering, publishDeadLetters } from './dead-letter/dead-lettering.ts';
-import { refusedAs } from './core/errors.ts';
+import { ATTRIBUTE } from './core/attributes.ts';
+import { ack } from './core/outcome.ts';
+import { dueMsOf } from './publish/origin.ts';
+import { codeOf, refusedAs, textOf } from './core/errors.ts';
 import { compose, type Handler, type Middleware } from './core/handler.ts';
 import {
   callable,
@@ -85,12 +88,16 @@ export function guarded<Body>(
   checkCombination(options);
   const deadLetters = deadLettering(publisher, deadLetterTopic);
   const claimed = once === undefined ? [] : inOrder === undefined ? [once, deadLetters] : [once];
-  const inner = compose(plain(handler), present([...claimed, expire, publishing(publisher)]));
+  const inner = compose(
+    plain(handler),
+    present([...claimed, expire && inOrder && passExpired(deadLetters), expire, publishing(publisher)]),
+  );
   const outer = present([
     returnSubscription === undefined ? undefined : markReturns(returnSubscription),
     ...(select === undefined ? [] : [publishDeadLetters(publisher, deadLetterTopic), select]),
     deadLetters,
     attributes,
+    expire && keepDueTime,
     retryLater,
     later ?? debounce,
     inOrder ?? latest,
@@ -107,6 +114,30 @@ function markReturns(subscription: string): Middleware {
   const expected = shortName(subscription);
   return (next) => (message, context) =>
     next(message, shortName(message.subscription) === expected ? { ...context, isReturn: true } : context);
+}
+
+/** `later` and `retryLater` remove `delay` and `deliverAt` from an overdue message, and expiry needs its due time. */
+const keepDueTime: Middleware = (next) => (message, context) => {
+  const dueMs = dueMsOf(message);
+  const due = dueMs !== undefined && new Date(dueMs).toISOString();
+  const attributes = { ...message.attributes, ...(due && { [ATTRIBUTE.deliveredAfter]: due }) };
+  return next({ ...message, attributes }, { ...context, hasExpiry: true });
+};
+
+/** In a stream, an expired message is done once its dead letter is confirmed. It is not poison, so it never blocks. */
+function passExpired(deadLetters: Middleware): Middleware {
+  return (next) => async (message, context) => {
+    const outcome = await next(message, context);
+    if (outcome.kind !== 'deadLetter' || codeOf(outcome.error) !== 'EXPIRED') return outcome;
+    const published = await deadLetters(async () => outcome)(message, context);
+    if (published.kind !== 'deadLetter') return published;
+    context.log.warn('dead-lettered', {
+      messageId: message.id,
+      code: 'EXPIRED',
+      error: textOf(outcome.error),
+    });
+    return ack('expired');
+  };
 }
 
 function checkCombination(options: GuardedOptions): void {

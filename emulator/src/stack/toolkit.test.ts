@@ -186,10 +186,10 @@ test('a delayed message through the pipeline comes out once, however often it wa
 });
 
 test('an invalid attribute goes to the dead letters with a reason', async () => {
-  await send('delay-in', { attributes: { case: 'invalid', delay: '60s' } });
+  await send('delay-in', { attributes: { case: 'invalid', delay: 'soon' } });
   const [dead] = await outcome('dead-letters', 'invalid', 1);
   assert.equal(dead?.message.attributes['deadLetterReason'], 'INVALID_ATTRIBUTE');
-  assert.match(dead?.message.attributes['deadLetterError'] ?? '', /attribute delay is "60s"; accepted:/);
+  assert.match(dead?.message.attributes['deadLetterError'] ?? '', /attribute delay is "soon"; accepted:/);
 });
 
 test('a body that is no message is refused with one line', async () => {

@@ -6,7 +6,7 @@
  *
  * One warning a minute for each name, and a count. Where it is strict they are dead letters instead.
  */
-import { ATTRIBUTE, PUBLISHED_ATTRIBUTES } from '../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, PUBLISHED_ATTRIBUTES } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, refusedAs } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
@@ -112,8 +112,7 @@ function* misspelled(attributes: Attributes): Generator<Finding> {
 
 function* notApplied(attributes: Attributes, { applied }: CheckAttributesOptions): Generator<Finding> {
   const askedFor: readonly (readonly [string, AppliedOption])[] = [
-    // `0` asks for nothing.
-    ...(attributes[ATTRIBUTE.delay] === '0' ? [] : [[ATTRIBUTE.delay, 'later'] as const]),
+    ...(asksForDelay(attributes) ? [[ATTRIBUTE.delay, 'later'] as const] : []),
     [ATTRIBUTE.deliverAt, 'later'],
     // With a fencing token a function in front has applied it, and it stays for information.
     ...(attributes[ATTRIBUTE.fencingToken] === undefined ? [[ATTRIBUTE.sequence, 'inOrder'] as const] : []),

@@ -16,7 +16,7 @@ test('publish rejects an invalid message before it connects', () => {
     ['--dedup-id=', /dedupId is ""/],
     ['--attribute colour', /KEY=VALUE/],
     ['--attribute a=1 --attribute a=2', /"a" is given twice/],
-    ['--attribute delay=5m', /whole seconds/],
+    ['--attribute delay=soon', /whole seconds/],
     ['--attribute dedupId=a --dedup-id b', /given twice/],
     ['--attribute googleId=1', /goog/],
     ['--project=', /a project ID/],

@@ -37,6 +37,13 @@ test('B41: a delay is whole seconds in digits, counted from the publish time', (
   assert.deepEqual(deliveryOptions({ delay: '315360000' }), { deliverAtMs: PUBLISHED + 315_360_000_000 });
 });
 
+test('a delay may have a unit', () => {
+  const units = { '250ms': 250, '90s': 90_000, '5m': 300_000, '2h': 7_200_000, '3650d': 315_360_000_000 };
+  for (const [delay, delayMs] of Object.entries(units))
+    assert.deepEqual(deliveryOptions({ delay }), { deliverAtMs: PUBLISHED + delayMs });
+  assert.deepEqual(deliveryOptions({ delay: '0m' }), {});
+});
+
 test('B41: every other delay is refused, and its meaning not guessed at', () => {
   for (const delay of [
     '-1',
@@ -51,7 +58,13 @@ test('B41: every other delay is refused, and its meaning not guessed at', () => 
     '',
     'NaN',
     'Infinity',
-    '60s',
+    '60 s',
+    '1.5h',
+    '5M',
+    '05m',
+    '1h30m',
+    '3651d',
+    's',
     'PT1H',
     '+5',
     '00',

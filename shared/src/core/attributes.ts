@@ -5,6 +5,7 @@
  * Values are validated where they enter. An invalid one is a permanent error that names the attribute, the value and
  * what is accepted: the message goes to the dead letters, it is not retried and its meaning is not guessed at.
  */
+import { parseDuration } from './duration.ts';
 import { PermanentError } from './errors.ts';
 import { identifierHash } from './hash.ts';
 import { type Attributes, byteLength, type Message } from './message.ts';
@@ -153,6 +154,16 @@ function parseCancel(attributes: Attributes): true | undefined {
   return true;
 }
 
+/** Returns milliseconds, or undefined for an invalid value. A number without a unit is seconds. */
+function parseDelay(delay: string): number | undefined {
+  const delayMs = parseDuration(/\d$/.test(delay) ? `${delay}s` : delay);
+  return delayMs !== undefined && delayMs <= LONGEST_DELAY_SECONDS * 1_000 ? delayMs : undefined;
+}
+
+/** Whether the message has a `delay` other than zero. An invalid value counts as a delay. */
+export const asksForDelay = (attributes: Attributes): boolean =>
+  parseDelay(attributes[ATTRIBUTE.delay] ?? '0') !== 0;
+
 function parseDueTime(attributes: Attributes, publishTimeMs: number): number | undefined {
   const delay = attributes[ATTRIBUTE.delay];
   const deliverAt = attributes[ATTRIBUTE.deliverAt];
@@ -160,10 +171,12 @@ function parseDueTime(attributes: Attributes, publishTimeMs: number): number | u
     throw refuse(ATTRIBUTE.deliverAt, deliverAt, 'not together with delay');
   }
   if (delay !== undefined) {
-    if (!/^(0|[1-9][0-9]{0,8})$/.test(delay) || Number(delay) > LONGEST_DELAY_SECONDS) {
-      throw refuse(ATTRIBUTE.delay, delay, `whole seconds from 0 to ${LONGEST_DELAY_SECONDS}, digits only`);
+    const delayMs = parseDelay(delay);
+    if (delayMs === undefined) {
+      const accepted = `whole seconds from 0 to ${LONGEST_DELAY_SECONDS}, or a whole number with a unit (ms, s, m, h or d) up to 3650d`;
+      throw refuse(ATTRIBUTE.delay, delay, accepted);
     }
-    return delay === '0' ? undefined : publishTimeMs + Number(delay) * 1_000;
+    return delayMs === 0 ? undefined : publishTimeMs + delayMs;
   }
   if (deliverAt === undefined) return undefined;
   const dueTimeMs = parseTimestamp(deliverAt);

@@ -33,6 +33,7 @@ export const MESSAGE_CODES = {
   DEDUP_CONFLICT: 'the dedupId was used, and done, with other data',
   EMPTY_MESSAGE: 'a message to be published has neither data nor attributes',
   EPOCH_MISMATCH: 'in order: the number is of another counter',
+  EXPIRED: 'the message was older than the expiry of its consumer',
   INVALID_ATTRIBUTE: 'an attribute of a message, received or to be published, is not valid',
   INVALID_BODY: 'what Pub/Sub delivered could not be read',
   INVALID_DATA: 'the data of a received message does not fit the schema of its handler',

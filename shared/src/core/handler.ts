@@ -34,6 +34,8 @@ export type Context = Readonly<{
   possibleDuplicate?: boolean;
   /** True if the `returnSubscription` of `guarded` delivered the message: it was delayed, retried or relaunched. */
   isReturn?: boolean;
+  /** True if `guarded` has an `expire` stage. */
+  hasExpiry?: boolean;
 }>;
 
 /** The context of a sweep or a wake-up, which is no delivery. The messages that it runs have a source of their own. */

@@ -7,7 +7,7 @@ import { PermanentError, TransientError, refused } from './errors.ts';
 import type { OutgoingMessage } from './message.ts';
 
 /** Why a message was acknowledged: its handler ran, or a stage settled it without a run. */
-export type AckReason = 'handled' | 'duplicate' | 'scheduled' | 'held' | 'stale' | 'cancelled';
+export type AckReason = 'handled' | 'duplicate' | 'scheduled' | 'held' | 'stale' | 'cancelled' | 'expired';
 
 /** What a handler returns: make one with `ack`, `retry` or `deadLetter`. */
 export type Outcome =
@@ -28,6 +28,7 @@ const REASONS: readonly string[] = [
   'held',
   'stale',
   'cancelled',
+  'expired',
 ] satisfies readonly AckReason[];
 
 /**

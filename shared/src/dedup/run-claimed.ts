@@ -72,7 +72,8 @@ export function runClaimed(
       const text = 'dedup got messages that no stage has published; put publishing inside it';
       outcome = retry(new ConfigError('NOT_PUBLISHED', text));
     }
-    if (outcome.kind !== 'ack') {
+    // An expired message is not done: another copy may have started, and must not count as its duplicate.
+    if (outcome.kind !== 'ack' || outcome.reason === 'expired') {
       await release(store, held, context);
       const ours = outcome.kind === 'retry' && isLost;
       return ours ? retry(leaseLost('the lease was lost while the handler ran', outcome.error)) : outcome;

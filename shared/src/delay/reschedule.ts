@@ -30,7 +30,8 @@ export function rescheduledMessage(message: Message, context: Context, attempt: 
   ]);
   const needed = {
     [ATTRIBUTE.dedupId]: dedupIdOf(message, context),
-    ...(attempt > 0 && { [ATTRIBUTE.retryAttempt]: String(attempt) }),
+    // With expiry, even `0` matters: it shows that the handler may have started.
+    ...((attempt > 0 || context.hasExpiry === true) && { [ATTRIBUTE.retryAttempt]: String(attempt) }),
   };
   const { message: annotated } = annotate(outgoing('-', message, { ...theirs, ...needed }), [
     schemaAttributes(message.attributes),

@@ -4,3 +4,6 @@ export { type LatestOptions, latest } from './latest/latest.ts';
 export { memoryLatest } from './latest/memory.ts';
 export type { LatestStore } from './latest/store.ts';
 export { type BatchHandler, batched, type BatchMessage, type BatchOptions } from './batched.ts';
+export { debounce, type DebounceOptions } from './debounce.ts';
+export { expire, type ExpireOptions } from './expire.ts';
+export { select, type SelectOptions, type Selectors } from './select.ts';

@@ -2,7 +2,7 @@
  * When the publisher's own message was published. The first stage of the toolkit writes it on what it hands on, and
  * later stages keep it: a message that is forwarded, delayed or sent again has a new publish time each time.
  */
-import { ATTRIBUTE } from '../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
 
@@ -24,6 +24,19 @@ export function originOf(
   const earlier = originMsOf(attributes) === undefined ? undefined : attributes[NAME];
   if (earlier !== undefined) return { [NAME]: earlier };
   return message.assumedPublishTime === undefined ? { [NAME]: message.publishTime.toISOString() } : {};
+}
+
+/**
+ * The due time of a message that was delayed or still asks for a delay, in milliseconds since the epoch. A `delay` does
+ * not count from an assumed publish time here. Throws PermanentError `INVALID_ATTRIBUTE`.
+ */
+export function dueMsOf(message: Message): number | undefined {
+  const { attributes, assumedPublishTime } = message;
+  const isAssumed = assumedPublishTime !== undefined && attributes[ATTRIBUTE.delay] !== undefined;
+  const askedMs = isAssumed ? undefined : parseDeliveryOptions(message).deliverAtMs;
+  const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '');
+  const dueMs = Math.max(askedMs ?? 0, appliedMs ?? 0);
+  return dueMs > 0 ? dueMs : undefined;
 }
 
 const NAME = ATTRIBUTE.originPublishTime;

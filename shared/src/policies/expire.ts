@@ -1,0 +1,57 @@
+/** The expiry stage. It runs inside deduplication, so a duplicate of a completed message is still a duplicate. */
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { PermanentError } from '../core/errors.ts';
+import type { Middleware } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { checkOptions, durationFrom, oneOf, required } from '../core/options.ts';
+import { ack, deadLetter } from '../core/outcome.ts';
+import { dueMsOf, originMsOf } from '../publish/origin.ts';
+
+/** The options of `expire`. */
+export type ExpireOptions = Readonly<{
+  /** The age at which a message no longer starts, at least `1ms`. It counts from the due time, or else the first publish. */
+  after: Duration;
+  /**
+   * `deadLetter` (default) dead-letters an expired message as `EXPIRED`. `ack` drops it if this is its first delivery,
+   * and dead-letters it otherwise, because its handler may have started. Pub/Sub counts deliveries only on a
+   * subscription with a dead-letter policy.
+   */
+  onExpired?: 'deadLetter' | 'ack';
+}>;
+
+/**
+ * Stops old messages from starting. It never interrupts a running handler. Pass it to `guarded` as `expire`.
+ * Throws ConfigError `INVALID_OPTION`.
+ *
+ * @example
+ * const handler = guarded(book, { publisher, deadLetterTopic: 'dead-letters', expire: expire({ after: '10m' }) });
+ */
+export function expire(options: ExpireOptions): Middleware {
+  checkOptions<ExpireOptions>(options, {
+    after: required(durationFrom('1ms')),
+    onExpired: oneOf('deadLetter', 'ack'),
+  });
+  const { after, onExpired = 'deadLetter' } = options;
+  const afterMs = toMilliseconds(after);
+  return (next) => async (message, context) => {
+    const startMs = ageStartMs(message);
+    if (startMs === undefined || context.now() - startMs < afterMs) return next(message, context);
+    if (onExpired === 'ack' && isFirstDelivery(message)) return ack('expired');
+    const text = `The message expired ${after} after ${new Date(startMs).toISOString()}.`;
+    return deadLetter(new PermanentError('EXPIRED', onExpired === 'ack' ? `${text} ${WHY_KEPT}` : text));
+  };
+}
+
+const WHY_KEPT =
+  'It is not dropped, because its handler may have started: it was retried or held in a stream, ' +
+  'or its subscription has no dead-letter policy that counts deliveries.';
+
+function ageStartMs(message: Message): number | undefined {
+  const { attributes, assumedPublishTime, publishTime } = message;
+  const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : undefined;
+  return dueMsOf(message) ?? originMsOf(attributes) ?? publishedMs;
+}
+
+const isFirstDelivery = ({ deliveryAttempt, attributes }: Message): boolean =>
+  deliveryAttempt === 1 && attributes[ATTRIBUTE.retryAttempt] === undefined;

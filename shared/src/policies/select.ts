@@ -1,0 +1,139 @@
+/** The selector stage. It writes selected values into the attributes of the wire contract, where all stages read them. */
+import { ATTRIBUTE, parseDeliveryOptions, without } from '../core/attributes.ts';
+import { refused, refusedAs, textOf } from '../core/errors.ts';
+import type { Middleware } from '../core/handler.ts';
+import type { Attributes, Message } from '../core/message.ts';
+import { anything, checkOptions, oneOf } from '../core/options.ts';
+import {
+  parseSelector,
+  type ParsedSelector,
+  readSelector,
+  type Selector,
+  selectorFailed,
+} from './selector.ts';
+
+/** The source of each value. A selected value replaces the attribute of the same name. */
+export type Selectors = Readonly<{
+  /** The identity for deduplication (default: the attribute). */
+  dedupId?: Selector;
+  /** Seconds, or a duration such as `5m` (default: the attribute). Not together with `deliverAt`. */
+  delay?: Selector;
+  /** An RFC 3339 time (default: the attribute). */
+  deliverAt?: Selector;
+  /** The name under which a delivery is replaced or cancelled (default: the attribute). */
+  scheduleKey?: Selector;
+  /** The position in the stream, from 1 (default: the attribute). */
+  sequence?: Selector;
+  /** The name of the stream (default: the attribute, or else the ordering key). */
+  sequenceKey?: Selector;
+}>;
+
+/** The options of `select`. */
+export type SelectOptions = Readonly<{
+  /**
+   * What happens if a value is missing or unusable. `deadLetter` (default) dead-letters the message as
+   * `SELECTOR_FAILED`. `continue` handles the message as if that selector were not configured.
+   */
+  onMissing?: 'deadLetter' | 'continue';
+}>;
+
+type Name = keyof Selectors;
+type Field = Readonly<{ name: Name; selector: ParsedSelector }>;
+
+const DUE_TIME: readonly Name[] = ['delay', 'deliverAt'];
+const TIMING: readonly Name[] = [...DUE_TIME, 'scheduleKey'];
+const KEYS: readonly Name[] = ['dedupId', 'scheduleKey', 'sequenceKey'];
+const SHAPE = {
+  dedupId: anything,
+  delay: anything,
+  deliverAt: anything,
+  scheduleKey: anything,
+  sequence: anything,
+  sequenceKey: anything,
+};
+
+/**
+ * Takes IDs, due times and sequence numbers from messages whose publisher does not set the attributes. Pass it to
+ * `guarded` as `select`. Forwarded messages and dead letters carry the selected values as attributes, and the data is
+ * never changed. Throws ConfigError `INVALID_OPTION` for an invalid selector.
+ *
+ * @example
+ * const handler = guarded(book, {
+ *   publisher,
+ *   deadLetterTopic: 'dead-letters',
+ *   select: select({ dedupId: 'body:/order/id' }),
+ *   once: dedup(claims),
+ * });
+ */
+export function select(selectors: Selectors, options: SelectOptions = {}): Middleware {
+  const apply = compileSelectors(selectors, options);
+  return (next) => async (message, context) => {
+    // Desk relaunches through the return topic. A message that failed here has not been delayed or debounced yet.
+    if (message.attributes[ATTRIBUTE.deadLetterReason] !== 'SELECTOR_FAILED')
+      return next(apply(message, context.isReturn), context);
+    const attributes = without(message.attributes, [ATTRIBUTE.deadLetterReason]);
+    return next(apply({ ...message, attributes }), { ...context, isReturn: false });
+  };
+}
+
+/** Returns a function that adds the selected attributes to a message, or throws PermanentError `SELECTOR_FAILED`. */
+export function compileSelectors(
+  selectors: Selectors,
+  options: SelectOptions = {},
+): (message: Message, isReturn?: boolean) => Message {
+  const fields = parseFields(selectors);
+  checkOptions<SelectOptions>(options, { onMissing: oneOf('deadLetter', 'continue') });
+  return (message, isReturn = false) => {
+    const isCancel = message.attributes[ATTRIBUTE.cancel] !== undefined;
+    const skipped = isReturn ? TIMING : isCancel ? DUE_TIME : [];
+    const values: Partial<Record<Name, string>> = {};
+    for (const field of fields.filter(({ name }) => !skipped.includes(name))) {
+      try {
+        values[field.name] = readField(field, message);
+      } catch (error) {
+        if (options.onMissing !== 'continue') throw error;
+      }
+    }
+    return { ...message, attributes: merge(message, values, options.onMissing === 'continue') };
+  };
+}
+
+function parseFields(selectors: Selectors): readonly Field[] {
+  checkOptions<Selectors>(selectors, SHAPE, 'select');
+  const names = (Object.keys(SHAPE) as Name[]).filter((name) => selectors[name] !== undefined);
+  if (names.length === 0)
+    throw refusedAs('select', 'empty', `one or more of ${Object.keys(SHAPE).join(', ')}`);
+  if (DUE_TIME.every((name) => names.includes(name)))
+    throw refusedAs('select.deliverAt', 'set together with select.delay', 'only one of them');
+  return names.map((name) => {
+    const [path, selector] = [`select.${name}`, selectors[name]];
+    if (Array.isArray(selector) && !KEYS.includes(name))
+      throw refused(path, selector, 'one selector, because only a key can be a list');
+    return { name, selector: parseSelector(path, selector) };
+  });
+}
+
+function readField({ name, selector }: Field, message: Message): string {
+  const value = readSelector(selector, message);
+  if (KEYS.includes(name)) return value;
+  try {
+    parseDeliveryOptions({
+      attributes: { [name]: value },
+      publishTime: message.publishTime,
+      orderingKey: '-',
+    });
+    return value;
+  } catch (error) {
+    throw selectorFailed(selector, textOf(error));
+  }
+}
+
+function merge({ attributes, orderingKey }: Message, values: Attributes, isLenient: boolean): Attributes {
+  const hasDueTime = DUE_TIME.some((name) => name in values);
+  const own = hasDueTime ? without(attributes, DUE_TIME) : attributes;
+  const all = { ...own, ...values };
+  const isInStream = ATTRIBUTE.sequence in all && (ATTRIBUTE.sequenceKey in all || orderingKey !== undefined);
+  // A number without its key, or a key without its number, would be a dead letter after all.
+  if (!isLenient || isInStream) return all;
+  return { ...own, ...without(values, [ATTRIBUTE.sequence, ATTRIBUTE.sequenceKey]) };
+}
