@@ -8,13 +8,14 @@ import type { Clock, Log, Publisher } from 'pubsub-guarantees/internal';
 import type { ClaimStore, SubscriptionWindows } from 'pubsub-guarantees/dedup';
 import type { CounterStart, StreamAdmin, StreamStore, WakeTasks } from 'pubsub-guarantees/order';
 import { lazyPayloads, type PayloadStore } from 'pubsub-guarantees/payload';
+import type { LatestStore } from 'pubsub-guarantees/policies';
 import { lazyLedger, type Ledger } from 'pubsub-guarantees/schedules';
 import type { TaskQueue } from 'pubsub-guarantees/tasks';
 import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { claimStore } from './claim-clients.ts';
-import type { Config } from './config.ts';
-import { orderCall, orderTransaction } from './limits.ts';
+import type { Config, DedupConfig } from './config.ts';
+import { claimCall, orderCall, orderTransaction } from './limits.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import type { SagaPorts } from './saga-clients.ts';
 import type { SagaConfig } from './saga-config.ts';
@@ -29,6 +30,8 @@ export type Ports = Readonly<{
   streams: (StreamStore & StreamAdmin) | undefined;
   ledger: Ledger | undefined;
   payloads: PayloadStore | undefined;
+  /** The records of newest wins. */
+  versions?: LatestStore | undefined;
   /** Where streams begin, if at the publisher's counter. */
   counters?: CounterStart | undefined;
   outbox?: OutboxPorts | undefined;
@@ -46,7 +49,7 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
   const publisher = pubsubPublisher(pubsub, { log });
   const needsCounters = needsOrder && config.order.start === 'counter';
-  const [once, tasks, streams, wakes, counterStart, outboxPorts, sagaPorts] = await Promise.all([
+  const [once, tasks, streams, wakes, counterStart, outboxPorts, sagaPorts, versions] = await Promise.all([
     // A saga's claims are those of its inbox.
     config.saga === undefined && config.dedup ? claimStore(config, config.dedup, firestore, log) : undefined,
     config.delay && taskQueue(config.delay, config.emulators, clock),
@@ -55,6 +58,7 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
     needsCounters ? counters(config, firestore, clock) : undefined,
     config.outbox.isOn ? outbox(config, firestore, publisher, clock, log) : undefined,
     config.saga && sagas(config, config.saga, firestore, clock),
+    config.policies?.latest && config.dedup && versionStore(config, config.dedup, firestore, clock),
   ]);
   return {
     clock,
@@ -67,6 +71,7 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
     outbox: outboxPorts,
     sagas: sagaPorts,
     wakes,
+    versions,
     ledger:
       config.delay !== undefined && config.delay.ledger !== 'off'
         ? lazyLedger(() => scheduleLedger(config, firestore, clock))
@@ -137,6 +142,20 @@ async function streamStore(
     collection: `${config.firestore.collectionPrefix}-order`,
     callTimeout: orderCall(config.order.lease),
     transactionTimeout: orderTransaction(config.order.lease),
+    clock,
+  });
+}
+
+async function versionStore(
+  config: Config,
+  { lease }: DedupConfig,
+  firestore: LazyFirestore,
+  clock: Clock,
+): Promise<LatestStore> {
+  const { firestoreLatest } = await import('pubsub-guarantees/policies/firestore');
+  return firestoreLatest(await firestore(), {
+    collection: `${config.firestore.collectionPrefix}-claims`,
+    callTimeout: claimCall(lease),
     clock,
   });
 }

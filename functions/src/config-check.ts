@@ -3,6 +3,7 @@ import { ConfigError } from 'pubsub-guarantees/internal';
 import { checkWindows, type SubscriptionWindows } from 'pubsub-guarantees/dedup';
 import type { Environment } from 'pubsub-guarantees/internal/environment';
 import { readConfig } from './config.ts';
+import { checkSelectors } from './selector-check.ts';
 import { windowsOf } from './windows.ts';
 
 /** `variables` are those that can cause the problem, the most likely one first. */
@@ -23,7 +24,9 @@ export function checkFunction(
   subscription: SubscriptionWindows,
 ): readonly Problem[] {
   try {
-    return checkWindows(windowsOf(readConfig(environment, kind), subscription)).map(({ code, text }) => {
+    const config = readConfig(environment, kind);
+    if (config.policies !== undefined) checkSelectors(config.policies);
+    return checkWindows(windowsOf(config, subscription)).map(({ code, text }) => {
       const variables = CAUSES[code] ?? [];
       return { variables, text: `${code}: ${text} (${variables.join(', ')})` };
     });

@@ -24,6 +24,7 @@ import { type DelayConfig, delayConfig } from './delay-config.ts';
 import { checkLimits } from './limits.ts';
 import { type OrderConfig, orderConfig } from './order-config.ts';
 import { type OutboxConfig, outboxConfig } from './outbox-config.ts';
+import { type PolicyConfig, policyConfig } from './policy-config.ts';
 import { type PostgresConfig, postgresConfig, refusePostgres } from './postgres-config.ts';
 import { type SagaConfig, sagaConfig } from './saga-config.ts';
 import { type WakeConfig, wakeConfig } from './wake-config.ts';
@@ -62,6 +63,7 @@ export type Config = Readonly<{
   outbox: OutboxConfig;
   wake: WakeConfig | undefined;
   saga?: SagaConfig;
+  policies?: PolicyConfig;
   /** The platform's limit on a request, where the deployment has set the variable. */
   functionTimeout?: Duration;
   /** Whether the subscription and Redis are asked for their settings, to say which windows do not fit. */
@@ -101,10 +103,13 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
   const deadLetterTopic = topic(environment, project, 'DEAD_LETTER_TOPIC');
   const delayedTo = DELAYED_TO[name];
   const delay = delayedTo && delayConfig(environment, project, delayedTo);
+  const policies = policyConfig(environment, project, name);
+  const returnTopic = policies?.returns?.topic;
   distinct({
     ...(targetTopic !== undefined && { TARGET_TOPIC: targetTopic }),
     DEAD_LETTER_TOPIC: deadLetterTopic,
     ...(delay !== undefined && delayedTo !== 'TARGET_TOPIC' && { [String(delayedTo)]: delay.topic }),
+    ...(returnTopic !== undefined && { RETURN_TOPIC: returnTopic }),
   });
   const source = optional(environment, 'SOURCE_SUBSCRIPTION');
   const order = orderConfig(environment);
@@ -126,7 +131,8 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     wake: wakeConfig(environment, project, hasStreams),
     dedup: CLAIMING.includes(name) ? dedupConfig(environment) : undefined,
     ...(saga !== undefined && { saga }),
-    delay,
+    ...(policies !== undefined && { policies }),
+    delay: delay && { ...delay, topic: returnTopic ?? delay.topic },
     ...(optional(environment, 'FUNCTION_TIMEOUT') !== undefined && {
       functionTimeout: duration(environment, 'FUNCTION_TIMEOUT', '60s', { least: '1s' }),
     }),

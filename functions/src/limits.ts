@@ -7,6 +7,7 @@
 import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees/internal';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { OrderConfig } from './order-config.ts';
+import type { PolicyConfig } from './policy-config.ts';
 
 /** What `dedup` keeps of a delivery for the handler: it begins nothing with less left (`minimumHandlerTime`). */
 const ONCE_LEAST = '5s';
@@ -28,6 +29,9 @@ export type LimitName =
   | 'ORDER_GAP_TIMEOUT'
   | 'DEDUP_LEASE'
   | 'DEDUP_RETENTION'
+  | 'LATEST_RETENTION'
+  | 'DEBOUNCE_WAIT'
+  | 'DEBOUNCE_MAX_WAIT'
   | 'least time for what once runs'
   | 'longest publish'
   | 'longest ack deadline'
@@ -87,6 +91,17 @@ export const RELATIONS: readonly Relation[] = [
     reason: 'a record would end before the claim that it replaces',
   },
   {
+    small: 'DEDUP_LEASE',
+    large: 'LATEST_RETENTION',
+    isBelow: true,
+    reason: 'a version would be forgotten while it is forwarded',
+  },
+  {
+    small: 'DEBOUNCE_WAIT',
+    large: 'DEBOUNCE_MAX_WAIT',
+    reason: 'every burst would end before its first wait',
+  },
+  {
     small: 'HANDLER_TIMEOUT',
     large: 'ORDER_GAP_TIMEOUT',
     reason: 'ORDER_ON_GAP=skip would skip numbers whose messages are being delivered',
@@ -126,6 +141,7 @@ type Config = Readonly<{
   functionTimeout?: Duration;
   dedup: Readonly<{ lease: Duration; retention: Duration }> | undefined;
   order: OrderConfig;
+  policies?: PolicyConfig;
 }>;
 
 type Limits = Readonly<Partial<Record<LimitName, Duration>>>;
@@ -133,6 +149,7 @@ type Limits = Readonly<Partial<Record<LimitName, Duration>>>;
 /** Those that mean something for this function. */
 function limitsOf(config: Config): Limits {
   const { name, timeout, dedup, order, functionTimeout } = config;
+  const { debounce, latest } = config.policies ?? {};
   const hasStreams = name === 'fifo' || name === 'pipeline';
   return {
     HANDLER_TIMEOUT: timeout,
@@ -145,6 +162,8 @@ function limitsOf(config: Config): Limits {
       'least time for what once runs': ONCE_LEAST,
       'longest call for a claim': claimCall(dedup.lease),
     }),
+    ...(latest && { LATEST_RETENTION: latest.retention }),
+    ...(debounce && { DEBOUNCE_WAIT: debounce.wait, DEBOUNCE_MAX_WAIT: debounce.maxWait }),
     ...(hasStreams && {
       ORDER_LEASE: order.lease,
       'longest call for a stream': orderCall(order.lease),

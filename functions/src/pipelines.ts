@@ -5,10 +5,11 @@
  */
 import type { Config } from './config.ts';
 import type { Ports } from './clients.ts';
+import type { Stages } from './pipelines/forwarding.ts';
 import type { Pipeline } from './pipelines/pipeline.ts';
 import { payloadSweep } from './pipelines/sweeps.ts';
 
-type Assemble = (config: Config, ports: Ports) => Pipeline;
+type Assemble = (config: Config, ports: Ports, policies: Stages) => Pipeline;
 
 const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
   dedup: async () => (await import('./pipelines/dedup.ts')).dedupPipeline,
@@ -21,7 +22,9 @@ const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
 /** Rejects with ConfigError where a port that the function needs was not given. */
 export async function pipeline(config: Config, ports: Ports): Promise<Pipeline> {
   const assemble = await ASSEMBLERS[config.name]();
-  const { sweeps, ...rest } = assemble(config, ports);
+  const policies =
+    config.policies && (await import('./pipelines/policies.ts')).policyStages(config.policies, config, ports);
+  const { sweeps, ...rest } = assemble(config, ports, policies ?? {});
   const { outbox } = ports;
   if (outbox === undefined) return { ...rest, sweeps };
   return { ...rest, sweeps: { ...payloadSweep(outbox), ...sweeps, outbox: outbox.sweep } };

@@ -11,7 +11,7 @@ import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import { needed } from './needed.ts';
 
-export type Stages = Pick<GuardedOptions, 'retryLater' | 'later' | 'inOrder' | 'once'>;
+export type Stages = Omit<GuardedOptions, 'publisher' | 'deadLetterTopic' | 'attributes'>;
 
 export const forwarding = (config: Config, ports: Ports, stages: Stages): GuardedHandler =>
   guarded(forward(needed(config.targetTopic, 'target topic')), {
