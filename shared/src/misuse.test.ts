@@ -139,6 +139,11 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   checkWindows: { before: [], valid: {}, near: ['handlerTimout', 'handlerTimeout'] },
   deadLettering: { before: [publisher, 'dead'], valid: {}, near: ['maxbytes', 'maxBytes'] },
   dedup: { before: [memoryClaims({ clock })], valid: {}, near: ['leese', 'lease'] },
+  debounce: {
+    before: [queue],
+    valid: { key: 'body:/id', wait: '1s', maxWait: '1m', topic, ledger },
+    near: ['maxWai', 'maxWait'],
+  },
   delay: { before: [queue], valid: { clock, topic }, near: ['ledgerFr', 'ledgerFor'] },
   deliver: {
     before: [handler, { id: '1', attributes: {}, data: Buffer.alloc(0), publishTime: new Date(0) }],

@@ -23,7 +23,7 @@ const fromBacklog = (message: Message): Message => ({
 });
 
 export async function debounceViolations(way: Way, program: Program): Promise<readonly Invariant[]> {
-  const debounce = { wait: `${WAIT_MS}ms`, maxWait: `${MAX_WAIT_MS}ms` };
+  const debounce = { wait: `${WAIT_MS}ms`, maxWait: `${MAX_WAIT_MS}ms` } as const;
   const history = await runProgram({ debounce, received: fromBacklog, ...way }, program);
   const { ops, faults } = program;
   const isCalm = faults.length === 0 && ops.every(({ kind }) => kind === 'message');
@@ -36,7 +36,7 @@ export async function debounceViolations(way: Way, program: Program): Promise<re
     found.add('the final message is delivered');
   for (const { index } of publishes) {
     const newerAnsweredMs = Math.min(...answers.slice(index + 1));
-    if (newerAnsweredMs < arrivals[index]!) found.add('a late older message never wins');
+    if (newerAnsweredMs < Number(arrivals[index])) found.add('a late older message never wins');
   }
   if (!isCalm) return [...found];
 
@@ -48,9 +48,10 @@ export async function debounceViolations(way: Way, program: Program): Promise<re
   let previous = -1;
   for (const { index, atMs } of publishes) {
     if (index === previous) found.add('once while nothing fails');
-    if (atMs > answers[index]! + WAIT_MS + SLACK_MS) found.add('only a newer message extends the window');
+    if (atMs > Number(answers[index]) + WAIT_MS + SLACK_MS)
+      found.add('only a newer message extends the window');
     const startMs = Math.min(...arrivals.slice(previous + 1, index + 1));
-    if (atMs < Math.min(arrivals[index]! + WAIT_MS, startMs + MAX_WAIT_MS)) {
+    if (atMs < Math.min(Number(arrivals[index]) + WAIT_MS, startMs + MAX_WAIT_MS)) {
       found.add('a burst lasts until its key is quiet or maxWait is over');
     }
     previous = index;

@@ -14,6 +14,7 @@ import { entryId } from '../../../shared/src/schedules/entry.ts';
 import { firestoreLedger } from '../../../shared/src/schedules/firestore/index.ts';
 import { schedules } from '../../../shared/src/schedules/schedules.ts';
 import { refusal } from '../../../shared/src/fixtures/refusal.ts';
+import { CONSUMER, play, SOURCE, START } from './play.ts';
 
 const servers = firestoreServers('enforce');
 
@@ -143,6 +144,43 @@ suite('schedules over Firestore', () => {
     assert.equal(await cost(() => ledger.change(id, markDelivered(task))), '1 r, 0 w');
     assert.equal(await cost(() => firestore.runTransaction((tx) => api.cancel(tx, 'k'))), '1 r, 1 w');
     assert.equal(await cost(() => api.get('k')), '1 r, 0 w');
+  });
+
+  test('debounce: operations per message, and a deadline field that only its entries have', async (t) => {
+    const { firestore, close } = await onLocalStack('enforce');
+    t.after(close);
+    const counts = countOperations(firestore);
+    const ledger = firestoreLedger(firestore, { collection });
+    const parts = { wrapLedger: () => ledger, dispatches: false };
+    const stage = play({ ...parts, debounce: { wait: '1m', maxWait: '1h' } });
+    // Due times come from the store's real clock, so the republisher's virtual clock must be past them.
+    await stage.clock.advance(Math.max(0, Date.now() + 3_600_000 - START));
+    const cost = async (work: () => Promise<unknown>): Promise<string> => {
+      Object.assign(counts, { reads: 0, writes: 0 });
+      await work();
+      return `${counts.reads} r, ${counts.writes} w`;
+    };
+    const stored = async (key: string) =>
+      (
+        await firestore
+          .collection(collection)
+          .doc(entryId({ consumer: CONSUMER, source: SOURCE, key }))
+          .get()
+      ).data();
+    const [first, last] = [stage.message({ key: 'busy' }, 'first'), stage.message({ key: 'busy' }, 'last')];
+
+    assert.equal(await cost(() => stage.handle(first)), '1 r, 1 w');
+    const deadline = (await stored('busy'))?.['burstDeadline'].toMillis();
+    assert.equal(await cost(() => stage.handle(last)), '1 r, 1 w');
+    assert.equal((await stored('busy'))?.['burstDeadline'].toMillis(), deadline);
+    assert.equal(await cost(() => stage.handle(first)), '1 r, 0 w');
+    assert.equal(await cost(() => stage.dispatch(stage.tasks.created[1]!)), '2 r, 2 w');
+    assert.equal(await cost(() => stage.dispatch(stage.tasks.created[0]!)), '1 r, 0 w');
+    assert.deepEqual(stage.published(), ['last']);
+
+    const undebounced = play(parts);
+    await undebounced.handle(undebounced.message({ scheduleKey: 'plain', delay: '60' }));
+    assert.equal(Object.hasOwn((await stored('plain'))!, 'burstDeadline'), false);
   });
 
   test('the sweep’s query asks for names alone, and not for the messages in the entries', async () => {

@@ -60,7 +60,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
       '',
       'NaN',
       'Infinity',
-      '60s',
+      '60sec',
       'PT1H',
     ];
     delays.push('1774661400000', '+60', '060', '６０', '315360001', '999999999', 'null');

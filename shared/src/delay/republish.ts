@@ -174,6 +174,7 @@ export function republish(
         fired.assertLease();
         if (loaded !== undefined) await publish(loaded, log);
       } catch (error) {
+        // The dead letter must be the message that failed, which under debounce may not be the task's own.
         if (fired.delayed === delayed || outcomeOf(error).kind !== 'deadLetter') throw error;
         return loadAndDeadLetter(fired.delayed, error, log, false);
       }
@@ -283,7 +284,7 @@ export function republish(
     isLast: boolean,
   ): Promise<Outcome> => {
     const outcome = await run(delayed, etaMs, log).catch(outcomeOf);
-    if (outcome.kind === 'ack') return outcome;
+    if (outcome.kind === 'ack' || (outcome.kind === 'deadLetter' && outcome.published)) return outcome;
     if (outcome.kind === 'deadLetter') return loadAndDeadLetter(delayed, outcome.error, log, isLast);
     // What is in the ledger is not lost with its task: the sweep makes another.
     if (!isLast || delayed.entry !== undefined) return outcome;
