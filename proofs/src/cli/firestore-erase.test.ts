@@ -10,6 +10,9 @@ import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
 import { compose, type Context } from '../../../shared/src/core/handler.ts';
 import { silent } from '../../../shared/src/core/log.ts';
+import { latest } from '../../../shared/src/policies/latest.ts';
+import { firestoreLatest } from '../../../shared/src/policies/firestore.ts';
+import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import type { EraseLine } from '../../../shared/src/cli/firestore-erase.ts';
 import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
@@ -85,6 +88,20 @@ suite('erase', () => {
       assert.equal(await deliver(attributes, id), first + 1);
     });
   }
+
+  test('a key of newest wins accepts an older version after it is erased', async () => {
+    const stage = latest(firestoreLatest(firestore), { key: () => 'anna', version: 'body:' });
+    const handler = compose(async () => ack(), [stage]);
+    const send = (text: string) =>
+      handler(aMessage(text, { text }), aContext(systemClock(), { consumer: 'orders-once' }));
+    await send('9999');
+    assert.deepEqual(await send('2'), ack('stale'));
+    assert.match(
+      (await run('--latest-key', 'anna')).out,
+      /^erased pubsub-guarantees-claims\/[\w-]{43}, done at 20/,
+    );
+    assert.deepEqual(await send('2'), ack());
+  });
 
   test('a record that a handler may be working on is left alone', async () => {
     const claims = firestoreClaims(firestore);

@@ -263,6 +263,7 @@ export function deploymentAfter(
     }),
     storesOf: () => ({
       claim: world.claim,
+      latest: { read: unasked },
       redis: async () => world.redis,
       counters: { read: async () => world.counter },
       ledger: withMigrationCheck(world.unmigrated, { read: unasked }),

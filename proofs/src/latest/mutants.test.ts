@@ -1,6 +1,6 @@
 import { codeOf } from '../../../shared/src/core/errors.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
-import { latest } from '../../../shared/src/policies/latest/latest.ts';
+import { latest } from '../../../shared/src/policies/latest.ts';
 import type { LatestRecord } from '../../../shared/src/policies/latest/store.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, type Way } from './play.ts';

@@ -4,7 +4,7 @@ import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import { compose, type Handler, type Middleware } from '../../../shared/src/core/handler.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
-import { type LatestOptions, latest } from '../../../shared/src/policies/latest/latest.ts';
+import { type LatestOptions, latest } from '../../../shared/src/policies/latest.ts';
 import { memoryLatest } from '../../../shared/src/policies/latest/memory.ts';
 import type { LatestStore } from '../../../shared/src/policies/latest/store.ts';
 import { startProcess } from '../../../shared/src/testing/engine/process.ts';

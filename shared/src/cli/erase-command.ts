@@ -2,32 +2,41 @@
 import { hashOf } from '../core/hash.ts';
 import { flag, required } from '../desk/core/parameters.ts';
 import { fullName } from '../environment/index.ts';
+import { latestRecordId } from '../policies/latest/store.ts';
 import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
 
 export const ERASE_COMMAND: Command = command({
   name: 'erase',
-  summary: 'Delete the deduplication record of one message.',
+  summary: 'Delete one deduplication or newest-wins record.',
   details: 'If a message with the same identity arrives afterwards, it is processed again.',
   example: '--dedup-id order-42 --consumer billing --subscription billing --dry-run',
   isLenient: true,
   parameters: {
     dedupId: p.string("the publisher's dedupId"),
     messageId: p.string('the Pub/Sub message ID, if the message has no dedupId'),
+    latestKey: p.string('a key of newest wins, which then accepts any version'),
     consumer: required(p.string("the function's consumer name", 'CONSUMER')),
-    subscription: required(p.string("the function's subscription ID or full name", 'SOURCE_SUBSCRIPTION')),
+    subscription: p.string("the function's subscription, except with --latest-key", 'SOURCE_SUBSCRIPTION'),
     dryRun: flag('show the record without deleting it'),
     collection: p.collection('claims'),
     ...p.FIRESTORE,
   },
-  read({ dedupId, messageId, consumer, dryRun, ...input }, environment) {
+  read({ dedupId, messageId, latestKey, consumer, subscription, dryRun, ...input }, environment) {
     const { prefix, ...firestore } = p.readFirestore(input, environment);
-    const subscription = fullName(firestore.project, 'subscriptions', '--subscription', input.subscription);
-    if ((dedupId === undefined) === (messageId === undefined))
-      throw new Error('Pass either --dedup-id or --message-id.');
-    const identity = dedupId ?? messageId;
+    if ([dedupId, messageId, latestKey].filter((given) => given !== undefined).length !== 1)
+      throw new Error('Pass either --dedup-id or --message-id, or --latest-key for newest wins.');
+    const identity = dedupId ?? messageId ?? latestKey;
     if (!identity) throw new Error('The ID is empty.');
-    const key = hashOf(consumer, subscription, dedupId === undefined ? 'messageId' : 'dedupId', identity);
+    const source = (): string => {
+      if (subscription === undefined)
+        throw new Error('Missing --subscription. Pass it or set SOURCE_SUBSCRIPTION.');
+      return fullName(firestore.project, 'subscriptions', '--subscription', subscription);
+    };
+    const key =
+      latestKey === undefined
+        ? hashOf(consumer, source(), dedupId === undefined ? 'messageId' : 'dedupId', identity)
+        : latestRecordId(consumer, identity);
     return {
       ...firestore,
       command: { key, isDry: dryRun },

@@ -1,5 +1,5 @@
 /**
- * Erases the deduplication record of one identity. A record that is claimed, or that changes between the read and the
+ * Erases one deduplication or newest-wins record. A record that is claimed, or that changes between the read and the
  * delete, is kept.
  */
 import { Firestore, Timestamp } from '@google-cloud/firestore';
@@ -27,8 +27,9 @@ export async function runErase({ project, database, collection, command }: Erase
     await firestore.terminate();
     return { object: { record: name, found: false, erased: false }, lines: [`there is no record ${name}`] };
   }
-  const { state, doneAt } = dataOf(found) as Readonly<{ state?: unknown; doneAt?: unknown }>;
-  if (state !== 'done') {
+  const { state, writtenAt, doneAt = writtenAt } = dataOf(found) ?? {};
+  // Only a newest-wins record can be `failed`. No handler holds its lease.
+  if (state !== 'done' && state !== 'failed') {
     await firestore.terminate();
     throw new PermanentError(
       'IN_PROGRESS',
@@ -41,6 +42,6 @@ export async function runErase({ project, database, collection, command }: Erase
   await firestore.terminate();
   return {
     object: { record: name, found: true, erased: !command.isDry, doneAt: since },
-    lines: [`${command.isDry ? 'would erase' : 'erased'} ${name}, done at ${since}`],
+    lines: [`${command.isDry ? 'would erase' : 'erased'} ${name}, ${state} at ${since}`],
   };
 }

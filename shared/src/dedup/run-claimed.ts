@@ -75,8 +75,8 @@ export function runClaimed(
     // An expired message is not done: another copy may have started, and must not count as its duplicate.
     if (outcome.kind !== 'ack' || outcome.reason === 'expired') {
       await release(store, held, context);
-      const ours = outcome.kind === 'retry' && isLost;
-      return ours ? retry(leaseLost('the lease was lost while the handler ran', outcome.error)) : outcome;
+      if (outcome.kind !== 'retry' || !isLost) return outcome;
+      return retry(leaseLost('the lease was lost while the handler ran', outcome.error));
     }
     try {
       await complete(store, clock, held, context);

@@ -9,6 +9,7 @@ import * as is from '../core/options.ts';
 import { firestoreCounterStart, firestoreStreams } from '../order/firestore/index.ts';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
 import { firestorePayloads } from '../payload/firestore/index.ts';
+import { firestoreLatest } from '../policies/latest/firestore.ts';
 import { pubsubClient, pubsubPublisher } from '../publish/pubsub.ts';
 import { firestoreSagas } from '../sagas/firestore/index.ts';
 import { firestoreLedger } from '../schedules/firestore/index.ts';
@@ -123,6 +124,7 @@ function storesIn(
     counters: { ...firestoreCounterStart(firestore, counters), ...firestoreCounters(firestore, counters) },
     streams: firestoreStreams(firestore, { collection: `${prefix}-order`, clock }),
     ledger: firestoreLedger(firestore, { collection: `${prefix}-schedules`, clock }),
+    latest: firestoreLatest(firestore, { collection: `${prefix}-claims`, clock }),
     payloads: firestorePayloads(firestore, { collection: `${prefix}-payload`, clock }),
     sagas: firestoreSagas(firestore, { collection: `${prefix}-sagas`, clock }),
     outbox: firestoreOutbox(firestore, {

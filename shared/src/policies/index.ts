@@ -1,6 +1,6 @@
 /** `pubsub-guarantees/policies`: stages that a consumer switches on without any change to its publishers. */
 export type { Selector } from './selector.ts';
-export { type LatestOptions, latest } from './latest/latest.ts';
+export { type LatestOptions, latest } from './latest.ts';
 export { memoryLatest } from './latest/memory.ts';
 export type { LatestStore } from './latest/store.ts';
 export { type BatchHandler, batched, type BatchMessage, type BatchOptions } from './batched.ts';

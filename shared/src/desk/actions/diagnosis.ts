@@ -20,7 +20,8 @@ export const lookup = action({
   parameters: {
     dedupId: parameter.text('the dedupId of the message'),
     messageId: parameter.text('the ID of a message that has no dedupId'),
-    scheduleKey: parameter.text('the key of a schedule'),
+    scheduleKey: parameter.text('the key of a schedule or a debounce key'),
+    latestKey: parameter.text('the key of newest wins'),
     sequenceKey: parameter.text('the key of a stream, together with a number'),
     number: parameter.whole('the number in that stream', 1),
     consumer,
@@ -36,6 +37,8 @@ export const lookup = action({
           ['Meaning', answer.text],
           ['Done at', dateOf(answer.doneAt)],
           ['Due at', dateOf(answer.dueAt)],
+          ['Due at the latest', dateOf(answer.dueBy)],
+          ['Version', answer.version],
           ['Counts until', dateOf(answer.countsUntil)],
           ['Message ID', answer.messageId],
           ['Delivery', answer.owner],

@@ -4,12 +4,13 @@
  */
 import type { Clock } from '../../core/clock.ts';
 import type { Duration } from '../../core/duration.ts';
-import { duration } from '../../environment/index.ts';
+import { duration, optional } from '../../environment/index.ts';
 import { codeOf, PermanentError, refused } from '../../core/errors.ts';
 import { isMongoError } from '../../core/faults.ts';
 import { oneOf } from '../../core/options.ts';
 import type { CounterStart } from '../../order/options.ts';
 import type { StreamAdmin, StreamStore } from '../../order/stream-store.ts';
+import type { LatestStore } from '../../policies/latest/store.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
 import { propertyOf } from '../../core/shown-value.ts';
 import type { DescribedFunction, Description } from './description.ts';
@@ -27,6 +28,7 @@ export type ReadStores = Readonly<{
   claim: ReadClaim;
   streams: Pick<StreamStore, 'read' | 'held'> & Pick<StreamAdmin, 'list'>;
   ledger: Pick<Ledger, 'read'>;
+  latest: Pick<LatestStore, 'read'>;
   counters: CounterStart;
   /** Only checked for unmigrated data. */
   outbox?: object;
@@ -91,6 +93,9 @@ export function functionsOf({ functions }: Description, consumer?: string): read
   oneOf(...functions.map((each) => each.consumer))('consumer', consumer);
   return functions.filter((each) => each.consumer === consumer);
 }
+
+export const usesLatest = ({ environment }: DescribedFunction): boolean =>
+  optional(environment, 'LATEST_KEY') !== undefined;
 
 /** The defaults of the functions, as docs/reference.md lists them. */
 const DEFAULTS = {

@@ -158,6 +158,9 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
   const source = variable.required(environment, 'SOURCE_SUBSCRIPTION', 'the subscription of the function');
   const sourceTopic = topic('sourceTopic', entry.sourceTopic);
   const targetTopic = kind === 'saga' ? undefined : variable.topic(environment, project, 'TARGET_TOPIC');
+  // With a message policy, delayed messages come back through the function's own return topic.
+  const policyReturnTopic = variable.optional(environment, 'RETURN_TOPIC');
+  const plainDueTopic = kind === 'delay' && targetTopic !== undefined ? targetTopic : sourceTopic;
   return {
     ...entry,
     consumer: variable.optional(environment, 'CONSUMER') ?? entry.service?.split('/').at(-1) ?? kind,
@@ -179,7 +182,7 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
     delays: ['delay', 'pipeline', 'saga'].includes(kind)
       ? {
           queues: variable.delayQueues(environment, project),
-          topic: kind === 'delay' && targetTopic !== undefined ? targetTopic : sourceTopic,
+          topic: policyReturnTopic === undefined ? plainDueTopic : topic('RETURN_TOPIC', policyReturnTopic),
           ledger: variable.choice(environment, 'DELAY_LEDGER', ['keys', 'all', 'off']),
         }
       : undefined,

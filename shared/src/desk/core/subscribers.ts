@@ -12,6 +12,10 @@ type Subscriber = Readonly<{
   once?: boolean;
   inOrder?: boolean;
   later?: boolean;
+  select?: object;
+  expire?: object;
+  debounce?: object;
+  latest?: Readonly<{ key?: unknown }>;
 }>;
 
 type Republisher = Readonly<{ service?: string; url?: string; serviceAccount?: string }>;
@@ -36,6 +40,10 @@ const checkSubscriber = is.objectOf<Subscriber>({
   once: is.flag,
   inOrder: is.flag,
   later: is.flag,
+  select: is.isObject,
+  expire: is.isObject,
+  debounce: is.isObject,
+  latest: is.isObject,
 });
 
 export const checkApp = is.objectOf<AppEntry>({
@@ -68,13 +76,18 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
     const path = `description.app.subscribers.${consumer}`;
     const resolve = (kind: 'topics' | 'subscriptions', key: keyof Subscriber, id: string): string =>
       fullName(project, kind, `${path}.${key}`, id);
-    if (each.later) is.required(is.isObject)('description.app.delay', delay);
+    const isDelaying = each.later === true || each.debounce !== undefined;
+    if (isDelaying) is.required(is.isObject)('description.app.delay', delay);
     const returnTopic = resolve('topics', 'returnTopic', each.returnTopic);
     const deadLetterTopic = resolve('topics', 'deadLetterTopic', each.deadLetterTopic);
     return {
       kind: 'subscriber',
       consumer,
-      environment: { ...shared, ...(each.later && delaying) },
+      environment: {
+        ...shared,
+        ...(isDelaying && delaying),
+        ...(each.latest && { LATEST_KEY: JSON.stringify(each.latest.key) }),
+      },
       ...(account !== undefined && { account }),
       source: resolve('subscriptions', 'subscription', each.subscription),
       sourceTopic: resolve('topics', 'topic', each.topic),
@@ -85,7 +98,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       firestore: firestoreNames(shared),
       claims: each.once ? ({ store: 'firestore' } as const) : undefined,
       streams: each.inOrder ? ({ scope: 'source' } as const) : undefined,
-      delays: each.later
+      delays: isDelaying
         ? ({ queues: delayQueues(delaying, project), topic: returnTopic, ledger: 'keys' } as const)
         : undefined,
       hasOutbox: false,

@@ -7,9 +7,10 @@ import { toMilliseconds } from '../../core/duration.ts';
 import { refusedAs, textOf } from '../../core/errors.ts';
 import { streamRef } from '../../order/options.ts';
 import { hasLiveLease, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
+import { latestRecordId } from '../../policies/latest/store.ts';
 import { type EntryState, entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { type Deployment, functionsOf, settingOf } from '../core/deployment.ts';
+import { type Deployment, functionsOf, settingOf, usesLatest } from '../core/deployment.ts';
 
 /** One identifier; `number` belongs to `sequenceKey`. Without `consumer` all functions are asked. */
 export type Question = Readonly<{
@@ -17,7 +18,9 @@ export type Question = Readonly<{
   messageId?: string | undefined;
   sequenceKey?: string | undefined;
   number?: number | undefined;
+  /** Also finds the key of a debounced burst. */
   scheduleKey?: string | undefined;
+  latestKey?: string | undefined;
   consumer?: string | undefined;
 }>;
 
@@ -38,6 +41,10 @@ type Status = Readonly<{
   /** The end of the lease, or of the record. */
   countsUntil?: string;
   dueAt?: string;
+  /** The time beyond which further messages cannot postpone a debounced burst. */
+  dueBy?: string;
+  /** The newest version that has started. */
+  version?: string;
   messageId?: string;
   /** The delivery that holds the claim, or that completed it. */
   owner?: string;
@@ -46,7 +53,7 @@ type Status = Readonly<{
 
 export type LookedUp = Readonly<{ answers: readonly (Status & Readonly<{ consumer: string }>)[] }>;
 
-const IDENTIFIERS = ['dedupId', 'messageId', 'sequenceKey', 'scheduleKey'] as const;
+const IDENTIFIERS = ['dedupId', 'messageId', 'sequenceKey', 'scheduleKey', 'latestKey'] as const;
 
 /** One or two reads for each function. Rejects with ConfigError for a question that is not one. */
 export async function lookUp(deployment: Deployment, question: Question): Promise<LookedUp> {
@@ -78,13 +85,14 @@ function ask(
   described: DescribedFunction,
   question: Question,
 ): Promise<Status> | undefined {
-  const { dedupId, messageId, sequenceKey, number = 1, scheduleKey } = question;
+  const { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey } = question;
   const { claims, streams, delays } = described;
   if (claims && dedupId !== undefined) return ofClaim(deployment, described, 'dedupId', dedupId);
   if (claims && messageId !== undefined) return ofClaim(deployment, described, 'messageId', messageId);
   if (streams && sequenceKey !== undefined) return ofNumber(deployment, described, sequenceKey, number);
   if (delays && delays.ledger !== 'off' && scheduleKey !== undefined)
     return ofSchedule(deployment, described, scheduleKey);
+  if (latestKey !== undefined && usesLatest(described)) return ofVersion(deployment, described, latestKey);
   return undefined;
 }
 
@@ -134,6 +142,37 @@ async function ofClaim(
         text: 'It was processed, and its record has ended. A copy would run again.',
         ...done,
       };
+}
+
+async function ofVersion(
+  { storesOf, clock }: Deployment,
+  described: DescribedFunction,
+  key: string,
+): Promise<Status> {
+  const found = await storesOf(described).latest.read(latestRecordId(described.consumer, key));
+  if (found === undefined) {
+    return { state: 'no record', text: 'No version of this key has started within the retention period.' };
+  }
+  const { state, version, messageId, owner, leaseMs, retentionMs } = found.record;
+  const writtenMs = clock.now() - found.ageMs;
+  const isLeased = state === 'running' && found.ageMs < leaseMs;
+  const countsUntil = timeOf(writtenMs + (isLeased ? leaseMs : retentionMs));
+  const facts = {
+    version,
+    messageId,
+    owner,
+    countsUntil,
+    ...(state === 'done' && { doneAt: timeOf(writtenMs) }),
+  };
+  if (found.ageMs >= retentionMs) {
+    return { state: 'expired', text: 'The retention period has ended. Any version would run.', ...facts };
+  }
+  if (state === 'done') return { state, text: 'This version is done. Only a newer version runs.', ...facts };
+  if (isLeased)
+    return { state: 'in progress', text: 'This version is running. Newer versions wait.', ...facts };
+  const text =
+    'This version did not finish, and may be a dead letter. It can run again, but no older version can.';
+  return { state: 'interrupted', text, ...facts };
 }
 
 async function ofNumber(
@@ -197,6 +236,7 @@ async function ofSchedule(
     ...SCHEDULES[entry.state],
     ...(isOverdue && { text: 'It is overdue. The doctor checks its queue and the republisher.' }),
     ...(entry.dueTimeMs !== undefined && { dueAt: timeOf(entry.dueTimeMs) }),
+    ...(entry.burstDeadlineMs !== undefined && { dueBy: timeOf(entry.burstDeadlineMs) }),
     ...(entry.state === 'delivered' && { doneAt: timeOf(entry.atMs) }),
   };
 }

@@ -5,7 +5,7 @@ import { COLLECTIONS, TTL_FIELD } from '../../../firestore/indexes.ts';
 import type { ListedStream } from '../../../order/stream-store.ts';
 import { findUnmigrated } from '../../../core/unmigrated.ts';
 import type { DescribedFunction } from '../../core/description.ts';
-import { type Deployment, idOf, settingOf } from '../../core/deployment.ts';
+import { type Deployment, idOf, settingOf, usesLatest } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
 import { type Checks, fail, type Judgement, locationOf, ok, warn, withSteps } from './check.ts';
 
@@ -15,17 +15,11 @@ type Suffix = keyof typeof COLLECTIONS;
 const SAMPLE = 20;
 const APPLY_STORE = 'Apply the module store-firestore, and wait until its operations have ended.';
 
-export function collectionsOf({
-  kind,
-  claims,
-  streams,
-  delays,
-  hasOutbox,
-  environment,
-}: DescribedFunction): readonly Suffix[] {
+export function collectionsOf(described: DescribedFunction): readonly Suffix[] {
+  const { kind, claims, streams, delays, hasOutbox, environment } = described;
   const when = (isUsed: unknown, ...suffixes: Suffix[]): Suffix[] => (isUsed ? suffixes : []);
   return [
-    ...when(claims?.store === 'firestore', 'claims'),
+    ...when(claims?.store === 'firestore' || usesLatest(described), 'claims'),
     ...when(streams, 'order-streams', 'order-held'),
     ...when(hasOutbox, 'outbox-rows', 'outbox-streams'),
     ...when(streams || (delays && environment['DELAY_PAYLOADS'] !== 'off'), 'payload', 'payload-chunks'),

@@ -2,30 +2,24 @@
  * Newest wins: one handler runs at a time for each key, and once a version has started, no older version starts.
  * A message is acknowledged without running only if a newer version has started or its own version is done.
  */
-import { pauseAfter } from '../../async/backoff.ts';
-import { rejectBatches } from '../../core/batching.ts';
-import { momentOf, systemClock } from '../../core/clock.ts';
-import type { Duration } from '../../core/duration.ts';
-import { inProgressElsewhere, PermanentError, refused } from '../../core/errors.ts';
-import { type Context, type Middleware, withLeastTime } from '../../core/handler.ts';
-import { hashOf, identifierHash } from '../../core/hash.ts';
-import { checkOptions, callable, required } from '../../core/options.ts';
-import { ack, deadLetter, type Outcome, retry } from '../../core/outcome.ts';
-import { runClaimed } from '../../dedup/run-claimed.ts';
-import {
-  checkStore,
-  DEDUP_SHAPE,
-  type DedupOptions,
-  dedupSettings,
-  leastTime,
-} from '../../dedup/settings.ts';
-import { ATTR, count } from '../../telemetry/instruments.ts';
-import { observeStage } from '../../telemetry/stages.ts';
-import { parseSelector, readSelector, type Selector, selectorFailed } from '../selector.ts';
-import { type VersionAnswer, type VersionClaim, versionClaim } from './claims.ts';
-import { type LatestStore, latestRecordId } from './store.ts';
-import { parseVersion, VERSION_FORMAT } from './version.ts';
-import { Waiters } from './waiters.ts';
+import { pauseAfter } from '../async/backoff.ts';
+import { rejectBatches } from '../core/batching.ts';
+import { momentOf, systemClock } from '../core/clock.ts';
+import type { Duration } from '../core/duration.ts';
+import { inProgressElsewhere, PermanentError, refused } from '../core/errors.ts';
+import { type Context, type Middleware, withLeastTime } from '../core/handler.ts';
+import { hashOf, identifierHash } from '../core/hash.ts';
+import { checkOptions, callable, required } from '../core/options.ts';
+import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
+import { runClaimed } from '../dedup/run-claimed.ts';
+import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from '../dedup/settings.ts';
+import { ATTR, count } from '../telemetry/instruments.ts';
+import { observeStage } from '../telemetry/stages.ts';
+import { parseSelector, readSelector, type Selector, selectorFailed } from './selector.ts';
+import { type VersionAnswer, type VersionClaim, versionClaim } from './latest/claims.ts';
+import { type LatestStore, latestRecordId } from './latest/store.ts';
+import { parseVersion, VERSION_FORMAT } from './latest/version.ts';
+import { Waiters } from './latest/waiters.ts';
 
 export type LatestOptions = Readonly<{
   /** Selects the entity that a message describes, for example `body:/id`. */

@@ -1,0 +1,145 @@
+/** The contract of a newest-wins store, checked directly and through the stage. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { systemClock } from '../../core/clock.ts';
+import { codeOf, PermanentError } from '../../core/errors.ts';
+import { compose, type Handler } from '../../core/handler.ts';
+import { ack, retry } from '../../core/outcome.ts';
+import { aContext, aMessage } from '../../fixtures/deliveries.ts';
+import { type LatestOptions, latest } from '../../policies/latest.ts';
+import { type LatestRecord, type LatestStore, latestRecordId } from '../../policies/latest/store.ts';
+
+export const aRecord = (changes: Partial<LatestRecord> = {}): LatestRecord => ({
+  version: '5',
+  state: 'running',
+  owner: 'another',
+  fingerprint: 'f',
+  messageId: '1',
+  leaseMs: 600_000,
+  retentionMs: 6_000_000,
+  nonce: 0,
+  ...changes,
+});
+
+/** `pass` lets time pass on the store's clock. */
+export function latestStoreContract(
+  name: string,
+  store: LatestStore,
+  pass: (ms: number) => Promise<unknown>,
+): void {
+  /** Returns a fresh key. `send` resolves with the ack reason, or the outcome's kind and error code. */
+  const newKey = (options: Partial<LatestOptions> = {}) => {
+    const key = crypto.randomUUID();
+    const stage = latest(store, { key: () => key, version: 'attribute:version', ...options });
+    const send = async (version: string, handler: Handler = async () => ack(), text = 'data') => {
+      const message = aMessage(version, { text, attributes: { version } });
+      const outcome = await compose(handler, [stage])(message, aContext(systemClock()));
+      return outcome.kind === 'ack' ? outcome.reason : `${outcome.kind} ${codeOf(outcome.error)}`;
+    };
+    return { id: latestRecordId('consumer', key), send };
+  };
+
+  void describe(`newest wins in ${name}`, () => {
+    void test('exactly one concurrent write of a revision is applied, and tokens grow', async () => {
+      const { id } = newKey();
+      let revision: string | undefined;
+      for (const _round of ['create', 'replace']) {
+        const records = ['a', 'b', 'c'].map((owner) => aRecord({ owner }));
+        const results = await Promise.all(records.map((record) => store.write(id, record, revision)));
+        const found = await store.read(id);
+        assert.ok(found);
+        assert.deepEqual(
+          [found.record],
+          records.filter((_, index) => results[index]?.kind === 'written'),
+        );
+        if (revision !== undefined)
+          assert.ok(BigInt(store.tokenOf(found.revision)) > BigInt(store.tokenOf(revision)));
+        revision = found.revision;
+      }
+    });
+
+    void test('writing an unchanged record starts a new revision', async () => {
+      const { id } = newKey();
+      await store.write(id, aRecord(), undefined);
+      const before = await store.read(id);
+      await pass(5);
+      await store.write(id, aRecord(), before?.revision);
+      assert.deepEqual(await store.write(id, aRecord(), before?.revision), { kind: 'refused' });
+    });
+
+    void test('an older version is stale, and an equal one is a duplicate or a conflict', async () => {
+      const { send } = newKey();
+      assert.equal(await send('9'), 'handled');
+      assert.equal(await send('10'), 'handled');
+      assert.equal(await send('9'), 'stale');
+      assert.equal(await send('010'), 'duplicate');
+      assert.equal(await send('10', undefined, 'other data'), 'deadLetter VERSION_CONFLICT');
+      assert.equal(await send('2030-01-01T00:00:00Z'), 'deadLetter VERSION_CONFLICT');
+    });
+
+    void test('times are compared to the nanosecond, across offsets', async () => {
+      const { send } = newKey();
+      assert.equal(await send('2030-01-01T00:00:00.000000002Z'), 'handled');
+      assert.equal(await send('2030-01-01T02:00:00.000000001+02:00'), 'stale');
+      assert.equal(await send('2029-12-31T23:00:00.000000002-01:00'), 'duplicate');
+      assert.equal(await send('2030-01-01T00:00:00.1Z'), 'handled');
+    });
+
+    void test('an unusable version is a dead letter and leaves no record', async () => {
+      const { id, send } = newKey();
+      for (const version of ['1.5', '1e3', ' 1', '9'.repeat(41), '2030-02-30T00:00:00Z', '2030-01-01']) {
+        assert.equal(await send(version), 'deadLetter SELECTOR_FAILED', version);
+      }
+      assert.equal(await store.read(id), undefined);
+    });
+
+    void test('a failed version excludes older ones and runs again, even with repaired data', async () => {
+      const { send } = newKey();
+      assert.match(await send('2', async () => retry(new Error('down'))), /^retry/);
+      assert.equal(await send('1'), 'stale');
+      assert.equal(await send('2', () => Promise.reject(new PermanentError('BAD', 'bad'))), 'deadLetter BAD');
+      assert.equal(await send('2', undefined, 'repaired'), 'handled');
+    });
+
+    void test('while a version runs, only an older one is acknowledged', async () => {
+      const { id, send } = newKey({ waitBudget: '0s' });
+      await store.write(id, aRecord(), undefined);
+      assert.equal(await send('4'), 'stale');
+      assert.equal(await send('5'), 'retry IN_PROGRESS_ELSEWHERE');
+      assert.equal(await send('6'), 'retry IN_PROGRESS_ELSEWHERE');
+    });
+
+    void test('concurrent versions run one at a time and end with the newest', async () => {
+      const { send } = newKey();
+      const events: number[] = [];
+      const handler: Handler = async ({ id }) => {
+        events.push(Number(id));
+        await pass(5);
+        events.push(Number(id));
+        return ack();
+      };
+      const results = await Promise.all(
+        ['3', '1', '7', '4', '9', '2'].map((version) => send(version, handler)),
+      );
+      assert.ok(
+        results.every((result) => result === 'handled' || result === 'stale'),
+        results.join(),
+      );
+      assert.deepEqual(
+        events,
+        events.toSorted((a, b) => a - b),
+      );
+      assert.equal(events.at(-1), 9);
+    });
+
+    void test('a version outlives its lease, but not its retention', async () => {
+      const [crashed, forgotten] = [newKey(), newKey()];
+      await store.write(crashed.id, aRecord({ leaseMs: 10 }), undefined);
+      await store.write(forgotten.id, aRecord({ state: 'done', retentionMs: 10 }), undefined);
+      await pass(20);
+      assert.equal(await crashed.send('4'), 'stale');
+      assert.equal(await crashed.send('5'), 'handled');
+      assert.equal(await forgotten.send('4'), 'handled');
+    });
+  });
+}

@@ -1,0 +1,140 @@
+/** Batches on virtual time. proofs/src/app/policies.test.ts covers the pull receiver's concurrency and its close. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PermanentError } from '../core/errors.ts';
+import { compose, type Handler } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import type { Message } from '../core/message.ts';
+import { ack, deadLetter, type Outcome } from '../core/outcome.ts';
+import { dedup } from '../dedup/dedup.ts';
+import { inbox } from '../dedup/inbox/inbox.ts';
+import { guarded } from '../guarded.ts';
+import { orderedDelivery } from '../order/in-order.ts';
+import { deliver, type DeliverOptions, outcomeFields } from '../receive/deliver.ts';
+import { memoryClaims, memoryInbox, memoryPublisher, memoryStreams, virtualClock } from '../testing/index.ts';
+import { type BatchHandler, batched } from './batched.ts';
+import { latest } from './latest.ts';
+import { memoryLatest } from './latest/memory.ts';
+
+function setUp(handle: BatchHandler = async () => ack(), isDeduplicated = false) {
+  const clock = virtualClock();
+  const batches: string[][] = [];
+  const outcomes: Record<string, string | undefined> = {};
+  const record: BatchHandler = (messages, context) => {
+    batches.push(messages.map(({ id }) => id));
+    return handle(messages, context);
+  };
+  const stages = isDeduplicated ? [dedup(memoryClaims({ clock }), { clock })] : [];
+  const handler = compose(batched(record, { maxMessages: 3, maxWait: '10s', clock }), stages);
+  function send(id: string, options: Partial<DeliverOptions> = {}): void {
+    const message: Message = {
+      id,
+      data: Buffer.from(id),
+      attributes: {},
+      publishTime: new Date(clock.now()),
+    };
+    const defaults = { consumer: 'c', source: 's', handlerTimeout: '60s', clock, log: silent } as const;
+    void deliver(handler, message, { ...defaults, ...options }).then((outcome) => {
+      const { reason, code } = outcomeFields(message, outcome);
+      outcomes[id] = reason ?? `${outcome.kind} ${code}`;
+    });
+  }
+  return { clock, batches, outcomes, send };
+}
+
+test('a full batch runs at once, and another runs maxWait after its first message', async () => {
+  const { clock, batches, send } = setUp();
+  for (const id of 'abcd') send(id);
+  await clock.advance(9_000);
+  send('e');
+  await clock.advance(999);
+  assert.deepEqual(batches, [['a', 'b', 'c']]);
+  await clock.advance(1);
+  assert.deepEqual(batches.at(-1), ['d', 'e']);
+  // The timer of "e" must not cut the next batch short.
+  send('f');
+  await clock.advance(9_999);
+  assert.equal(batches.length, 2);
+});
+
+test('no outcome takes effect before the handler ends, and a throw retries only unsettled messages', async () => {
+  const { promise, reject } = Promise.withResolvers<Outcome>();
+  const { clock, outcomes, send } = setUp(([first, second]) => {
+    first?.settle(ack());
+    second?.settle(deadLetter(new PermanentError('POISON', 'never')));
+    return promise;
+  });
+  for (const id of 'abc') send(id);
+  await clock.advance(1_000);
+  assert.deepEqual({ ...outcomes }, {});
+  reject(new PermanentError('BULK', 'one of the rows is invalid'));
+  await clock.advance(0);
+  assert.deepEqual(outcomes, { a: 'handled', b: 'deadLetter POISON', c: 'retry BULK' });
+});
+
+test('a result that is not an outcome for the whole batch acknowledges nothing', async () => {
+  const forwarded = ack('handled', [{ topic: 'out', data: Buffer.from('x'), attributes: {} }]);
+  const mistakes: readonly (readonly [BatchHandler, string])[] = [
+    [async () => undefined as never, 'NO_OUTCOME'],
+    [async (messages) => messages.map(() => ack()) as never, 'NO_OUTCOME'],
+    [async () => forwarded, 'INVALID_OPTION'],
+    [async ([message]) => (message?.settle('ack' as never), ack()), 'INVALID_OPTION'],
+  ];
+  for (const [handle, code] of mistakes) {
+    const { clock, outcomes, send } = setUp(handle);
+    send('a');
+    await clock.advance(10_000);
+    assert.deepEqual(outcomes, { a: `retry ${code}` });
+  }
+});
+
+test('a duplicate never reaches a batch', async () => {
+  const { clock, batches, outcomes, send } = setUp(undefined, true);
+  for (const ids of ['a', 'ab']) {
+    for (const id of ids) send(id);
+    await clock.advance(10_000);
+  }
+  assert.deepEqual(batches, [['a'], ['b']]);
+  assert.deepEqual(outcomes, { a: 'duplicate', b: 'handled' });
+});
+
+test('an aborted delivery leaves the open batch and takes its timer with it', async () => {
+  const { clock, batches, outcomes, send } = setUp();
+  const stop = new AbortController();
+  send('a', { stop: stop.signal });
+  await clock.advance(5_000);
+  send('b');
+  stop.abort();
+  send('c');
+  await clock.advance(9_999);
+  assert.equal(batches.length, 0);
+  await clock.advance(1);
+  assert.deepEqual(batches, [['b', 'c']]);
+  assert.deepEqual(outcomes, { a: 'retry DELIVERY_STOPPED', b: 'handled', c: 'handled' });
+});
+
+test('a near deadline starts the batch early, and aborts it when it passes', async () => {
+  const times: number[] = [];
+  const { clock, outcomes, send } = setUp(async (_messages, { deadline, signal }) => {
+    times.push(clock.monotonic(), deadline);
+    await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    throw signal.reason;
+  });
+  send('a');
+  send('b', { handlerTimeout: '4s' });
+  await clock.advance(4_000);
+  assert.deepEqual(times, [2_000, 4_000]);
+  assert.deepEqual(outcomes, { a: 'retry HANDLER_TIMEOUT', b: 'retry HANDLER_TIMEOUT' });
+});
+
+test('the inbox, in-order delivery and newest wins reject a batch handler at startup', () => {
+  const handler: Handler = batched(async () => ack(), { maxMessages: 2, maxWait: '1s' });
+  const options = { publisher: memoryPublisher(), deadLetterTopic: 'dead', once: dedup(memoryClaims()) };
+  const inOrder = orderedDelivery(memoryStreams()).middleware;
+  const newest = latest(memoryLatest(), { key: 'body:/id', version: 'body:/version' });
+  assert.doesNotThrow(() => guarded(handler, options));
+  assert.throws(() => guarded(handler, { ...options, inOrder }), /Batches .* with in-order delivery/);
+  assert.throws(() => guarded(handler, { ...options, latest: newest }), /Batches .* with newest wins/);
+  assert.throws(() => inbox(memoryInbox())(handler), /Batches .* with the inbox/);
+  assert.throws(() => batched(async () => ack(), { maxMessages: 0, maxWait: '1s' }), /maxMessages is 0/);
+});

@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
+import { latestStoreContract } from '../contracts/latest/store.ts';
+import { sleep } from '../core/clock.ts';
+import { compose, type Handler } from '../core/handler.ts';
+import { ack } from '../core/outcome.ts';
+import { memoryClaims } from '../dedup/memory.ts';
+import { aContext, aMessage } from '../fixtures/deliveries.ts';
+import { guarded } from '../guarded.ts';
+import { forward } from '../publish/forward.ts';
+import { memoryPublisher } from '../testing/memory-publisher.ts';
+import { virtualClock } from '../testing/virtual-clock.ts';
+import { latest } from './latest.ts';
+import { memoryLatest } from './latest/memory.ts';
+
+const SELECTORS = { key: 'body:/id', version: 'body:/version' };
+const update = (version: number) =>
+  aMessage(String(version), { text: JSON.stringify({ id: 'doc-1', version }) });
+
+latestStoreContract('memory', memoryLatest(), setTimeout);
+
+test('a handler keeps its lease by renewal, and the waiting version starts as soon as it ends', async () => {
+  const clock = virtualClock();
+  const starts: number[] = [];
+  const work: Handler = async () => {
+    starts.push(clock.monotonic());
+    await sleep(clock, 10_100);
+    return ack();
+  };
+  const handler = compose(work, [latest(memoryLatest({ clock }), { ...SELECTORS, lease: '2s', clock })]);
+  const outcomes = Promise.all([1, 2].map((version) => handler(update(version), aContext(clock))));
+  assert.deepEqual(await clock.until(outcomes), [ack(), ack()]);
+  assert.deepEqual(starts, [0, 10_100]);
+});
+
+test("a forwarded message has the key as its ordering key, in place of the publisher's", async () => {
+  const clock = virtualClock();
+  const publisher = memoryPublisher();
+  const handler = guarded(forward('out'), {
+    publisher,
+    deadLetterTopic: 'dead',
+    latest: latest(memoryLatest({ clock }), { ...SELECTORS, clock }),
+  });
+  await handler(update(1), aContext(clock));
+  await handler({ ...update(2), orderingKey: 'other' }, aContext(clock));
+  assert.deepEqual(
+    publisher.published.map(({ orderingKey }) => orderingKey),
+    ['doc-1', 'doc-1'],
+  );
+});
+
+test('invalid options are rejected at startup', () => {
+  for (const [store, options, message] of [
+    [memoryClaims(), SELECTORS, /firestoreLatest/],
+    [memoryLatest(), { key: 'body:/id' }, /version/],
+    [memoryLatest(), { ...SELECTORS, key: 'id' }, /key.*JSON Pointer/],
+    [memoryLatest(), { ...SELECTORS, version: ['body:/a', 'body:/b'] }, /not a list/],
+    [memoryLatest(), { ...SELECTORS, retention: '10s' }, /retention.*more than lease/],
+  ] as const) {
+    assert.throws(() => latest(store as never, options as never), { code: 'INVALID_OPTION', message });
+  }
+});
