@@ -19,6 +19,7 @@ import { memoryStreams } from './order/memory.ts';
 import { memoryOutbox } from './outbox/memory/index.ts';
 import { postgresOutbox } from './outbox/postgres/index.ts';
 import { ack } from './core/outcome.ts';
+import { memoryLatest } from './policies/latest/memory.ts';
 import { memoryTraces } from './sagas/memory/traces.ts';
 import { memorySagas, memoryStepRecords } from './sagas/memory/index.ts';
 import { memoryLedger } from './schedules/memory.ts';
@@ -194,6 +195,12 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   complete: { before: [], valid: { publish: [] }, near: ['publich', 'publish'] },
   jobs: { before: [memoryJobs({ clock })], valid: { clock }, near: ['clok', 'clock'] },
   memoryClaims: { before: [], valid: { clock }, near: ['clok', 'clock'] },
+  memoryLatest: { before: [], valid: { clock }, near: ['clok', 'clock'] },
+  latest: {
+    before: [memoryLatest()],
+    valid: { key: 'body:/id', version: 'body:/v' },
+    near: ['leese', 'lease'],
+  },
   memoryInbox: { before: [], valid: { clock }, near: ['maxAttemps', 'maxAttempts'] },
   memoryJobs: { before: [], valid: { clock }, near: ['clocks', 'clock'] },
   memoryLedger: { before: [], valid: { clock }, near: ['time', 'times'] },
@@ -266,6 +273,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
     end: (answer) => (answer as { stop(): Promise<void> }).stop(),
   },
   firestoreClaims: { before: [firestore], valid: {}, near: ['colection', 'collection'] },
+  firestoreLatest: { before: [firestore], valid: {}, near: ['colection', 'collection'] },
   firestoreInbox: { before: [firestore], valid: {}, near: ['attempttimeout', 'attemptTimeout'] },
   firestoreStreams: { before: [firestore], valid: {}, near: ['shard', 'shards'] },
   firestoreCounterStart: { before: [firestore], valid: {}, near: ['scopes', 'scope'] },
