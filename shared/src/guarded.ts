@@ -11,10 +11,10 @@
 import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
 import { deadLettering, publishDeadLetters } from './dead-letter/dead-lettering.ts';
-import { ATTRIBUTE } from './core/attributes.ts';
+import { ATTRIBUTE, without } from './core/attributes.ts';
 import { ack } from './core/outcome.ts';
 import { dueMsOf } from './publish/origin.ts';
-import { codeOf, refusedAs, textOf } from './core/errors.ts';
+import { refusedAs, textOf } from './core/errors.ts';
 import { compose, type Handler, type Middleware } from './core/handler.ts';
 import {
   callable,
@@ -88,16 +88,14 @@ export function guarded<Body>(
   checkCombination(options);
   const deadLetters = deadLettering(publisher, deadLetterTopic);
   const claimed = once === undefined ? [] : inOrder === undefined ? [once, deadLetters] : [once];
-  const inner = compose(
-    plain(handler),
-    present([...claimed, expire && inOrder && passExpired(deadLetters), expire, publishing(publisher)]),
-  );
+  const expiry = expire && inOrder ? expireInStream(expire, deadLetters) : expire;
+  const inner = compose(plain(handler), present([...claimed, expiry, publishing(publisher)]));
   const outer = present([
     returnSubscription === undefined ? undefined : markReturns(returnSubscription),
     ...(select === undefined ? [] : [publishDeadLetters(publisher, deadLetterTopic), select]),
     deadLetters,
     attributes,
-    expire && keepDueTime,
+    expire && (later ?? retryLater) && keepDueTime,
     retryLater,
     later ?? debounce,
     inOrder ?? latest,
@@ -112,8 +110,16 @@ const present = (stages: readonly (Middleware | undefined)[]): readonly Middlewa
 function markReturns(subscription: string): Middleware {
   const shortName = (name = ''): string => name.slice(name.lastIndexOf('/') + 1);
   const expected = shortName(subscription);
-  return (next) => (message, context) =>
-    next(message, shortName(message.subscription) === expected ? { ...context, isReturn: true } : context);
+  return (next) => (message, context) => {
+    if (shortName(message.subscription) !== expected) return next(message, context);
+    if (message.attributes[ATTRIBUTE.deadLetterReason] !== 'SELECTOR_FAILED')
+      return next(message, { ...context, isReturn: true });
+    // A relaunched message that failed at a selector has not been delayed or debounced yet.
+    return next(
+      { ...message, attributes: without(message.attributes, [ATTRIBUTE.deadLetterReason]) },
+      context,
+    );
+  };
 }
 
 /** `later` and `retryLater` remove `delay` and `deliverAt` from an overdue message, and expiry needs its due time. */
@@ -124,13 +130,16 @@ const keepDueTime: Middleware = (next) => (message, context) => {
   return next({ ...message, attributes }, { ...context, hasExpiry: true });
 };
 
-/** In a stream, an expired message is done once its dead letter is confirmed. It is not poison, so it never blocks. */
-function passExpired(deadLetters: Middleware): Middleware {
+/**
+ * In a stream, an expired message is done once its dead letter is confirmed, so it never blocks. `expire` runs apart from
+ * the handler here, because a handler's own error is poison even if its code is `EXPIRED`.
+ */
+function expireInStream(expire: Middleware, deadLetters: Middleware): Middleware {
+  const check = deadLetters(expire(async () => ack()));
   return (next) => async (message, context) => {
-    const outcome = await next(message, context);
-    if (outcome.kind !== 'deadLetter' || codeOf(outcome.error) !== 'EXPIRED') return outcome;
-    const published = await deadLetters(async () => outcome)(message, context);
-    if (published.kind !== 'deadLetter') return published;
+    const outcome = await check(message, context);
+    if (outcome.kind === 'ack' && outcome.reason === 'handled') return next(message, context);
+    if (outcome.kind !== 'deadLetter') return outcome;
     context.log.warn('dead-lettered', {
       messageId: message.id,
       code: 'EXPIRED',

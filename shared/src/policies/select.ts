@@ -67,13 +67,7 @@ const SHAPE = {
  */
 export function select(selectors: Selectors, options: SelectOptions = {}): Middleware {
   const apply = compileSelectors(selectors, options);
-  return (next) => async (message, context) => {
-    // Desk relaunches through the return topic. A message that failed here has not been delayed or debounced yet.
-    if (message.attributes[ATTRIBUTE.deadLetterReason] !== 'SELECTOR_FAILED')
-      return next(apply(message, context.isReturn), context);
-    const attributes = without(message.attributes, [ATTRIBUTE.deadLetterReason]);
-    return next(apply({ ...message, attributes }), { ...context, isReturn: false });
-  };
+  return (next) => async (message, context) => next(apply(message, context.isReturn), context);
 }
 
 /** Returns a function that adds the selected attributes to a message, or throws PermanentError `SELECTOR_FAILED`. */

@@ -4,6 +4,7 @@
  * The dry run reads the topic's retention through a subscription of its own and copies the missing messages into the
  * plan. So the plan publishes exactly what the dry run has shown, and the subscription lives only as long as the dry run.
  */
+import { withSelected } from '../dead-letters/policies.ts';
 import { forEachAtMost } from '../../async/pool.ts';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { refused } from '../../core/errors.ts';
@@ -110,8 +111,12 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         const { id } = retained;
         if (seen.has(id)) return;
         seen.add(id);
-        const message = withFixedDelay(asRepeatable(retained, dedupIdOf(retained, receiver)));
-        const judged = await judge(run, receiver, message, isFirstMatch);
+        const { message: selected, failure } = withSelected(receiver, retained, true);
+        const message = withFixedDelay(asRepeatable(selected, dedupIdOf(selected, receiver)));
+        const judged =
+          failure === undefined
+            ? await judge(run, receiver, message, isFirstMatch)
+            : ({ class: 'fails-again', note: failure, isIncluded: false } as const);
         const list = (version: string): void => {
           const place = { ...placeOf(message), ...scheduleOf(consumer, message, true) };
           candidates.push({ id, version, consumer, ...judged, ...place });

@@ -1,6 +1,7 @@
 /** The field `app` of `guarantees.json`. Desk treats each subscriber in it like a function that has no service. */
 import * as is from '../../core/options.ts';
 import { delayQueues, firestoreNames, fullName } from '../../environment/index.ts';
+import { policyVariables } from './policy-variables.ts';
 
 type Subscriber = Readonly<{
   topic: string;
@@ -86,6 +87,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       environment: {
         ...shared,
         ...(isDelaying && delaying),
+        ...policyVariables(each.select, each.expire),
         ...(each.latest && { LATEST_KEY: JSON.stringify(each.latest.key) }),
       },
       ...(account !== undefined && { account }),

@@ -4,7 +4,7 @@
  * The dead letter becomes `relaunched` before the publish and `settled` after the function's verdict. After a crash in
  * between the next driver publishes it again, under the same `dedupId`.
  */
-import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, without } from '../../core/attributes.ts';
 import type { MESSAGE_CODES } from '../../core/codes.ts';
 import { fullName } from '../../environment/index.ts';
 import { refused, textOf, TransientError } from '../../core/errors.ts';
@@ -25,6 +25,7 @@ import {
 import { link, type Values } from '../core/view.ts';
 import { changedSince, OF_DEAD_LETTERS, update } from './changes.ts';
 import { type DeadLetter, findDeadLetter, messageOf, readDeadLetter } from './dead-letter.ts';
+import { asFirstArrival, knowsTiming, withSelected } from './policies.ts';
 import { candidatesOf, LEFT_OUT, SELECTION, selectionOf } from './selection.ts';
 
 const OPTIONS = {
@@ -110,10 +111,15 @@ function prepare(message: Message, { delay }: Options, isUnordered: boolean): Me
   return { ...timed, attributes: without(timed.attributes, dropped) };
 }
 
+/** Pub/Sub's own dead letters have no selected values, unless the message had already returned from a delay. */
+const isUnselected = ({ reason }: DeadLetter, { attributes }: Message): boolean =>
+  reason === 'SELECTOR_FAILED' ||
+  (reason === 'MAX_DELIVERY_ATTEMPTS' && attributes[ATTRIBUTE.deliveredAfter] === undefined);
+
 async function judge(
   desk: Desk,
   letter: DeadLetter,
-  message: Message,
+  stored: Message,
   options: Options,
   isUnordered: boolean,
 ): Promise<Judged> {
@@ -121,9 +127,21 @@ async function judge(
   if (byReason === 'damaged') return { class: byReason };
   const { topic, receiver } = routeOf(desk, letter, options);
   if (topic === undefined) return { class: 'no-topic' };
+  const { message, failure } = withSelected(receiver, stored, isUnselected(letter, stored));
+  if (failure !== undefined) return { class: 'fails-again', note: failure };
+  if (isUnordered && receiver?.environment['SELECT_SEQUENCE'])
+    return { class: 'late', note: 'a selector would restore its number' };
   const expected = await forecast(desk, receiver, prepare(message, options, isUnordered));
+  // Its stream counts it as done, although it has not run.
+  if (
+    letter.reason === 'EXPIRED' &&
+    expected.class === 'duplicate' &&
+    !isUnordered &&
+    ATTRIBUTE.sequence in message.attributes
+  )
+    return { class: 'late', note: 'it expired, and its stream went on' };
   if (!isIncluded(expected, options)) return expected;
-  const hasDelay = (message.attributes[ATTRIBUTE.delay] ?? '0') !== '0';
+  const hasDelay = asksForDelay(message.attributes);
   if (hasDelay && options.delay === undefined) return { class: 'delayed-again' };
   const isAltered = letter.edits.length > 0 || (hasDelay && options.delay === 'drop');
   // With `force` a tie replaces a schedule, so the operator must see it under its own name.
@@ -219,7 +237,12 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
       return changed(`its class is now ${now.class}`);
     }
     if (!isRepeat) await update(desk, stored, { state: 'relaunched', plan });
-    return send(desk, { topic, receiver, consumer: letter.consumer }, prepare(message, input, isUnordered));
+    const selected = withSelected(receiver, message, isUnselected(letter, message));
+    const prepared = prepare(selected.message, input, isUnordered);
+    const route = { topic, receiver, consumer: letter.consumer, hasExpired: letter.reason === 'EXPIRED' };
+    const isUnread =
+      selected.failure !== undefined || (letter.reason === 'SELECTOR_FAILED' && !knowsTiming(receiver));
+    return send(desk, route, isUnread ? asFirstArrival(prepared) : prepared);
   },
 
   async confirm({ desk, plan }, item, sent) {

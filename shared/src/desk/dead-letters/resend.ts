@@ -17,6 +17,7 @@ import { originMsOf, originOf } from '../../publish/origin.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
 import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
+import { withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
 import { type Candidate, DONE, failed, type Outcome } from '../plans/kind.ts';
@@ -243,18 +244,25 @@ export type Receipt = Readonly<{
   attempts: number;
 }>;
 
-type Route = Readonly<{ topic: string; consumer: string; receiver: DescribedFunction | undefined }>;
+type Route = Readonly<{
+  topic: string;
+  consumer: string;
+  receiver: DescribedFunction | undefined;
+  hasExpired?: boolean;
+}>;
 
 /** `knownAttempts` spares a read where the caller has just looked for the message among the dead letters. */
 export async function send(
   desk: Desk,
-  { topic, consumer, receiver }: Route,
+  { topic, consumer, receiver, hasExpired }: Route,
   message: Message,
   knownAttempts?: number,
 ) {
   const deadLetter = deadLetterId(consumer, message);
   const attempts = knownAttempts ?? (await findDeadLetter(desk.records, deadLetter))?.value.attempts ?? 0;
-  await desk.publisher.publish(outgoing(topic, message, message.attributes));
+  const mayExpire = hasExpired === true || Boolean(receiver?.environment['EXPIRE_AFTER']);
+  const { attributes } = mayExpire ? withFreshAge(message, desk.clock.now()) : message;
+  await desk.publisher.publish(outgoing(topic, message, attributes));
   const trace = receiver && traceOf(receiver, message);
   // A message that waits in a task is claimed when it is due, and a plan does not wait for that.
   const { deliverAtMs = 0 } = parseDeliveryOptions({ ...message, publishTime: new Date(desk.clock.now()) });

@@ -1,0 +1,65 @@
+/** Relaunches to a consumer that has selectors or expiry. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
+import { expire } from '../../policies/expire.ts';
+import { select } from '../../policies/select.ts';
+import { policyVariables } from '../core/policy-variables.ts';
+
+const ALL = { from: '2000-01-01 00:00:00 UTC' };
+const OLD = { originPublishTime: '2029-12-31T00:00:00.000Z' };
+const relaunch = async ({ run }: DeskWorld, input = {}) =>
+  (await run('dead-letters relaunch', { ...ALL, ...input })).items.map((item) => item.class);
+
+test('a relaunch of an expired message runs, and keeps its first publish time', async () => {
+  const world = deskWorld({ expire: expire({ after: '10m' }) });
+  await world.publish('shop', 'late', OLD);
+  assert.deepEqual([(await world.list())[0]?.reason, world.effects], ['EXPIRED', []]);
+  await relaunch(world);
+  assert.deepEqual(world.effects, ['late']);
+  assert.equal(world.returned()[0]?.attributes['originPublishTime'], OLD.originPublishTime);
+});
+
+test('a dead letter with another reason does not expire when it is relaunched a day later', async () => {
+  const policy = { after: '10m', onExpired: 'ack' } as const;
+  const world = deskWorld({ expire: expire(policy) }, policyVariables({}, policy));
+  world.state.refuse = () => 'BROKEN';
+  await world.publish('shop', 'mended');
+  world.state.refuse = () => undefined;
+  await world.clock.advance(86_400_000);
+  await relaunch(world);
+  assert.deepEqual(world.effects, ['mended']);
+});
+
+test('an expired message of a stream is late, and runs without its number', async () => {
+  const world = deskWorld({ expire: expire({ after: '10m' }) });
+  await world.publish('shop', 'first', { ...OLD, sequenceKey: 'k', sequence: '1' });
+  assert.equal((await world.ask('dead-letters relaunch', ALL)).items[0]?.class, 'late');
+  await relaunch(world, { unordered: true });
+  assert.deepEqual(world.effects, ['first']);
+});
+
+test('a dead letter with a selected composite ID runs once after its relaunch', async () => {
+  const selectors = { dedupId: ['body:/shop', 'body:/id'] };
+  const world = deskWorld({ select: select(selectors) }, policyVariables(selectors));
+  const body = '{"shop":"a","id":9007199254740993}';
+  world.state.refuse = () => 'BROKEN';
+  await world.publish('shop', body);
+  world.state.refuse = () => undefined;
+  assert.deepEqual(await relaunch(world), ['runs']);
+  await world.publish('shop', body);
+  assert.deepEqual(world.effects, [body]);
+});
+
+for (const isDescribed of [true, false]) {
+  test(`a message that failed at its ${isDescribed ? 'described' : 'undescribed'} delay selector is not relaunched early`, async () => {
+    const selectors = { deliverAt: 'attribute:at' };
+    const world = deskWorld({ select: select(selectors) }, isDescribed ? policyVariables(selectors) : {});
+    await world.publish('shop', 'reminder');
+    const { items } = await world.ask('dead-letters relaunch', ALL);
+    assert.equal(items[0]?.class, isDescribed ? 'fails-again' : 'runs');
+    await world.run('dead-letters edit', { ...ALL, set: ['at=2030-01-09T00:00:00Z'] });
+    await relaunch(world);
+    assert.deepEqual([world.effects, world.queue.created.length], [[], 1]);
+  });
+}

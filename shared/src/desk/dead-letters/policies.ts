@@ -1,0 +1,66 @@
+/** Applies a consumer's selectors and expiry to a message that Desk sends again, so that the dry run stays true. */
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { PermanentError } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
+import { compileSelectors, type Selectors } from '../../policies/select.ts';
+import { annotate, outgoing } from '../../publish/annotate.ts';
+import type { DescribedFunction } from '../core/description.ts';
+import { SELECT_VARIABLES } from '../core/policy-variables.ts';
+
+type Receiver = DescribedFunction | undefined;
+
+function selectorsOf({ environment }: DescribedFunction): Selectors {
+  const entries = Object.entries(SELECT_VARIABLES).flatMap(([name, variable]) => {
+    const text = environment[variable];
+    return text ? [[name, text.startsWith('[') ? JSON.parse(text) : text]] : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+/**
+ * Adds the values that the consumer's selectors find. `failure` is set if they would dead-letter the message.
+ *
+ * The return topic skips the delay and schedule selectors, so a message that has not passed them (`isUnselected`) must
+ * carry their values. Otherwise it would be delivered early.
+ */
+export function withSelected(
+  receiver: Receiver,
+  message: Message,
+  isUnselected: boolean,
+): Readonly<{ message: Message; failure?: string }> {
+  const selectors = receiver === undefined ? {} : selectorsOf(receiver);
+  if (Object.keys(selectors).length === 0) return { message };
+  const onMissing = receiver?.environment['SELECT_ON_MISSING'] === 'continue' ? 'continue' : 'deadLetter';
+  try {
+    return { message: compileSelectors(selectors, { onMissing })(message, !isUnselected) };
+  } catch (error) {
+    if (error instanceof PermanentError) return { message, failure: error.message };
+    throw error;
+  }
+}
+
+/** False if the consumer may have a debounce key, or a delay selector that is only in its code. */
+export function knowsTiming(receiver: Receiver): boolean {
+  if (receiver === undefined) return false;
+  const { delay, deliverAt, scheduleKey } = selectorsOf(receiver);
+  return receiver.delays === undefined || (delay ?? deliverAt ?? scheduleKey) !== undefined;
+}
+
+/** `guarded` does not treat a message with this reason as a return, so it applies debounce and all selectors. */
+export const asFirstArrival = (message: Message): Message => ({
+  ...message,
+  attributes: { ...message.attributes, [ATTRIBUTE.deadLetterReason]: 'SELECTOR_FAILED' },
+});
+
+/**
+ * Lets the age of a message count from `nowMs`, and keeps `originPublishTime`, which orders schedules. `retryAttempt`
+ * prevents a drop if the message expires again. It would change the content hash of a message in a stream.
+ */
+export function withFreshAge(message: Message, nowMs: number): Message {
+  const theirs = without(message.attributes, [ATTRIBUTE.deliveredAfter]);
+  const { attributes } = annotate(outgoing('-', message, theirs), [
+    { [ATTRIBUTE.deliveredAfter]: new Date(nowMs).toISOString() },
+    ATTRIBUTE.sequence in theirs ? {} : { [ATTRIBUTE.retryAttempt]: '0' },
+  ]).message;
+  return { ...message, attributes };
+}

@@ -1,0 +1,149 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Message } from '../core/message.ts';
+import { dedup } from '../dedup/dedup.ts';
+import { memoryClaims } from '../dedup/memory.ts';
+import { delay } from '../delay/delay.ts';
+import { policyConsumer, RETURN } from '../fixtures/policy-consumer.ts';
+import { guarded } from '../guarded.ts';
+import { orderedDelivery } from '../order/in-order.ts';
+import { memoryStreams } from '../order/memory.ts';
+import { forward } from '../publish/forward.ts';
+import { memoryTasks } from '../tasks/memory.ts';
+import { memoryPublisher } from '../testing/index.ts';
+import { select, type Selectors } from './select.ts';
+import { parseSelector, readSelector, type Selector } from './selector.ts';
+
+const read = (selector: Selector, body: string): string => {
+  const message: Message = {
+    id: '1',
+    data: Buffer.from(body),
+    attributes: { a: 'x' },
+    publishTime: new Date(),
+  };
+  return readSelector(parseSelector('key', selector), message);
+};
+
+test('a selector reads attributes, JSON Pointers and functions, and numbers keep their digits', () => {
+  const cases: readonly (readonly [Selector, string, string])[] = [
+    ['attribute:a', 'not JSON', 'x'],
+    ['body:', '"whole"', 'whole'],
+    ['body:/a~1b/~01/1/', '{"a/b":{"~1":[0,{"":"found"}]}}', 'found'],
+    ['body:/__proto__', '{"__proto__":"own"}', 'own'],
+    ['body:/id', '{"id":18446744073709551615}', '18446744073709551615'],
+    ['body:/id', '{"id":-9007199254740993,"huge":1e999}', '-9007199254740993'],
+    ['body:/id', '{"id":0.12345678901234567890}', '0.12345678901234567890'],
+    ['body:/id', '{"id":7.0}', '7'],
+    [['attribute:a', 'body:/id'], '{"id":1}', '["x","1"]'],
+    [() => 2n ** 64n, '', '18446744073709551616'],
+    [() => new Date(1), '', '1970-01-01T00:00:00.001Z'],
+  ];
+  for (const [selector, body, expected] of cases) assert.equal(read(selector, body), expected);
+});
+
+test('different lists never give the same composite key', () => {
+  const parts = ['a', 'a,', ',a', 'a"', '","', 'a","a', '\\', 'a\\"', '/', '\0'];
+  const pairs = parts.flatMap((left) => parts.map((right) => JSON.stringify([left, right])));
+  assert.equal(new Set(pairs.map((pair) => read(['body:/0', 'body:/1'], pair))).size, pairs.length);
+});
+
+test('an unusable body is a dead letter that names the selector and keeps the data', async () => {
+  const cases: readonly (readonly [Selectors, string | Buffer, RegExp])[] = [
+    [{ dedupId: 'body:/id' }, '<secret/>', /select.dedupId \(body:\/id\).*not JSON/],
+    [{ dedupId: 'body:/id' }, Buffer.from([0x22, 0xff, 0x22]), /body:\/id.*not JSON in UTF-8/],
+    [{ dedupId: 'body:/id' }, '['.repeat(1_000_000), /body:\/id.*more than 1000 levels/],
+    [{ dedupId: 'body:/id' }, '{"other":1}', /body:\/id.*missing/],
+    [{ dedupId: 'body:/id' }, '{"id":{}}', /not a string or a number/],
+    [{ dedupId: 'body:/id' }, '{"id":""}', /empty/],
+    [{ dedupId: 'body:/id' }, '{"id":"\\ud800"}', /well-formed/],
+    [{ dedupId: 'body:/id' }, `{"id":"${'secret'.repeat(200)}"}`, /longer than 1024/],
+    [{ dedupId: 'body:/length' }, '[1]', /missing/],
+    [{ dedupId: 'attribute:constructor' }, '{}', /missing/],
+    [{ dedupId: ['body:/a', 'body:/b'] }, '{"a":1}', /body:\/b is missing/],
+    [{ dedupId: () => 2 ** 63 }, '{}', /\(a function\).*not an exact number/],
+    [{ deliverAt: 'body:/at' }, '{"at":"tomorrow"}', /select.deliverAt.*RFC 3339/],
+    [{ sequence: 'body:/n' }, '{"n":0}', /select.sequence.*from 1/],
+  ];
+  for (const [selectors, data, expected] of cases) {
+    const { send, runs, published } = policyConsumer(() => ({ select: select(selectors) }));
+    assert.equal(await send(data), 'SELECTOR_FAILED');
+    const error = published[0]?.attributes['deadLetterError'] ?? '';
+    assert.match(error, expected);
+    assert.doesNotMatch(error, /secret/);
+    assert.deepEqual([runs, Buffer.from(published[0]!.data)], [[], Buffer.from(data)]);
+  }
+});
+
+test('a selected ID wins over the attribute, and the data is forwarded byte for byte', async () => {
+  const { send, published } = policyConsumer(
+    ({ clock }) => ({
+      select: select({ dedupId: 'body:/id' }),
+      once: dedup(memoryClaims({ clock }), { clock }),
+    }),
+    forward('out'),
+  );
+  const body = '{ "id" : 9007199254740993,\n"x": 1.50 }';
+  assert.equal(await send(body, { attributes: { dedupId: 'a' } }), 'handled');
+  assert.equal(await send(body, { attributes: { dedupId: 'b' } }), 'duplicate');
+  assert.equal(await send('{"id":9007199254740992}'), 'handled');
+  assert.equal(await send('{"id":9007199254740993}'), 'DEDUP_CONFLICT');
+  assert.equal(Buffer.from(published[0]!.data).toString(), body);
+  assert.deepEqual(
+    published.map(({ topic, attributes }) => `${topic} ${attributes['dedupId']}`),
+    ['out 9007199254740993', 'out 9007199254740992', 'dead 9007199254740993'],
+  );
+});
+
+test('selectors order a stream, also if the publisher sets only half of the attributes', async () => {
+  const { send, runs } = policyConsumer(({ clock }) => ({
+    select: select({ sequenceKey: ['body:/0', 'body:/1'] }),
+    inOrder: orderedDelivery(memoryStreams({ clock }), { clock }).middleware,
+  }));
+  assert.equal(await send('["a","b",2]', { attributes: { sequence: '2' } }), 'held');
+  await send('["a","b",1]', { attributes: { sequence: '1' } });
+  assert.deepEqual(runs, ['["a","b",1]', '["a","b",2]']);
+  assert.equal(await send('[]', { attributes: { sequence: '3' } }), 'SELECTOR_FAILED');
+});
+
+test('only the return subscription skips the delay selector', async () => {
+  const { send } = policyConsumer(({ clock }) => ({
+    select: select({ delay: 'body:/in' }),
+    later: delay(memoryTasks({ clock }), { clock, topic: 'projects/p/topics/return' }),
+  }));
+  const attributes = { deliveredAfter: '2020-01-01T00:00:00Z' };
+  assert.equal(await send('{"in":"5m"}', { attributes }), 'scheduled');
+  assert.equal(
+    await send('{"in":300}', { attributes: { deliverAt: attributes.deliveredAfter } }),
+    'scheduled',
+  );
+  assert.equal(await send('{"in":"5m"}', { attributes, subscription: RETURN }), 'handled');
+});
+
+test('with "continue", a message runs without its missing values and without half a position', async () => {
+  const selectors = { dedupId: 'body:/id', sequence: 'body:/n', sequenceKey: 'body:/key' };
+  const { send, published } = policyConsumer(
+    () => ({ select: select(selectors, { onMissing: 'continue' }) }),
+    forward('out'),
+  );
+  for (const body of ['binary', '{"id":"a","n":1}', '{"key":"k"}']) assert.equal(await send(body), 'handled');
+  assert.deepEqual(
+    published.map(({ attributes }) => attributes['dedupId']),
+    ['source/1', 'a', 'source/3'],
+  );
+});
+
+test('invalid selectors and combinations are rejected at startup', () => {
+  for (const dedupId of ['id', 'body:id', 'body:/a~2', 'attribute:', [], [[]], 7])
+    assert.throws(() => select({ dedupId } as Selectors), /select.dedupId/);
+  assert.throws(() => select({}), /select is empty/);
+  assert.throws(() => select({ sequence: ['body:/a'] }), /only a key can be a list/);
+  assert.throws(() => select({ delay: 'body:/a', deliverAt: 'body:/b' }), /only one of them/);
+  const stage = select({ dedupId: 'body:/id' });
+  const build = (stages: object) => () =>
+    guarded(forward('out'), { publisher: memoryPublisher(), deadLetterTopic: 'dead', ...stages });
+  assert.throws(build({ debounce: stage, inOrder: stage }), /debounce.*gap/);
+  assert.throws(build({ latest: stage, inOrder: stage }), /latest.*gap/);
+  assert.throws(build({ debounce: stage, later: stage }), /debounce.*later/);
+  assert.throws(build({ select: stage, later: stage }), /returnSubscription is missing/);
+  assert.throws(build({ debounce: stage }), /returnSubscription is missing/);
+});
