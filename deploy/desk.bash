@@ -25,11 +25,12 @@ members() { # NAME=VALUE …: as the members of a JSON object
 }
 
 describe_function() { # name, source topic, URL, its variables
-  local place="projects/$project/locations/$region"
+  local place="projects/$project/locations/$region" return_topic=()
+  ! has_return_topic "$1" || return_topic=("returnTopic=$1-return")
   described_functions+=("$(
     printf '{'
     members "kind=${kinds[$1]}" "sourceTopic=$2" "url=$3" "service=$place/services/$1" "account=$1-run@$domain" \
-      "pushAccount=$1-push@$domain" "deadLetterSubscription=$1-dead-letters" ${desk:+"returnTopic=$1-return"}
+      "pushAccount=$1-push@$domain" "deadLetterSubscription=$1-dead-letters" "${return_topic[@]}"
     printf ',"environment":{'
     members "${@:4}"
     printf '},"subscription":{"maxDeliveryAttempts":%s,' "$attempts"

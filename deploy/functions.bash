@@ -99,6 +99,7 @@ deploy_function() { # name, kind, source, target
       ;;
   esac
   [ "$kind" != pipeline ] || settings+=("SOURCE_TOPIC=$source")
+  [ -z "${returns[$name]:-}" ] || settings+=("RETURN_SUBSCRIPTION=$name-return" "RETURN_TOPIC=$name-return")
   if [ -n "${environment[$name]:-}" ]; then
     local more
     IFS=';' read -ra more <<<"${environment[$name]}"
@@ -117,7 +118,9 @@ deploy_function() { # name, kind, source, target
   run gcloud pubsub subscriptions add-iam-policy-binding "$name-push" --project="$project" \
     --member="serviceAccount:$name-run@$domain" --role=roles/pubsub.viewer --format=none
 
-  [ -z "$desk" ] || return_topic "$name" "${limits[@]}"
+  ! has_return_topic "$name" || return_topic "$name" "${limits[@]}"
+  # A topic without a subscription discards messages. Until it has this role, the republisher retries them instead.
+  [ -z "${returns[$name]:-}" ] || topic_grant "$name-return" "serviceAccount:republisher-run@$domain" roles/pubsub.publisher
   ! is_swept "$name" || sweep "$name" "$uri"
   describe_function "$name" "$source" "$uri" "${settings[@]}"
 }

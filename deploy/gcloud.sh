@@ -29,6 +29,7 @@ joined() { # delimiter, words
 }
 
 source "$here/options.bash"
+source "$here/policies.bash"
 source "$here/commands.bash"
 source "$here/preflight.bash"
 source "$here/resources.bash"

@@ -181,9 +181,25 @@ done
 for name in "${triggers[@]}"; do
   [ -n "${outbox[$name]:-}" ] || stop "--outbox-trigger is $name; accepted: the name of a function with --outbox, or of kind saga"
 done
-ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
+ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL RETURN_SUBSCRIPTION RETURN_TOPIC SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
 accepts() { # variable, the kind of its function: its kinds of function, and its values
+  local forwarding='dedup|delay|fifo|pipeline' duration='^[1-9][0-9]{0,8}(s|m|h|d)$'
+  local selector='^(attribute:.+|body:(/([^~]|~[01])*)?)$' part='"(attribute:([^"\\]|\\.)+|body:(/([^~"\\]|\\.|~[01])*)?)"'
+  local key="$selector|^\\[$part(, ?$part)*\\]$"
   case "$1" in
+    SELECT_DEDUP_ID) printf '%s' "$forwarding $key" ;;
+    SELECT_DELAY | SELECT_DELIVER_AT) printf '%s' "delay|pipeline $selector" ;;
+    SELECT_SCHEDULE_KEY) printf '%s' "delay|pipeline $key" ;;
+    SELECT_SEQUENCE) printf '%s' "fifo|pipeline $selector" ;;
+    SELECT_SEQUENCE_KEY) printf '%s' "fifo|pipeline $key" ;;
+    SELECT_ON_MISSING) printf '%s' "$forwarding ^(deadLetter|continue)$" ;;
+    EXPIRE_AFTER) printf '%s' "$forwarding $duration" ;;
+    EXPIRE_ON_EXPIRED) printf '%s' "$forwarding ^(deadLetter|ack)$" ;;
+    DEBOUNCE_KEY) printf '%s' "delay $key" ;;
+    DEBOUNCE_WAIT | DEBOUNCE_MAX_WAIT) printf '%s' "delay $duration" ;;
+    LATEST_KEY) printf '%s' "dedup $key" ;;
+    LATEST_VERSION) printf '%s' "dedup $selector" ;;
+    LATEST_RETENTION) printf '%s' "dedup $duration" ;;
     CHECK_WINDOWS) printf '. ^(on|off|enforce)$' ;;
     PUBLISHER_REPEATS_WITHIN | OUTBOX_RETENTION) printf '. ^[0-9]+(s|m|h|d)$' ;;
     DELAY_SPREAD | REPUBLISHER_OUTAGE) printf 'pipeline|saga ^[0-9]+(s|m|h|d)$' ;;
@@ -215,7 +231,9 @@ for each in "${variables[@]}"; do
   read -r of values <<<"$(accepts "${setting%%=*}" "${kinds[$name]}")"
   [ -n "${values:-}" ] || stop "--env is $each; no function reads ${setting%%=*}; docs/reference.md lists what they read"
   matches "${kinds[$name]}" "$of" || stop "--env is $each; ${setting%%=*} is for ${of//|/ and }, and $name is ${kinds[$name]}"
-  matches "${setting#*=}" "$values" || stop "--env is $each; accepted: a value like $values"
+  accepted="a value like $values"
+  [[ "$values" != *attribute:* ]] || accepted='attribute:NAME, or body: with a JSON Pointer; for an ID or a key also a JSON array of these'
+  matches "${setting#*=}" "$values" || stop "--env is $each; accepted: $accepted"
   environment[$name]+="$setting;"
 done
 # ORDER_POISON and ORDER_GAP are deprecated names of ORDER_ON_POISON and ORDER_ON_GAP. The functions read both.

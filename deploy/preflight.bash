@@ -153,7 +153,7 @@ check_existing_resources() {
     IFS=: read -r name kind source target <<<"$function"
     same_topic "$name-push" "$source"
     same_topic "$name-dead-letters" "$name-dead-letters"
-    [ -z "$desk" ] || same_topic "$name-return" "$name-return"
+    ! has_return_topic "$name" || same_topic "$name-return" "$name-return"
     generation=$(value gcloud functions describe "$name" --project="$project" --region="$region" --format='value(environment)')
     [ "$generation" != GEN_1 ] || stop "the function $name is one of the first generation; give it another name"
   done

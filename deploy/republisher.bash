@@ -34,8 +34,10 @@ if [ -n "$delayed" ]; then
   done
   database_grant republisher-run republisher
   queue_grants republisher-run
+  # The role on a return topic is granted with its function.
+  mapfile -t allowed < <(printf '%s\n' "${targets[@]}" "${returns[@]}" | LC_ALL=C sort)
   settings=(
-    "ALLOWED_TOPICS=$(joined , "${targets[@]}")" "COLLECTION_PREFIX=$prefix" DEAD_LETTER_TOPIC=republisher-dead-letters
+    "ALLOWED_TOPICS=$(joined , "${allowed[@]}")" "COLLECTION_PREFIX=$prefix" DEAD_LETTER_TOPIC=republisher-dead-letters
     "DELAY_QUEUES=$queue_names" "FIRESTORE_DATABASE=$database"
   )
   # An F1 has 384 MB.

@@ -1,20 +1,13 @@
 /** The keys `select`, `expire`, `debounce` and `latest`: their variables, and the rules that the schema does not express. */
-import type {
-  Config,
-  FunctionConfig,
-  Keys,
-  Policies,
-  Problem,
-  SubscriberConfig,
-  Variables,
-} from './config.ts';
+import type { Config, FunctionConfig, Policies, Problem, SubscriberConfig, Variables } from './config.ts';
 import { DELAYING, ORDERING, toSeconds } from './function-settings.ts';
 
 const POLICIES = ['select', 'expire', 'debounce', 'latest'] as const;
 const DELAY_SELECTORS = ['delay', 'deliverAt', 'scheduleKey'] as const;
 const ORDER_SELECTORS = ['sequence', 'sequenceKey'] as const;
+const MAX_WAIT = '7d';
 
-type Setting = Readonly<{ keys: Keys; variable: string; value: string }>;
+type Setting = Readonly<{ keys: readonly string[]; variable: string; value: string }>;
 
 /** Lists each key with its variable. For example, `debounce.maxWait` becomes `DEBOUNCE_MAX_WAIT`. */
 export const policySettings = (policies: Policies): Setting[] =>
@@ -86,6 +79,11 @@ function* problemsOf(
   const { select, debounce } = each;
   const common: Rule[] = [
     [
+      select?.delay !== undefined,
+      ['select.deliverAt'],
+      'cannot be combined with select.delay. Remove one of them',
+    ],
+    [
       debounce !== undefined,
       selectors(DELAY_SELECTORS),
       'cannot be combined with debounce, which decides when a message is due. Remove one of them',
@@ -96,9 +94,11 @@ function* problemsOf(
       'has no selector. Add one, such as dedupId: "body:/id"',
     ],
     [
-      debounce !== undefined && toSeconds(debounce.maxWait) < toSeconds(debounce.wait),
+      debounce !== undefined &&
+        (toSeconds(debounce.maxWait) < toSeconds(debounce.wait) ||
+          toSeconds(debounce.maxWait) > toSeconds(MAX_WAIT)),
       ['debounce.maxWait'],
-      'must be at least as long as debounce.wait',
+      `must be between debounce.wait and ${MAX_WAIT}`,
     ],
   ];
   for (const [applies, paths, reason] of [...rules, ...common]) {

@@ -60,6 +60,21 @@ test('a deployment stops at unsafe changes until they are retired', async (t) =>
   await deployChangeAndRetire(...(await withFakeGcloud(t)));
 });
 
+test('a function gains a policy, and loses its return topic only with --retire', fullOnly, async (t) => {
+  const [project, list] = await withFakeGcloud(t);
+  const config = (policy: string) =>
+    `${PLACE}functions:\n  later: { kind: delay, from: orders, to: due${policy} }\n`;
+  for (const policy of ['', ', select: { scheduleKey: [body:/a, body:/b] }']) {
+    const { code, output } = await project.deploy(config(policy), YES);
+    assert.equal(code, 0, output);
+  }
+  assert.match(list(), /subscriptions.later-return$/m);
+  const stopped = await project.deploy(config(''), YES);
+  assert.equal(stopped.code, 1, stopped.output);
+  assert.match(stopped.output, /"later" loses its last policy/);
+  assert.equal((await project.deploy(config(''), { ...YES, retire: ['later'] })).code, 0);
+});
+
 test('kind, target, republisher, region, database and prefix are compared too', fullOnly, async (t) => {
   const [project, list] = await withFakeGcloud(t);
   const config = `${PLACE.replace('alerts: false\n', '')}functions:\n  later: { kind: delay, from: orders, to: due }\n`;

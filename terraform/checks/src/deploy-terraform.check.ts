@@ -218,4 +218,18 @@ describe('a deployment', needsTerraform, () => {
     assert.match(readState(), /"name": "new-name-push"/);
     assert.deepEqual(apis.strays, []);
   });
+
+  test('gains policies, and loses them only with --retire', fullOnly, async () => {
+    const config = (policy: string) =>
+      `${UNSAFE.replace('functions:', `functions:\n  quiet: { kind: delay, from: orders, to: unique${policy} }`)}  index: { topic: orders${policy} }\n`;
+    const debounce = ', debounce: { key: body:/id, wait: 1s, maxWait: 1m }';
+    await deploys(config(''), { yes: true });
+    assert.match(await deploys(config(debounce), { yes: true }), /create {2}subscription quiet-return/);
+    assert.match(
+      await stops(config(''), { yes: true }),
+      /"quiet" loses `debounce`.*"index" loses `debounce`/s,
+    );
+    await deploys(config(''), { yes: true, retire: ['quiet', 'index'] });
+    assert.doesNotMatch(readState(), /quiet-return/);
+  });
 });

@@ -84,6 +84,16 @@ describe('the variables of', () => {
     });
   }
 
+  test('a delay function with a policy also name its return topic', () => {
+    const later = ofType('google_cloudfunctions2_function').find(({ values }) => values['name'] === 'later');
+    const environment = { ...environmentOf(later!), EXPIRE_AFTER: '10m' };
+    assert.throws(() => readFunction(environment, 'delay'), /RETURN_TOPIC is not set/);
+    readFunction(
+      watched({ ...environment, RETURN_TOPIC: 'later-return', RETURN_SUBSCRIPTION: 'later-return' }),
+      'delay',
+    );
+  });
+
   test('the republisher on App Engine are what it reads', () => {
     const [version] = ofType('google_app_engine_standard_app_version');
     const environment = variables(version?.values['env_variables']);
@@ -133,7 +143,13 @@ const NOT_READ: Readonly<Record<string, string>> = {
 };
 
 test('every variable that is read can be set by a module, and every one that is set is read', async () => {
-  const files = ['guarantee/main', 'policy/outputs', 'republisher/main', 'republisher/cloud-run'];
+  const files = [
+    'guarantee/main',
+    'guarantee/policies',
+    'policy/outputs',
+    'republisher/main',
+    'republisher/cloud-run',
+  ];
   const texts = await Promise.all(
     files.map(async (file) => readFile(join(TERRAFORM_FOLDER, 'modules', `${file}.tf`), 'utf8')),
   );

@@ -180,6 +180,12 @@ describe('what is asked for wrongly is refused with what is accepted:', () => {
       /SAGA_MODULE is for saga, and reminders is delay/,
     ],
     [[...COMPLETE, '--desk', '--function', 'sweep:dedup:a-topic:b-topic'], /--desk needs the name sweep/],
+    [[...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'], /accepted: attribute:NAME, or body:/],
+    [
+      [...COMPLETE, '--env', 'reminders:DEBOUNCE_KEY=body:/a'],
+      /DEBOUNCE_KEY of reminders needs DEBOUNCE_WAIT/,
+    ],
+    [[...COMPLETE, '--env', 'ledger-fifo:LATEST_KEY=body:/a'], /LATEST_KEY is for dedup/],
     [[...COMPLETE, '--describe', '--destroy'], /exclude each other/],
     [[...COMPLETE, '--nonsense'], /unknown option --nonsense/],
     [[...COMPLETE, '--queues'], /--queues needs a value/],

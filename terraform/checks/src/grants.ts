@@ -12,6 +12,7 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'pubsub_topic (dead_letters): roles/pubsub.publisher to runtime',
     'pubsub_topic (dead_letters): roles/pubsub.publisher to pubsub_agent',
     'pubsub_topic (each of outbox_topics): roles/pubsub.publisher to runtime',
+    'pubsub_topic (return): roles/pubsub.publisher to ${var.republisher_returns.member}',
     'pubsub_subscription (push): roles/pubsub.viewer to runtime',
     'pubsub_subscription (push): roles/pubsub.subscriber to pubsub_agent',
     'pubsub_subscription (return): roles/pubsub.subscriber to pubsub_agent',

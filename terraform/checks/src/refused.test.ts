@@ -71,6 +71,19 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     /network must be set together with postgres/,
   ],
   'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must have durations/],
+  'bad-selector': [{ select: { dedup_id: ['body:/a', 'b'] } }, /select\.dedup_id must be attribute:NAME/],
+  'latest-on-redis': [
+    { network, redis: store, latest: { key: 'body:/a', version: 'body:/v' } },
+    /latest needs Firestore/,
+  ],
+  'unconnected-return': [
+    {
+      function: 'delay',
+      delay: { queues: { a: 'projects/p/locations/l/queues/a' }, republisher: { app_engine_service: 'r' } },
+      expire: { after: '1m' },
+    },
+    /Add orders-once-return to return_topics of the republisher/,
+  ],
   'jobs-schema': [
     { ...deskWith({}), web: undefined, jobs_schema: 'a;b' },
     /jobs_schema must have at most 63 characters/,
@@ -185,11 +198,12 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     while (open.size > 0) {
       const { output } = await there!.run('refused', 'plan', '-json', '-input=false');
       const errors = output.split('\n').filter((line) => line.includes('"@level":"error"'));
-      // An error of the inner module policy does not say which call it is about; its text is that of one case alone.
+      // An error of a precondition or of the inner module policy does not name its call, but its text fits only one case.
       const found = [...open].filter(([name, [, says]]) =>
         errors.some(
           (line) =>
-            says.test(line) && (line.includes(`"${name}.tf.json"`) || line.includes('modules/policy/')),
+            says.test(line) &&
+            (line.includes(`"${name}.tf.json"`) || /modules\/(policy\/|guarantee\/main)/.test(line)),
         ),
       );
       assert.ok(found.length > 0, `not refused: ${[...open.keys()].join(', ')}\n${errors.join('\n')}`);

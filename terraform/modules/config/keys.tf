@@ -10,11 +10,20 @@ locals {
   integer  = { pattern = "\"?[1-9][0-9]{0,14}\"?", expected = "a whole number from 1" }
   text     = { pattern = "\"\\S(.*\\S)?\"|-?[0-9.]+", expected = "a string" }
 
-  topic_id = "[A-Za-z][A-Za-z0-9._~+%-]{2,254}"
+  selector = { pattern = local.selector_json, expected = "attribute:NAME, or body: with a JSON Pointer such as body:/order/id" }
+  key      = { pattern = "${local.selector_json}|\\[(${local.selector_json},?)+\\]", expected = "${local.selector.expected}, or a list of these" }
+  period   = { pattern = "\"[1-9][0-9]{0,8}[smhd]\"", expected = local.duration.expected }
+
+  selector_json = "\"(attribute:([^\"\\\\]|\\\\.)+|body:(/([^~\"\\\\]|\\\\.|~[01])*)?)\""
+  topic_id      = "[A-Za-z][A-Za-z0-9._~+%-]{2,254}"
 
   # These accept one of a few words.
   choices = {
     "functions.*.kind"                           = ["dedup", "delay", "fifo", "pipeline", "saga"]
+    "functions.*.select.onMissing"               = ["deadLetter", "continue"]
+    "subscribers.*.select.onMissing"             = ["deadLetter", "continue"]
+    "functions.*.expire.onExpired"               = ["deadLetter", "ack"]
+    "subscribers.*.expire.onExpired"             = ["deadLetter", "ack"]
     "functions.*.env.CHECK_WINDOWS"              = ["on", "off", "enforce"]
     "functions.*.env.DEDUP_ON_CONFLICT"          = ["deadLetter", "ack", "process"]
     "functions.*.env.DEDUP_ON_STORE_UNAVAILABLE" = ["retry", "process"]
@@ -29,9 +38,32 @@ locals {
     "functions.*.env.STRICT_ATTRIBUTES"          = ["on", "off"]
   }
 
+  # Functions and subscribers both take these.
+  policy_keys = {
+    "select"             = local.mapping
+    "select.dedupId"     = local.key
+    "select.delay"       = local.selector
+    "select.deliverAt"   = local.selector
+    "select.scheduleKey" = local.key
+    "select.sequence"    = local.selector
+    "select.sequenceKey" = local.key
+    "expire"             = local.mapping
+    "expire.after"       = local.period
+    "debounce"           = local.mapping
+    "debounce.key"       = local.key
+    "debounce.wait"      = local.period
+    "debounce.maxWait"   = local.period
+    "latest"             = local.mapping
+    "latest.key"         = local.key
+    "latest.version"     = local.selector
+    "latest.retention"   = local.period
+  }
+
   # * stands for a name that you choose.
   rules = merge(
     { for key, words in local.choices : key => { pattern = "\"(${join("|", words)})\"", expected = "one of ${join(", ", words)}" } },
+    { for key, rule in local.policy_keys : "functions.*.${key}" => rule },
+    { for key, rule in local.policy_keys : "subscribers.*.${key}" => rule },
     {
       "project"        = { pattern = "\"([a-z0-9.-]+:)?[a-z][a-z0-9-]{4,28}[a-z0-9]\"", expected = "a project ID such as my-shop" }
       "region"         = { pattern = "\"[a-z]+-[a-z]+[0-9]+\"", expected = "a region such as europe-west1" }

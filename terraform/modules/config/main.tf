@@ -5,15 +5,18 @@ locals {
   # The checks below assume that every key has the right type.
   file = jsondecode(length(local.key_problems) == 0 ? jsonencode(var.config) : "{}")
 
+  unit_seconds = { s = 1, m = 60, h = 3600, d = 86400 }
+
   functions = {
     for name, function in try(local.file.functions, {}) : name => {
-      kind  = try(function.kind, "")
-      from  = try(function.from, "")
-      to    = try(function.to, null)
-      steps = try(function.steps, [])
-      env   = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
+      kind     = try(function.kind, "")
+      from     = try(function.from, "")
+      to       = try(function.to, null)
+      steps    = try(function.steps, [])
+      env      = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
+      policies = { for key, value in function : key => value if contains(keys(local.policy_keys), key) }
       seconds = tomap({
-        for key, value in try(function.env, {}) : key => tonumber(trim(value, "smhd")) * { s = 1, m = 60, h = 3600, d = 86400 }[substr(value, -1, 1)]
+        for key, value in try(function.env, {}) : key => tonumber(trim(value, "smhd")) * local.unit_seconds[substr(value, -1, 1)]
         if lookup(local.rules, "functions.*.env.${key}", local.text) == local.duration
       })
     }
@@ -84,7 +87,7 @@ locals {
     [
       for reader, subscriber in local.subscribers :
       "subscribers.${reader} needs inOrder: true, or it loses the order that ${name} gives ${subscriber.topic}."
-      if contains(["fifo", "pipeline"], function.kind) && subscriber.topic == function.to && !subscriber.inOrder
+      if contains(["fifo", "pipeline"], function.kind) && subscriber.topic == function.to && !subscriber.inOrder && !can(subscriber.debounce) && !can(subscriber.latest)
     ],
     [for pattern, kinds in local.kinds_of_variables : [
       for key in keys(function.env) : "functions.${name}.env.${key} applies only to ${join(", ", kinds)}. Remove it."
@@ -113,5 +116,6 @@ locals {
     local.republisher.createApp && local.republisher.service != "default" ? ["republisher.service must be default with createApp, because an app's first service has that name."] : [],
     local.republisher.image != null && local.republisher.service != "republisher" ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
     local.function_problems,
+    local.policy_problems,
   ])
 }

@@ -141,6 +141,7 @@ locals {
       REPUBLISHER_URL             = local.republisher.url
       REPUBLISHER_SERVICE_ACCOUNT = local.republisher.caller.email
     } : {},
+    local.policy_environment,
     var.environment,
   )
 }
@@ -233,6 +234,13 @@ resource "google_cloudfunctions2_function" "function" {
           path    = "ca.pem"
         }
       }
+    }
+  }
+
+  lifecycle {
+    precondition {
+      condition     = length(local.policy_problems) == 0
+      error_message = "${var.name}: ${join(" ", local.policy_problems)}"
     }
   }
 

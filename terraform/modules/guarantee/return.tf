@@ -1,8 +1,8 @@
-# --- the return topic: what the desk publishes here reaches this function and no other subscriber of its source. Claims,
-# streams and schedules stay the same, because SOURCE_SUBSCRIPTION names their scope.
+# --- the return topic: a message from Desk or the republisher reaches only this function, not the other subscribers of
+# its source. Claims, streams and schedules stay the same, because SOURCE_SUBSCRIPTION names their scope.
 
 resource "google_pubsub_topic" "return" {
-  count = var.return_topic ? 1 : 0
+  count = local.has_return_topic ? 1 : 0
 
   project = var.project_id
   name    = "${var.name}-return"
@@ -20,7 +20,7 @@ resource "google_pubsub_topic" "return" {
 }
 
 resource "google_pubsub_subscription" "return" {
-  count = var.return_topic ? 1 : 0
+  count = local.has_return_topic ? 1 : 0
 
   project                    = var.project_id
   name                       = google_pubsub_topic.return[0].name
@@ -63,10 +63,22 @@ resource "google_pubsub_subscription" "return" {
 }
 
 resource "google_pubsub_subscription_iam_member" "return" {
-  count = var.return_topic ? 1 : 0
+  count = local.has_return_topic ? 1 : 0
 
   project      = var.project_id
   subscription = google_pubsub_subscription.return[0].name
   role         = "roles/pubsub.subscriber"
   member       = local.pubsub_agent
+}
+
+resource "google_pubsub_topic_iam_member" "republisher" {
+  count = local.returns ? 1 : 0
+
+  project = var.project_id
+  topic   = google_pubsub_topic.return[0].name
+  role    = "roles/pubsub.publisher"
+  member  = var.republisher_returns.member
+
+  # A topic without a subscription discards messages. Without this grant, the republisher retries them instead.
+  depends_on = [google_pubsub_subscription.return]
 }

@@ -285,9 +285,15 @@ variable "windows" {
 }
 
 variable "return_topic" {
-  description = "Whether the function gets the topic NAME-return, through which the desk relaunches messages for it alone."
+  description = "Whether the function gets the topic NAME-return, through which the desk relaunches messages for it alone. A delay or pipeline function with `select`, `expire` or `debounce` always gets it."
   type        = bool
   default     = false
+}
+
+variable "republisher_returns" {
+  description = "Required for delay and pipeline with `select`, `expire` or `debounce`: `returns` of the module republisher."
+  type        = object({ member = string, topics = set(string) })
+  default     = { member = null, topics = [] }
 }
 
 variable "strict_attributes" {

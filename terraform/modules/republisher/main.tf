@@ -11,7 +11,7 @@ locals {
     tonumber(regex("^[0-9]+", var.cloud_run.memory)) * { Mi = 1048576, Gi = 1073741824 }[regex("[A-Za-z]+$", var.cloud_run.memory)]
   )
   environment = merge({
-    ALLOWED_TOPICS     = join(",", sort(tolist(var.allowed_topics)))
+    ALLOWED_TOPICS     = join(",", sort(tolist(setunion(var.allowed_topics, var.return_topics))))
     DEAD_LETTER_TOPIC  = google_pubsub_topic.dead_letters.name
     DELAY_QUEUES       = join(",", sort(values(var.queues)))
     FIRESTORE_DATABASE = var.firestore.database

@@ -8,6 +8,14 @@ output "target" {
   }
 }
 
+output "returns" {
+  description = "Its account and `return_topics`, as `republisher_returns` of the module guarantee takes them."
+  value       = { member = google_service_account.runtime.member, topics = var.return_topics }
+
+  # A function must not name its return topic in a task before the republisher allows that topic.
+  depends_on = [google_app_engine_standard_app_version.version, google_cloud_run_v2_service.service]
+}
+
 output "service" {
   description = "Name of its service, as `republisher` of the module monitoring takes it."
   value = {

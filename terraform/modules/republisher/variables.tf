@@ -40,6 +40,12 @@ variable "allowed_topics" {
   }
 }
 
+variable "return_topics" {
+  description = "NAME-return for each delay or pipeline function with `select`, `expire` or `debounce`. The module guarantee creates that topic and grants the role on it."
+  type        = set(string)
+  default     = []
+}
+
 variable "queues" {
   description = "The queues: `ids` of the module delay-queues."
   type        = map(string)

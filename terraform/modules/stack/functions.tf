@@ -3,6 +3,12 @@
 
 locals {
   outboxes = [for name, function in local.functions : name if function.kind == "saga" || lookup(function.env, "OUTBOX", "off") == "on"]
+  # The file writes keys in camel case, and the module takes them in snake case.
+  policies = {
+    for name, function in local.functions : name => {
+      for policy, settings in function.policies : policy => { for key, value in settings : lower(replace(key, "/[A-Z]/", "_$0")) => value }
+    }
+  }
 }
 
 module "wake_queue" {
@@ -48,6 +54,12 @@ module "functions" {
     topics = lookup(each.value.env, "OUTBOX", "off") == "on" ? keys(local.config.topics) : []
     shards = lookup(each.value.env, "OUTBOX_SHARDS", null)
   } : null
+
+  select              = try(local.policies[each.key].select, null)
+  expire              = try(local.policies[each.key].expire, null)
+  debounce            = try(local.policies[each.key].debounce, null)
+  latest              = try(local.policies[each.key].latest, null)
+  republisher_returns = contains(local.returning_functions, each.key) ? module.republisher[0].returns : { member = null, topics = [] }
 
   limits = {
     handler_timeout_seconds  = lookup(each.value.seconds, "HANDLER_TIMEOUT", null)

@@ -17,7 +17,8 @@ locals {
 
   delaying_functions   = { for name, function in local.functions : name => function if contains(["delay", "pipeline", "saga"], function.kind) }
   ordering_functions   = [for name, function in local.functions : name if contains(["fifo", "pipeline"], function.kind)]
-  delaying_subscribers = [for name, subscriber in local.subscribers : name if subscriber.later]
+  delaying_subscribers = [for name, subscriber in local.subscribers : name if subscriber.later || can(subscriber.debounce)]
+  returning_functions  = [for name, function in local.delaying_functions : name if length(function.policies) > 0]
 
   delays        = length(local.delaying_functions) + length(local.delaying_subscribers) > 0
   on_cloud_run  = local.delays && local.config.republisher.image != null
@@ -41,7 +42,12 @@ resource "terraform_data" "topology" {
     database    = local.config.database.name
     prefix      = local.config.database.prefix
     republisher = local.on_cloud_run ? "Cloud Run" : local.on_app_engine ? "App Engine service ${local.config.republisher.service}" : null
-    functions   = { for name, function in local.functions : name => { kind = function.kind, from = function.from, to = function.to } }
+    functions = {
+      for name, function in local.functions : name => merge(
+        { kind = function.kind, from = function.from, to = function.to },
+        contains(local.returning_functions, name) ? { returns = true, debounces = can(function.policies.debounce) } : {},
+      )
+    }
     subscribers = local.subscribers
   }
 }
@@ -128,7 +134,8 @@ module "republisher" {
     [for function in local.delaying_functions : function.kind == "delay" ? function.to : function.from],
     [for name in local.delaying_subscribers : google_pubsub_topic.return[name].name],
   )
-  cloud_run = local.on_cloud_run ? { region = local.region, image = local.config.republisher.image } : null
+  return_topics = [for name in local.returning_functions : "${name}-return"]
+  cloud_run     = local.on_cloud_run ? { region = local.region, image = local.config.republisher.image } : null
   app_engine = local.on_app_engine ? {
     bucket             = module.project[0].bucket.name
     zip                = "${local.packages}/republisher.zip"

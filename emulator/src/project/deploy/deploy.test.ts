@@ -50,6 +50,29 @@ for (const [change, problem] of [
   });
 }
 
+test('a deployment stops if `debounce` or a return topic goes away, but not if they are added', () => {
+  const plain = { kind: 'delay', from: 'orders', to: 'due' };
+  const layout = (
+    reminders: Layout['functions'][string],
+    billing: Layout['subscribers'][string] = BILLING,
+  ) => ({
+    ...LAYOUT,
+    functions: { reminders },
+    subscribers: { billing },
+  });
+  const selecting = layout({ ...plain, returns: true, debounces: false });
+  const debouncing = layout({ ...plain, returns: true, debounces: true });
+  const debounce = { key: 'body:/id', wait: '1s', maxWait: '1m' };
+  for (const [more, fewer, problem] of [
+    [selecting, LAYOUT, /"reminders" loses its last policy, and with it the return topic/],
+    [debouncing, selecting, /"reminders" loses `debounce`/],
+    [layout(plain, { ...BILLING, later: false, debounce }), LAYOUT, /"billing" loses `debounce`/],
+  ] as const) {
+    assert.throws(() => requireNoLoss(compareLayouts(more, fewer), []), problem);
+    assert.deepEqual(compareLayouts(fewer, more), []);
+  }
+});
+
 test('another project, region, database or prefix cannot be retired', () => {
   for (const key of ['project', 'region', 'database', 'prefix']) {
     assert.throws(

@@ -1,5 +1,5 @@
 /** Maps a config file to the options of deploy/gcloud.sh. */
-import { type Config, type DerivedFunction, deriveTopology } from '../../config/index.ts';
+import { type Config, type DerivedFunction, deriveTopology, policySettings } from '../../config/index.ts';
 
 /** The script sets these variables to fixed values. */
 const FIXED: Readonly<Record<string, string>> = {
@@ -10,6 +10,8 @@ const FIXED: Readonly<Record<string, string>> = {
   DELAY_PAYLOADS: 'on',
   MAX_BYTES_IN_FLIGHT: '73819750',
 };
+
+const UNPASSABLE = /[;\p{Cc}]/u;
 
 /** Throws if the script cannot deploy the file. The error has one `FILE:LINE: problem` line for each cause. */
 export function checkGcloudSupport(config: Config): void {
@@ -40,8 +42,14 @@ export function checkGcloudSupport(config: Config): void {
     for (const [variable, value] of ownVariables(config, each)) {
       const keys = ['functions', each.name, 'env', variable];
       if ((FIXED[variable] ?? value) !== value) reject(keys, `change ${variable}`);
-      else if (/[;\p{Cc}]/u.test(value))
-        reject(keys, `pass a semicolon or a control character in ${variable}`);
+      else if (UNPASSABLE.test(value)) reject(keys, `pass a semicolon or a control character in ${variable}`);
+    }
+    for (const { keys, value } of policySettings(config.functions[each.name] ?? {})) {
+      if (UNPASSABLE.test(value))
+        reject(
+          ['functions', each.name, ...keys],
+          `pass a semicolon or a control character in ${keys.join('.')}`,
+        );
     }
   }
   if (problems.length > 0) throw new Error(problems.join('\n'));
@@ -80,6 +88,9 @@ export function gcloudArguments(config: Config, packages: string): string[] {
       ...ownVariables(config, each)
         .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED))
         .map(([variable, value]) => `--env=${each.name}:${variable}=${value}`),
+      ...policySettings(config.functions[each.name] ?? {}).map(
+        ({ variable, value }) => `--env=${each.name}:${variable}=${value}`,
+      ),
     ]),
   ];
 }

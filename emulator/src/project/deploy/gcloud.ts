@@ -122,11 +122,19 @@ function layoutOf(config: Target['config'], { functions, republisher }: Topology
     prefix: config.database.prefix,
     republisher: republisher === undefined ? null : `App Engine service ${republisher.service}`,
     functions: Object.fromEntries(
-      functions.map(({ name, kind, from, targets }) => [name, { kind, from, to: targets[0] ?? null }]),
+      functions.map(({ name, kind, from, targets, variables }) => [
+        name,
+        { kind, from, to: targets[0] ?? null, ...returnsOf(variables) },
+      ]),
     ),
     subscribers: {},
   };
 }
+
+const returnsOf = (variables: Readonly<Record<string, string>>) => ({
+  returns: 'RETURN_TOPIC' in variables,
+  debounces: 'DEBOUNCE_KEY' in variables,
+});
 
 /** A shared setting has the wanted value unless a deployed function has another one. */
 function deployedLayout({ functions, subscriptions }: Inventory, wanted: Layout): Layout {
@@ -145,6 +153,7 @@ function deployedLayout({ functions, subscriptions }: Inventory, wanted: Layout)
       kind: `${each.buildConfig?.entryPoint}${store === 'firestore' ? '' : ` on ${store}`}`,
       from: subscriptions.get(`${name}-push`) ?? wanted.functions[name]?.from ?? '',
       to,
+      ...returnsOf(variablesOf(each)),
     });
   }
   return {

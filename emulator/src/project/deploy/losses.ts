@@ -1,6 +1,15 @@
 /** Decides whether a change to a deployment could lose messages, and explains what to do instead. */
 import type { Config } from '../../config/index.ts';
 
+type FunctionLayout = Readonly<{
+  kind: string;
+  from: string;
+  to?: string | null;
+  /** Whether delayed messages come back through the return topic. */
+  returns?: boolean;
+  debounces?: boolean;
+}>;
+
 /** The settings that waiting messages and stored records depend on. The `stack` module stores them in its state. */
 export type Layout = Readonly<{
   project: string;
@@ -9,7 +18,7 @@ export type Layout = Readonly<{
   prefix: string;
   /** Where delayed tasks are sent, or null if nothing delays. */
   republisher: string | null;
-  functions: Readonly<Record<string, Readonly<{ kind: string; from: string; to?: string | null }>>>;
+  functions: Readonly<Record<string, FunctionLayout>>;
   subscribers: Config['subscribers'];
 }>;
 
@@ -44,13 +53,13 @@ const lossesOf = (noun: string, name: string, changes: readonly string[]): reado
 const REMOVED =
   'is removed or renamed. Its backlog and delayed messages would never be processed, and a new name starts without its deduplication and ordering records.';
 
+const LOSES_DEBOUNCE =
+  'loses `debounce`. The last message of each open burst is already acknowledged, and might never be delivered.';
+
 const sourceChange = (from: string, to: string): string =>
   `changes its source from "${from}" to "${to}". Its subscription would be replaced and the backlog lost.`;
 
-function functionChanges(
-  before: Layout['functions'][string],
-  after: Layout['functions'][string] | undefined,
-): readonly string[] {
+function functionChanges(before: FunctionLayout, after: FunctionLayout | undefined): readonly string[] {
   if (after === undefined) return [REMOVED];
   const changes = before.from === after.from ? [] : [sourceChange(before.from, after.from)];
   if (before.kind !== after.kind) {
@@ -62,6 +71,12 @@ function functionChanges(
       `changes its target from "${before.to}" to "${after.to}". Delayed messages that wait for the old target would become dead letters.`,
     );
   }
+  if (before.debounces === true && after.debounces !== true) changes.push(LOSES_DEBOUNCE);
+  else if (before.returns === true && after.returns !== true) {
+    changes.push(
+      'loses its last policy, and with it the return topic. The messages that it has delayed could not return to it.',
+    );
+  }
   return changes;
 }
 
@@ -71,7 +86,8 @@ function subscriberChanges(
 ): readonly string[] {
   if (after === undefined) return [REMOVED];
   const changes = before.topic === after.topic ? [] : [sourceChange(before.topic, after.topic)];
-  if (before.later && !after.later) {
+  if (before.debounce !== undefined && after.debounce === undefined) changes.push(LOSES_DEBOUNCE);
+  else if (before.later && !after.later && after.debounce === undefined) {
     changes.push('loses `later`. The messages that it has delayed could not return to it.');
   }
   if (before.inOrder && !after.inOrder) {

@@ -161,7 +161,8 @@ list_json() { # the first two words of the command
     [ -f "$file" ] || continue
     local -A given=()
     while read -r flag; do [ -z "$flag" ] || given[${flag%%=*}]=${flag#*=}; done <"$file"
-    variables=${given[--set-env-vars]:-} && variables=${variables#'^;^'} && variables=${variables//=/\":\"}
+    variables=${given[--set-env-vars]:-} && variables=${variables#'^;^'}
+    variables=${variables//\\/\\\\} && variables=${variables//\"/\\\"} && variables=${variables//=/\":\"}
     entries+=",{\"name\":\"projects/demo-project/${given[--region]:+locations/${given[--region]}/}${kind#* }/${file##* }\""
     case "$kind" in
       functions) entries+=",\"buildConfig\":{\"entryPoint\":\"${given[--entry-point]}\"},\"serviceConfig\":{\"environmentVariables\":{\"${variables//;/\",\"}\"}}" ;;

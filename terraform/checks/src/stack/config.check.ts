@@ -71,6 +71,18 @@ const MISTAKES: readonly (readonly [string, string])[] = [
     `functions: { one: { ${DEDUP} }, two: { kind: fifo, from: bbb, to: ccc }, six: { kind: delay, from: ccc, to: aaa } }`,
     'functions.one is in a loop',
   ],
+  [withFunction(`${DEDUP}, select: { dedupId: [body:/a, body:b] }`), 'select.dedupId must be attribute:NAME'],
+  [withFunction(`${DEDUP}, select: { delay: body:/a }`), 'select.delay applies only to delay, pipeline'],
+  [withFunction(`${DEDUP}, select: { onMissing: continue }`), 'one.select has no selector'],
+  [withFunction(`${DEDUP}, latest: { key: body:/a }`), 'one.latest.version is required'],
+  [
+    'subscribers: { one: { topic: aaa, debounce: { key: body:/a, wait: 2m, maxWait: 90s } } }',
+    'one.debounce.maxWait must be between',
+  ],
+  [
+    'subscribers: { one: { topic: aaa, inOrder: true, latest: { key: body:/a, version: body:/v } } }',
+    'one.latest cannot be combined with inOrder',
+  ],
   ['republisher: { createApp: true, service: other }', 'republisher.service must be default with createApp'],
   ['republisher: { createApp: true, image: a/b }', 'republisher.image selects Cloud Run'],
 ];

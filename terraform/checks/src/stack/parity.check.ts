@@ -88,13 +88,16 @@ async function inPlan(config: string): Promise<Settings> {
   return new Map([...settingsOfFacts(factsOfPlan(compared)), ...settingsOfApp(outputs['environment'])]);
 }
 
-async function inDryRun(config: string): Promise<Settings> {
+async function printDryRun(config: string): Promise<string> {
   const options = gcloudArguments(loadConfig(await writeProject(config)), there!.folder);
   const { stdout } = await run('bash', [SCRIPT, ...options, '--dry-run'], {
     env: { PATH: process.env['PATH'] },
   });
-  return settingsOfFacts(factsOfDryRun(stdout));
+  return stdout;
 }
+
+const inDryRun = async (config: string): Promise<Settings> =>
+  settingsOfFacts(factsOfDryRun(await printDryRun(config)));
 
 /** Desk's worker is not a function of the file. Under `dev`, it runs inside the stack's process. */
 const isSetting = (key: string): boolean =>
@@ -103,9 +106,13 @@ const isSetting = (key: string): boolean =>
 /** `dev` always runs Desk. Without `desk: true`, a deployment lacks the subscriptions that only Desk needs. */
 function compareWithDev(dev: Settings, deployed: Settings, isCompared = isSetting): string[] {
   const hasDesk = [...deployed.keys()].some((key) => key.includes('-dead-letters-store: '));
-  const isForDesk = (key: string): boolean =>
-    key.includes('-dead-letters-store: ') ||
-    dev.has(`function ${/^subscription (.*)-return: /.exec(key)?.[1]}: CONSUMER`);
+  const isForDesk = (key: string): boolean => {
+    const owner = `function ${/^subscription (.*)-return: /.exec(key)?.[1]}`;
+    return (
+      key.includes('-dead-letters-store: ') ||
+      (dev.has(`${owner}: CONSUMER`) && !dev.has(`${owner}: RETURN_TOPIC`))
+    );
+  };
   return compare(dev, deployed, (key) => isCompared(key) && (hasDesk || !isForDesk(key)));
 }
 
@@ -164,6 +171,37 @@ test('subscribers.yaml is the same in all three, and a planted difference is fou
       'subscription billing: attempts is 20 or 21',
     ],
   );
+});
+
+test('policies.yaml is the same in all three, with the grants on its return topics', {
+  skip: skipUnlessEvery,
+}, async (t) => {
+  const config = await readConfig('policies');
+  const withoutSubscribers = config.slice(0, config.indexOf('subscribers:'));
+  const [dev, plan, dryRun] = await Promise.all([
+    underDev(config),
+    inPlan(config),
+    inDryRun(withoutSubscribers),
+  ]);
+  assert.deepEqual(compareWithDev(dev, plan), []);
+  const isOfFunctions = (key: string): boolean =>
+    isOfScript(key) && !/^subscription (index|mirror|billing)\b/.test(key);
+  const allowed = 'payments,payments-return,reminders-due,reminders-return,searches-quiet,searches-return';
+  assert.deepEqual(compare(plan, dryRun, isOfFunctions), [
+    `republisher: ALLOWED_TOPICS is billing-return,index-return,${allowed} or ${allowed}`,
+  ]);
+
+  const { resources } = await planStack(there!, config);
+  const planned = resources
+    .filter(({ address }) => /topic_iam_member\.(targets|republisher)\[/.test(address))
+    .map(({ values }) => values['topic']);
+  assert.deepEqual(new Set(planned), new Set(['billing-return', 'index-return', ...allowed.split(',')]));
+  const commands = await printDryRun(withoutSubscribers);
+  const granted = [...commands.matchAll(/topics add-iam-policy-binding (\S+) .*republisher-run@/g)].map(
+    ([, topic]) => topic,
+  );
+  assert.deepEqual(new Set(granted), new Set(['republisher-dead-letters', ...allowed.split(',')]));
+  t.diagnostic(`${[...plan.keys()].filter(isSetting).length} settings`);
 });
 
 test('terraform-only.yaml is the same under dev and in the plan', { skip: skipUnlessEvery }, async () => {
