@@ -104,11 +104,12 @@ describe('before the first deployment', needsTerraform, () => {
     assert.match(output, /need an App Engine app.*createApp: true/);
   });
 
-  test('a dry run without credentials plans an empty project with the real provider', async () => {
+  test('a dry run without credentials plans an empty project with the real provider', async (t) => {
     const mirror = process.env['TERRAFORM_PLUGINS'];
+    if (!mirror) return t.skip('needs TERRAFORM_PLUGINS');
     const settings = join(project.folder, 'terraformrc');
     const installation = `provider_installation {\n  filesystem_mirror { path = ${JSON.stringify(mirror)} }\n}\n`;
-    writeFileSync(settings, mirror ? installation : '');
+    writeFileSync(settings, installation);
     const output = await deploys(
       'subscribers:\n  billing: { topic: orders, later: true }\n',
       { dryRun: true },
@@ -116,7 +117,6 @@ describe('before the first deployment', needsTerraform, () => {
         GOOGLE_OAUTH_ACCESS_TOKEN: '',
         TF_REATTACH_PROVIDERS: '',
         TF_CLI_CONFIG_FILE: settings,
-        NO_PROXY: 'registry.terraform.io,releases.hashicorp.com',
       },
     );
     assert.match(output, /Plan for an EMPTY project/);
