@@ -15,7 +15,7 @@ import { ATTRIBUTE, without } from './core/attributes.ts';
 import { ack } from './core/outcome.ts';
 import { dueMsOf } from './publish/origin.ts';
 import { refusedAs, textOf } from './core/errors.ts';
-import { compose, type Handler, type Middleware } from './core/handler.ts';
+import { checkedVariants, compose, type Handler, type Middleware, type StartCheck } from './core/handler.ts';
 import {
   callable,
   checkOptions,
@@ -88,8 +88,10 @@ export function guarded<Body>(
   checkCombination(options);
   const deadLetters = deadLettering(publisher, deadLetterTopic);
   const claimed = once === undefined ? [] : inOrder === undefined ? [once, deadLetters] : [once];
-  const expiry = expire && inOrder ? expireInStream(expire, deadLetters) : expire;
-  const inner = compose(plain(handler), present([...claimed, expiry, publishing(publisher)]));
+  const check = expire && expiryCheck(expire, inOrder && deadLetters);
+  const checked = check && checkedVariants.get(handler)?.(check);
+  const expiry = check && checked === undefined ? startingAfter(check) : undefined;
+  const inner = compose(checked ?? plain(handler), present([...claimed, expiry, publishing(publisher)]));
   const outer = present([
     returnSubscription === undefined ? undefined : markReturns(returnSubscription),
     ...(select === undefined ? [] : [publishDeadLetters(publisher, deadLetterTopic), select]),
@@ -131,15 +133,15 @@ const keepDueTime: Middleware = (next) => (message, context) => {
 };
 
 /**
- * In a stream, an expired message is done once its dead letter is confirmed, so it never blocks. `expire` runs apart from
- * the handler here, because a handler's own error is poison even if its code is `EXPIRED`.
+ * Runs `expire` apart from the handler, so that the inbox can call it inside its claim. In a stream, an expired message
+ * is done once its dead letter is confirmed, so it never blocks.
  */
-function expireInStream(expire: Middleware, deadLetters: Middleware): Middleware {
-  const check = deadLetters(expire(async () => ack()));
-  return (next) => async (message, context) => {
-    const outcome = await check(message, context);
-    if (outcome.kind === 'ack' && outcome.reason === 'handled') return next(message, context);
-    if (outcome.kind !== 'deadLetter') return outcome;
+function expiryCheck(expire: Middleware, streamDeadLetters: Middleware | undefined): StartCheck {
+  const judge = compose(async () => ack(), present([streamDeadLetters, expire]));
+  return async (message, context) => {
+    const outcome = await judge(message, context);
+    if (outcome.kind === 'ack' && outcome.reason === 'handled') return undefined;
+    if (outcome.kind !== 'deadLetter' || outcome.published !== true) return outcome;
     context.log.warn('dead-lettered', {
       messageId: message.id,
       code: 'EXPIRED',
@@ -148,6 +150,12 @@ function expireInStream(expire: Middleware, deadLetters: Middleware): Middleware
     return ack('expired');
   };
 }
+
+const startingAfter =
+  (check: StartCheck): Middleware =>
+  (next) =>
+  async (message, context) =>
+    (await check(message, context)) ?? next(message, context);
 
 function checkCombination(options: GuardedOptions): void {
   const { select, retryLater, later, debounce, inOrder, latest, returnSubscription } = options;

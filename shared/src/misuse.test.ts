@@ -140,6 +140,13 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   checkWindows: { before: [], valid: {}, near: ['handlerTimout', 'handlerTimeout'] },
   deadLettering: { before: [publisher, 'dead'], valid: {}, near: ['maxbytes', 'maxBytes'] },
   dedup: { before: [memoryClaims({ clock })], valid: {}, near: ['leese', 'lease'] },
+  expire: { before: [], valid: { after: '10m' }, near: ['onExpird', 'onExpired'] },
+  select: { before: [{ dedupId: 'body:/id' }], valid: {}, near: ['onMising', 'onMissing'] },
+  batched: {
+    before: [async () => ack()],
+    valid: { maxMessages: 2, maxWait: '1s' },
+    near: ['maxWai', 'maxWait'],
+  },
   debounce: {
     before: [queue],
     valid: { key: 'body:/id', wait: '1s', maxWait: '1m', topic, ledger },

@@ -82,6 +82,12 @@ export function withLeastTime(handler: Handler, least: LeastTime): Handler {
 /** The longest of a handler and what it is composed of; undefined where none is marked. */
 export const leastTimeOf = (handler: Handler): LeastTime | undefined => leastTimes.get(handler);
 
+/** Decides whether a message may start. Returns undefined if it may, and otherwise its outcome. */
+export type StartCheck = (message: Message, context: Context) => Promise<Outcome | undefined>;
+
+/** Handlers that recognise duplicates themselves. Each maps to a variant that runs a check after that and before its work. */
+export const checkedVariants = new WeakMap<object, (check: StartCheck) => Handler>();
+
 function caught(handler: Handler, inner?: Handler): Handler {
   const [own, inside] = [leastTimes.get(handler), inner && leastTimes.get(inner)];
   const longest = (inside?.milliseconds ?? -1) > (own?.milliseconds ?? -1) ? inside : own;

@@ -1,17 +1,22 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { contextFor } from '../core/context.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import type { Message } from '../core/message.ts';
 import { ack, retry } from '../core/outcome.ts';
 import { dedup } from '../dedup/dedup.ts';
+import { inbox } from '../dedup/inbox/inbox.ts';
+import { memoryInbox } from '../dedup/inbox/memory.ts';
 import { memoryClaims } from '../dedup/memory.ts';
 import { delay } from '../delay/delay.ts';
 import { retryLater } from '../delay/retry-later.ts';
 import { policyConsumer } from '../fixtures/policy-consumer.ts';
+import { guarded } from '../guarded.ts';
 import { orderedDelivery } from '../order/in-order.ts';
 import { memoryStreams } from '../order/memory.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { decodeDelayed } from '../tasks/task-body.ts';
+import { memoryPublisher, virtualClock } from '../testing/index.ts';
 import { expire } from './expire.ts';
 
 const topic = 'projects/p/topics/return';
@@ -54,6 +59,25 @@ test('a duplicate of a completed message stays a duplicate, and a dropped copy c
     [await old('done', 2), await old('b', 1), await old('b', 2)],
     ['duplicate', 'expired', 'EXPIRED'],
   );
+});
+
+test('the inbox recognises a duplicate before it expires, and keeps no record of an expired message', async () => {
+  const [clock, publisher] = [virtualClock(), memoryPublisher()];
+  const book = inbox(memoryInbox({ clock }), { clock })(async () => ack());
+  const handler = guarded(book, { publisher, deadLetterTopic: 'dead', expire: toDeadLetter });
+  const send = async (id: string, ageMs: number): Promise<string> => {
+    const message = {
+      id,
+      data: Buffer.from('x'),
+      attributes: {},
+      publishTime: new Date(clock.now() - ageMs),
+    };
+    const outcome = await clock.until(handler(message, contextFor(clock, { consumer: 'billing' })));
+    return outcome.kind === 'ack' ? outcome.reason : outcome.kind;
+  };
+  assert.deepEqual([await send('a', 0), await send('a', 600_000)], ['handled', 'duplicate']);
+  assert.deepEqual([await send('b', 600_000), await send('b', 0)], ['deadLetter', 'handled']);
+  assert.equal(publisher.published.length, 1);
 });
 
 test('"ack" drops a message only if its handler cannot have started', async () => {

@@ -9,7 +9,7 @@
 import { rejectBatches } from '../../core/batching.ts';
 import { sleep, systemClock } from '../../core/clock.ts';
 import { inProgressElsewhere, textOf, TransientError } from '../../core/errors.ts';
-import { type Handler, withLeastTime } from '../../core/handler.ts';
+import { checkedVariants, type Handler, type StartCheck, withLeastTime } from '../../core/handler.ts';
 import { LIMITS } from '../../core/message.ts';
 import { ack, type Outcome, retry } from '../../core/outcome.ts';
 import { publishUnordered, publishOwnGroup } from '../../outbox/unordered-rows.ts';
@@ -17,7 +17,7 @@ import { portsOf } from '../../outbox/relay.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import { measureClaims } from '../measured-claims.ts';
 import { claiming, type Received } from '../claiming.ts';
-import { type InboxHandler, runInTransaction } from './run.ts';
+import { type InboxHandler, runInTransaction, withdraw } from './run.ts';
 import type { InboxStore } from './store.ts';
 import { groupOf } from './outbox-rows.ts';
 import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from '../settings.ts';
@@ -133,9 +133,7 @@ export function inbox<Tx>(
     }
   };
 
-  return (handler) => {
-    callable('handler', handler);
-    rejectBatches(handler, 'the inbox');
+  const build = (handler: InboxHandler<Tx>, check?: StartCheck): Handler => {
     const run = runInTransaction(observed, handler, {
       clock,
       settings,
@@ -145,6 +143,9 @@ export function inbox<Tx>(
     });
     const claimed = claiming(observed, clock, settings, {
       async claimed(received, answer, sentAt) {
+        const stopped = check && (await check(received.message, received.context));
+        if (stopped !== undefined)
+          return withdraw(observed, answer.held, received.context).then(() => stopped);
         const ran = await run(received, answer, sentAt);
         if (ran.kind === 'rolledBack' || publisher === undefined) return ran.outcome;
         const { request } = answer.held;
@@ -166,5 +167,13 @@ export function inbox<Tx>(
       unguarded: (_received, reason) => retry(new TransientError('UNRECOGNISED_CLAIM', reason)),
     });
     return withLeastTime(claimed, leastTime(settings));
+  };
+
+  return (handler) => {
+    callable('handler', handler);
+    rejectBatches(handler, 'the inbox');
+    const built = build(handler);
+    checkedVariants.set(built, (check) => build(handler, check));
+    return built;
   };
 }

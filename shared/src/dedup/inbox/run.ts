@@ -240,7 +240,7 @@ function outcomeAfter({ end, said, failure, isLost }: Failed): Outcome {
 }
 
 /** `unknown`: the claim lapses by itself after its lease. */
-async function withdraw<Tx>(
+export async function withdraw<Tx>(
   store: InboxStore<Tx>,
   held: HeldClaim,
   { log }: Context,

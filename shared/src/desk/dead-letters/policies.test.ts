@@ -63,3 +63,23 @@ for (const isDescribed of [true, false]) {
     assert.deepEqual([world.effects, world.queue.created.length], [[], 1]);
   });
 }
+
+test('a replay applies the selectors, so it skips what has run and delivers nothing early', async () => {
+  const selectors = { dedupId: 'body:/id', delay: 'body:/wait' };
+  const world = deskWorld({ select: select(selectors) }, policyVariables(selectors));
+  const bodies = ['{"id":1,"wait":0}', '{"id":2,"wait":"3d"}', 'not JSON'];
+  const publishTime = new Date(world.clock.now());
+  const retained = bodies.map((body, id) => ({
+    id: `m${id}`,
+    data: Buffer.from(body),
+    attributes: {},
+    publishTime,
+  }));
+  Object.assign(world.desk, { retained: () => [retained] });
+  await world.publish('shop', bodies[0]!);
+  await world.clock.advance(5_000);
+  const period = { from: publishTime.toISOString(), to: new Date(world.clock.now()).toISOString() };
+  const { items } = await world.run('replay', { consumer: 'shop', ...period });
+  assert.deepEqual(items.map((item) => item.class).toSorted(), ['duplicate', 'fails-again', 'runs']);
+  assert.deepEqual([world.effects, world.queue.created.length], [[bodies[0]], 1]);
+});
