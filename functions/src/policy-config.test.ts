@@ -38,6 +38,11 @@ const REJECTED: readonly (readonly [kind: string, variables: Record<string, stri
     { SELECT_SCHEDULE_KEY: 'body:/id', DELAY_LEDGER: 'off' },
     /^SELECT_SCHEDULE_KEY .*DELAY_LEDGER=off/,
   ],
+  [
+    'pipeline',
+    { SELECT_SEQUENCE: 'body:/n', SELECT_DELAY: 'body:/a' },
+    /^SELECT_SEQUENCE .*cannot be delayed/,
+  ],
   ['saga', { ...SAGA, ...EXPIRE }, /^EXPIRE_AFTER .*not saga/],
   ['dedup', { EXPIRE_AFTER: '10' }, /^EXPIRE_AFTER is "10"/],
   ['dedup', { EXPIRE_ON_EXPIRED: 'ack' }, /^EXPIRE_AFTER is not set/],

@@ -111,6 +111,15 @@ function rejectConflicts(environment: Environment): void {
     if (own !== undefined && theirs !== undefined && theirs === (value ?? theirs))
       throw bad(variable, own, `not together with ${other}=${theirs}`);
   }
+  // A message with a sequence number cannot be delayed, so every message would be a dead letter.
+  const timing = ['SELECT_DELAY', 'SELECT_DELIVER_AT', 'SELECT_SCHEDULE_KEY'].find((name) =>
+    optional(environment, name),
+  );
+  const sequence = optional(environment, 'SELECT_SEQUENCE');
+  if (timing && sequence && optional(environment, 'SELECT_ON_MISSING') !== 'continue') {
+    const accepted = `not together with ${timing}, because a message in a stream cannot be delayed. Put a delay function in front, or set SELECT_ON_MISSING=continue if each message has only one of the two values`;
+    throw bad('SELECT_SEQUENCE', sequence, accepted);
+  }
 }
 
 function returnPath(environment: Environment, project: string): NonNullable<PolicyConfig['returns']> {

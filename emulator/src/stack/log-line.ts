@@ -20,6 +20,7 @@ const PREFIX = /^\[([a-z][a-z0-9-]{0,19})\] ?/;
 const DEBUG = '{"severity":"DEBUG"';
 const OUTCOMES: Readonly<Record<string, string>> = {
   duplicate: 'a duplicate: acknowledged without a run',
+  expired: 'expired: acknowledged without a run',
   held: 'ahead of its turn: held',
   stale: 'stale: acknowledged without a run',
 };
