@@ -2,20 +2,11 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
-import { PubSub, v1 } from '@google-cloud/pubsub';
-import {
-  defineSaga,
-  done,
-  type Guarantees,
-  guarantees,
-  type GuaranteesOptions,
-  PermanentError,
-  retry,
-} from 'pubsub-guarantees/app';
+import { defineSaga, done, guarantees, PermanentError, retry } from 'pubsub-guarantees/app';
 import { until } from 'pubsub-guarantees-emulator';
-import { type DevStack, startDev } from './dev-stack.ts';
+import { open, settled, stackState, startSuite, takeDeadLetters } from './suite.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../../examples/src/app');
 const PROGRAM = join(import.meta.dirname, 'program.ts');
@@ -37,66 +28,9 @@ const SUBSCRIBERS = `
   accounts: { topic: accounts }
 `;
 
-let dev: DevStack;
-let pubsub: PubSub;
-let subscriptions: v1.SubscriberClient;
-
-before(async () => {
-  dev = await startDev((await readFile(join(EXAMPLE, 'pubsub-guarantees.yaml'), 'utf8')) + SUBSCRIBERS);
-  Object.assign(process.env, dev.environment);
-  pubsub = new PubSub({ projectId: 'demo-project' });
-  subscriptions = new v1.SubscriberClient((await pubsub.getClientConfig()) as object);
-});
-
-after(async () => {
-  await Promise.all([subscriptions.close(), pubsub.close()]);
-  await dev.close();
-  for (const name of Object.keys(dev.environment)) delete process.env[name];
-});
-
-function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees & { problems: string[] } {
-  const problems: string[] = [];
-  const record = (line: string): void => void problems.push(line);
-  const app = guarantees({ log: { info() {}, warn: record, error: record }, ...options });
-  t.after(() => app.close());
-  return { ...app, problems };
-}
-
-type State = Readonly<{
-  pubsub: { backlog: number; outstanding: number };
-  tasks: { pending: number; inFlight: number };
-}>;
-
-async function stackState(): Promise<Readonly<{ unacked: number; tasks: number }>> {
-  const response = await fetch(`${dev.environment['LOCAL_STACK_CONTROL']}/state`);
-  const { pubsub, tasks } = (await response.json()) as State;
-  return { unacked: pubsub.backlog + pubsub.outstanding, tasks: tasks.pending + tasks.inFlight };
-}
-
-/** Waits until every message is acknowledged and the queue holds this many tasks. */
-async function settled(tasks = 0): Promise<void> {
-  let state: Awaited<ReturnType<typeof stackState>> | undefined;
-  const isSettled = async (): Promise<boolean> => {
-    state = await stackState();
-    return state.unacked === 0 && state.tasks === tasks;
-  };
-  await until(isSettled, () => JSON.stringify(state), 25);
-}
-
-/** Removes `count` dead letters and returns them as sorted `data: reason` lines. */
-async function takeDeadLetters(name: string, count: number): Promise<readonly string[]> {
-  const subscription = `projects/demo-project/subscriptions/${name}-dead-letters`;
-  const lines: string[] = [];
-  await until(async () => {
-    const [{ receivedMessages }] = await subscriptions.pull({ subscription, maxMessages: 100 });
-    for (const { message, ackId } of receivedMessages ?? []) {
-      lines.push(`${String(message?.data)}: ${message?.attributes?.['deadLetterReason']}`);
-      await subscriptions.acknowledge({ subscription, ackIds: [ackId!] });
-    }
-    return lines.length >= count;
-  });
-  return lines.toSorted();
-}
+const { dev, pubsub } = await startSuite(
+  (await readFile(join(EXAMPLE, 'pubsub-guarantees.yaml'), 'utf8')) + SUBSCRIBERS,
+);
 
 test('a message that one subscriber delays reaches the other exactly as often as without the delay', async (t) => {
   const app = open(t);

@@ -8,6 +8,7 @@ import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
 import { firestoreStreams } from '../order/firestore/index.ts';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
 import { firestorePayloads } from '../payload/firestore/index.ts';
+import { firestoreLatest } from '../policies/firestore.ts';
 import { firestoreSagas, firestoreStepRecords } from '../sagas/firestore/index.ts';
 import { firestoreLedger } from '../schedules/firestore/index.ts';
 import type { FirestoreNames, Settings } from './settings.ts';
@@ -34,6 +35,7 @@ export function firestoreStores(settings: Settings, given: Firestore | undefined
     client,
     outbox,
     claims: () => firestoreClaims(client(), options('claims')),
+    latest: () => firestoreLatest(client(), options('claims')),
     inbox: () => firestoreInbox(client(), { ...options('claims'), outbox: outbox() }),
     streams: () => firestoreStreams(client(), options('order')),
     ledger: () => firestoreLedger(client(), options('schedules')),

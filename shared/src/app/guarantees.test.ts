@@ -84,6 +84,29 @@ test('later requires a return topic that is not the shared topic', () => {
   }
 });
 
+test('policies that cannot work are rejected at the start', (t) => {
+  const latest = { key: 'body:/id', version: 'body:/version' };
+  const debounce = { key: 'body:/id', wait: '1s', maxWait: '5s' } as const;
+  const batch = { maxMessages: 10, maxWait: '1s' } as const;
+  const app = (settings: object): Guarantees =>
+    open(t, { subscribers: { checkout: { ...VARIABLE.subscribers.checkout, ...settings } } });
+  assert.throws(() => app({ select: { dedupId: 'body:/id' } }), /select\.dedupId is set without once/);
+  assert.throws(
+    () => app({ select: { delay: 'body:/wait' }, debounce }),
+    /select\.delay is set with debounce/,
+  );
+  assert.throws(() => app({ later: false, returnTopic: undefined, debounce }), /debounce .* return topic/);
+  assert.throws(() => app({ expire: { aftr: '1m' } }).subscribe('checkout', ignore), /after \(the nearest\)/);
+  for (const policy of [{ latest }, { debounce }]) {
+    assert.throws(() => app({ ...policy, inOrder: true }).subscribe('checkout', ignore), /inOrder/);
+  }
+  for (const settings of [{ latest }, { inOrder: true }]) {
+    assert.throws(() => app(settings).subscribe('checkout', ignore, { batch }), /Batches cannot be combined/);
+  }
+  const saga = defineSaga<number>('checkout', { version: 1 }).pivot('book', { topic: 'a', do: (n) => n });
+  assert.throws(() => app({ latest }).saga(saga, {}), /no message policy on a subscriber of a saga/);
+});
+
 test('an unknown subscriber is an error that suggests the nearest name', (t) => {
   assert.throws(
     () => open(t).subscribe('biling', ignore),

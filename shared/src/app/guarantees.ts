@@ -19,7 +19,13 @@ import {
   readSettings,
   type SubscriberSettings,
 } from './settings.ts';
-import { type AppHandler, type SubscribeOptions, subscriberConsumer } from './subscribe.ts';
+import {
+  type AppBatchHandler,
+  type AppHandler,
+  type BatchSubscribeOptions,
+  type SubscribeOptions,
+  subscriberConsumer,
+} from './subscribe.ts';
 
 /** The options of `guarantees`. Those that PUBSUB_GUARANTEES also supplies take precedence over it. */
 export type GuaranteesOptions = Readonly<{
@@ -46,6 +52,12 @@ export type Guarantees = Readonly<{
     name: string,
     handler: AppHandler<Body>,
     options?: SubscribeOptions<Body>,
+  ): void;
+  /** With `batch`, the handler receives a list of messages. It cannot be combined with `inOrder` or `latest`. */
+  subscribe<Body = undefined>(
+    name: string,
+    handler: AppBatchHandler<Body>,
+    options: BatchSubscribeOptions<Body>,
   ): void;
   /**
    * Publishes `body` as JSON, or unchanged if it is a Uint8Array, and returns the message ID. `undefined` sends no
@@ -87,7 +99,11 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
   const runtime = new Runtime(settings, process.env, options);
   const sagas = new SagaConsumers(runtime);
   return {
-    subscribe(name, handler, subscribeOptions = {}) {
+    subscribe<Body>(
+      name: string,
+      handler: AppHandler<Body> | AppBatchHandler<Body>,
+      subscribeOptions: Partial<BatchSubscribeOptions<Body>> = {},
+    ) {
       runtime.start([subscriberConsumer(runtime, findSubscriber(settings, name), handler, subscribeOptions)]);
     },
     publish: (topic, body, publishOptions = {}) =>

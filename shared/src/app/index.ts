@@ -8,4 +8,10 @@ export { type Guarantees, guarantees, type GuaranteesOptions } from './guarantee
 export type { PublishOptions } from './publish.ts';
 export type { AppSaga } from './saga-client.ts';
 export type { AppStep } from './saga-steps.ts';
-export type { AppHandler, AppMessage, SubscribeOptions } from './subscribe.ts';
+export type {
+  AppBatchHandler,
+  AppHandler,
+  AppMessage,
+  BatchSubscribeOptions,
+  SubscribeOptions,
+} from './subscribe.ts';

@@ -11,6 +11,7 @@ import { orchestrator } from '../sagas/orchestrator.ts';
 import { fullIn } from '../sagas/own-topics.ts';
 import { unknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
+import { POLICIES } from './policies.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
 import { HOW_TO_DECLARE, type Settings, type Subscriber } from './settings.ts';
@@ -125,6 +126,14 @@ export class SagaConsumers {
 
   /** The inbox and the step records drop duplicates and tolerate any order, so `once` and `inOrder` are not applied. */
   #consumer(subscriber: Subscriber, handler: Handler): Consumer {
+    const policy = POLICIES.find((name) => subscriber.policies[name] !== undefined);
+    if (policy !== undefined) {
+      throw refusedAs(
+        `subscribers.${subscriber.name}.${policy}`,
+        'set',
+        'no message policy on a subscriber of a saga',
+      );
+    }
     const { stores, transport, clock, log } = this.#runtime;
     const { stages, sweeps } = laterStages(this.#runtime, subscriber);
     const outer = [deadLettering(transport, subscriber.deadLetterTopic), stages.retryLater, stages.later];

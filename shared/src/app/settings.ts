@@ -12,30 +12,32 @@ import {
 } from '../core/options.ts';
 import { DEFAULT_COLLECTION_PREFIX, type Environment, fullName, optional } from '../environment/index.ts';
 import { nearest } from '../input/nearest.ts';
+import { checkSelectors, type PolicySettings } from './policies.ts';
 
 const VARIABLE = 'PUBSUB_GUARANTEES';
 const WHERE_FROM =
   'the value that `pubsub-guarantees dev -- COMMAND` or the `environment` output of a deployment supplies';
 
 /** An existing subscription and its guarantees. Topics and subscriptions are IDs or full names. */
-export type SubscriberSettings = Readonly<{
-  /** The pull subscription (default: the subscriber's name). */
-  subscription?: string;
-  /** The subscription's topic. Only sagas need it (default: none). */
-  topic?: string;
-  /** Receives the messages that can never succeed. It needs a subscription, or Pub/Sub discards them. */
-  deadLetterTopic: string;
-  /** The private topic through which delayed messages return. `later` requires it (default: none). */
-  returnTopic?: string;
-  /** The pull subscription of `returnTopic`. `later` requires it (default: none). */
-  returnSubscription?: string;
-  /** Drops duplicates (default: false). */
-  once?: boolean;
-  /** Handles the messages of a stream in sequence order (default: false). */
-  inOrder?: boolean;
-  /** Honours `delay`, `deliverAt` and `scheduleKey` (default: false). */
-  later?: boolean;
-}>;
+export type SubscriberSettings = PolicySettings &
+  Readonly<{
+    /** The pull subscription (default: the subscriber's name). */
+    subscription?: string;
+    /** The subscription's topic. Only sagas need it (default: none). */
+    topic?: string;
+    /** Receives the messages that can never succeed. It needs a subscription, or Pub/Sub discards them. */
+    deadLetterTopic: string;
+    /** The private topic through which delayed messages return. `later` requires it (default: none). */
+    returnTopic?: string;
+    /** The pull subscription of `returnTopic`. `later` requires it (default: none). */
+    returnSubscription?: string;
+    /** Drops duplicates (default: false). */
+    once?: boolean;
+    /** Handles the messages of a stream in sequence order (default: false). */
+    inOrder?: boolean;
+    /** Honours `delay`, `deliverAt` and `scheduleKey` (default: false). */
+    later?: boolean;
+  }>;
 
 /** Where delayed messages wait, and the service that publishes them when they are due. */
 export type DelaySettings = Readonly<{
@@ -79,7 +81,9 @@ export type Subscriber = Readonly<{
   returnSubscription: string | undefined;
   once: boolean;
   inOrder: boolean;
+  /** Messages can wait in the queue: `later` or `debounce` is set. */
   later: boolean;
+  policies: PolicySettings;
 }>;
 
 type ObjectCheck = (shape: Readonly<Record<string, Check>>) => Check;
@@ -104,6 +108,11 @@ const SUBSCRIBER: Shape<Required<SubscriberSettings>> = {
   once: flag,
   inOrder: flag,
   later: flag,
+  // Each policy checks its own options when its subscriber starts.
+  select: isObject,
+  expire: isObject,
+  debounce: isObject,
+  latest: isObject,
 };
 
 const subscribersOf =
@@ -180,7 +189,9 @@ export function readSettings(
 }
 
 function resolveSubscriber(project: string, name: string, entry: SubscriberSettings): Subscriber {
-  const { once = false, inOrder = false, later = false } = entry;
+  checkSelectors(name, entry);
+  const { once = false, inOrder = false } = entry;
+  const later = entry.later === true || entry.debounce !== undefined;
   const path = `subscribers.${name}`;
   const resolve = (kind: 'topics' | 'subscriptions', key: 'topic' | 'returnTopic' | 'returnSubscription') =>
     entry[key] && fullName(project, kind, `${path}.${key}`, entry[key]);
@@ -194,11 +205,13 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
     once,
     inOrder,
     later,
+    policies: entry,
   };
   const { topic, returnTopic, returnSubscription } = subscriber;
   if (later && (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)) {
     const accepted = 'a returnTopic that only this subscriber reads, and its returnSubscription';
-    throw refusedAs(`${path}.later`, 'true without a private return topic', accepted);
+    const option = entry.later ? 'later' : 'debounce';
+    throw refusedAs(`${path}.${option}`, 'set without a private return topic', accepted);
   }
   return subscriber;
 }

@@ -1,11 +1,13 @@
 /** The stages and sweeps that plain subscribers, orchestrators and participants have in common. */
 import { checkAttributes } from '../attributes/check.ts';
-import { ATTRIBUTE } from '../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE } from '../core/attributes.ts';
 import { PermanentError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes } from '../core/message.ts';
 import { delay } from '../delay/delay.ts';
 import { retryLater } from '../delay/retry-later.ts';
+import type { GuardedOptions } from '../guarded.ts';
+import { debounce, expire, latest, select } from '../policies/index.ts';
 import { sweepSchedules } from '../schedules/sweep.ts';
 import type { Task } from './background.ts';
 import type { Runtime } from './runtime.ts';
@@ -21,12 +23,13 @@ export const payloadSweep = ({ stores }: Runtime): Task => ({
 });
 
 type Later = Readonly<{
-  stages: Readonly<{ retryLater?: Middleware; later?: Middleware }>;
+  stages: Readonly<{ retryLater?: Middleware; later?: Middleware; debounce?: Middleware }>;
   sweeps: readonly Task[];
 }>;
 
 /** Delayed and rescheduled messages go to the return topic, which no other subscriber reads. */
-export function laterStages(runtime: Runtime, { name, later, returnTopic: topic }: Subscriber): Later {
+export function laterStages(runtime: Runtime, subscriber: Subscriber): Later {
+  const { name, later, returnTopic: topic, policies } = subscriber;
   if (!later || topic === undefined) return { stages: {}, sweeps: [] };
   const { stores, transport, clock } = runtime;
   stores.assertSharedWithRepublisher(name);
@@ -37,12 +40,27 @@ export function laterStages(runtime: Runtime, { name, later, returnTopic: topic 
     stages: {
       // A message that another delivery holds returns after one claim lease and uses no delivery attempt.
       retryLater: retryLater(queue, { ...options, inProgress: '30s', contention: '5s' }),
-      later: delay(queue, { ...options, ledger }),
+      ...(policies.debounce
+        ? { debounce: debounce(queue, { ...policies.debounce, ...options, ledger }) }
+        : { later: delay(queue, { ...options, ledger }) }),
     },
     sweeps: [
       { name: 'schedule sweep', consumer: name, run: sweepSchedules(ledger, queue, { clock }) },
       payloadSweep(runtime),
     ],
+  };
+}
+
+/** The policies that need no queue. */
+export function policyStages(
+  { stores, clock }: Runtime,
+  { policies }: Subscriber,
+): Pick<GuardedOptions, 'select' | 'expire' | 'latest'> {
+  const { onMissing = 'deadLetter', ...selectors } = policies.select ?? {};
+  return {
+    ...(policies.select && { select: select(selectors, { onMissing }) }),
+    ...(policies.expire && { expire: expire(policies.expire) }),
+    ...(policies.latest && { latest: latest(stores.latest(), { ...policies.latest, clock }) }),
   };
 }
 
@@ -55,7 +73,7 @@ function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
     once: has(ATTRIBUTE.dedupId) && !has(ATTRIBUTE.originPublishTime),
     // A fencing token shows that an upstream function has already ordered the message.
     inOrder: has(ATTRIBUTE.sequence) && !has(ATTRIBUTE.fencingToken),
-    later: (attributes[ATTRIBUTE.delay] ?? '0') !== '0' || has(ATTRIBUTE.deliverAt),
+    later: asksForDelay(attributes) || has(ATTRIBUTE.deliverAt),
   };
   return (['once', 'inOrder', 'later'] as const).filter((guarantee) => requests[guarantee]);
 }

@@ -1,18 +1,20 @@
 /** Builds a subscriber: the user's handler inside the guarantees that its settings name. */
 import { type BodySchema, parseBody, standardSchema, validateBody } from '../body-schema.ts';
+import { batchHandlers } from '../core/batching.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
-import type { Context, Handler } from '../core/handler.ts';
+import type { Context, Handler, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { callable, checkOptions, durationFrom, oneOf, whole } from '../core/options.ts';
-import { ack, isOutcome, type Outcome } from '../core/outcome.ts';
+import { callable, checkOptions, durationFrom, objectOf, oneOf, whole } from '../core/options.ts';
+import { ack, deadLetter, isOutcome, type Outcome } from '../core/outcome.ts';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { dedup } from '../dedup/dedup.ts';
 import { guarded, type GuardedOptions } from '../guarded.ts';
 import { orderedDelivery } from '../order/in-order.ts';
+import { BATCH_SHAPE, batched, type BatchMessage, type BatchOptions } from '../policies/batched.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
-import { checkRequests, laterStages, payloadSweep } from './stages.ts';
+import { checkRequests, laterStages, payloadSweep, policyStages } from './stages.ts';
 
 /** A message as a subscriber receives it. */
 export type AppMessage<Body = undefined> = Message &
@@ -31,6 +33,15 @@ export type AppMessage<Body = undefined> = Message &
 /** Returning acknowledges the message, throwing retries it, and PermanentError dead-letters it. An outcome also works. */
 export type AppHandler<Body = undefined> = (message: AppMessage<Body>, context: Context) => unknown;
 
+/**
+ * Returning acknowledges every message that was not settled, and throwing retries them. If `json()` or `text()` throws,
+ * that message is settled as a dead letter.
+ */
+export type AppBatchHandler<Body = undefined> = (
+  messages: readonly BatchMessage<AppMessage<Body>>[],
+  context: SweepContext,
+) => unknown;
+
 /** The options of `subscribe`. */
 export type SubscribeOptions<Body = undefined> = Readonly<{
   /** A Standard Schema that validates and types `message.body`. Invalid data is a dead letter (default: none). */
@@ -46,33 +57,48 @@ export type SubscribeOptions<Body = undefined> = Readonly<{
   onPoison?: 'block' | 'skip';
 }>;
 
+/** The options of `subscribe` for a handler that receives batches. */
+export type BatchSubscribeOptions<Body = undefined> = SubscribeOptions<Body> &
+  Readonly<{
+    /** The size of a batch and the longest wait for it. `concurrency` defaults to at least `maxMessages`. */
+    batch: Omit<BatchOptions, 'clock'>;
+  }>;
+
+const DEFAULT_CONCURRENCY = 100;
 const MIN_STREAM_LEASE_MS = 60_000;
 
 export function subscriberConsumer<Body>(
   runtime: Runtime,
   subscriber: Subscriber,
-  handle: AppHandler<Body>,
-  options: SubscribeOptions<Body>,
+  handle: AppHandler<Body> | AppBatchHandler<Body>,
+  options: Partial<BatchSubscribeOptions<Body>>,
 ): Consumer {
   callable('handler', handle);
-  checkOptions<SubscribeOptions<Body>>(options, {
+  checkOptions<Partial<BatchSubscribeOptions<Body>>>(options, {
     schema: standardSchema,
     concurrency: whole(1),
     handlerTimeout: durationFrom('1ms', '60m'),
     onPoison: oneOf('block', 'skip'),
+    batch: objectOf(BATCH_SHAPE),
   });
-  const { schema, onPoison = 'block', ...receiveOptions } = options;
+  const { schema, onPoison = 'block', batch, ...limits } = options;
+  const concurrency = limits.concurrency ?? Math.max(DEFAULT_CONCURRENCY, batch?.maxMessages ?? 0);
+  const receiveOptions = { ...limits, concurrency };
   const { transport: publisher, stores, clock, background } = runtime;
-  const { name: consumer, deadLetterTopic } = subscriber;
+  const { name: consumer, deadLetterTopic, returnSubscription } = subscriber;
   const { stages, sweeps } = laterStages(runtime, subscriber);
   const guards: GuardedOptions = {
     publisher,
     deadLetterTopic,
     attributes: checkRequests(runtime, subscriber),
+    ...(returnSubscription !== undefined && { returnSubscription }),
     ...stages,
+    ...policyStages(runtime, subscriber),
     ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
   };
-  const plain = toHandler(handle, schema);
+  const plain = batch
+    ? toBatchHandler(handle as AppBatchHandler<Body>, schema, { ...batch, clock })
+    : toHandler(handle as AppHandler<Body>, schema);
   if (!subscriber.inOrder)
     return { subscriber, handler: guarded(plain, guards), sweeps, options: receiveOptions };
 
@@ -108,10 +134,39 @@ function toHandler<Body>(handle: AppHandler<Body>, schema: BodySchema<Body> | un
     const { data } = message;
     const body = (schema && (await validateBody(schema, data))) as Body;
     const json = <Value>(): Value => parseBody(data) as Value;
-    const result = await handle({ ...message, body, json, text: () => decodeText(data) }, context);
-    return isIntendedOutcome(result) ? result : ack();
+    return toOutcome(await handle({ ...message, body, json, text: () => decodeText(data) }, context));
   };
 }
+
+/** The schema runs first, so an invalid message never joins a batch. */
+function toBatchHandler<Body>(
+  handle: AppBatchHandler<Body>,
+  schema: BodySchema<Body> | undefined,
+  options: BatchOptions,
+): Handler {
+  const collect = batched<AppMessage<Body>>(
+    async (messages, context) => toOutcome(await handle(messages.map(settlingInvalidData), context)),
+    options,
+  );
+  const handler = toHandler(collect, schema);
+  batchHandlers.add(handler);
+  return handler;
+}
+
+/** Without this, one unreadable message would fail every batch that it joins. */
+function settlingInvalidData<Body>(message: BatchMessage<AppMessage<Body>>): BatchMessage<AppMessage<Body>> {
+  const read = <Value>(parse: () => Value): Value => {
+    try {
+      return parse();
+    } catch (error) {
+      message.settle(deadLetter(error));
+      throw error;
+    }
+  };
+  return { ...message, json: <Value>() => read(message.json<Value>), text: () => read(message.text) };
+}
+
+const toOutcome = (result: unknown): Outcome => (isIntendedOutcome(result) ? result : ack());
 
 /** A handler such as `(message) => save(message.json())` may return the user's own record with a `kind`. */
 function isIntendedOutcome(value: unknown): value is Outcome {

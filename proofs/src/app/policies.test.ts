@@ -1,0 +1,158 @@
+/** Each message policy through `guarantees()`, with Google's clients against `pubsub-guarantees dev`. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ack, retry } from 'pubsub-guarantees/app';
+import { until } from 'pubsub-guarantees-emulator';
+import { open, settled, stackState, startSuite, takeDeadLetters } from './suite.ts';
+
+const CONFIG = `
+subscribers:
+  selecting:
+    topic: selecting
+    once: true
+    later: true
+    select: { dedupId: body:/id, delay: body:/wait }
+  ordering:
+    topic: ordering
+    inOrder: true
+    select: { sequence: body:/n, sequenceKey: [body:/shop, body:/till] }
+  expiring: { topic: expiring, later: true, expire: { after: 10m } }
+  debouncing: { topic: edits, once: true, debounce: { key: body:/id, wait: 1h, maxWait: 5h } }
+  bystander: { topic: edits }
+  newest: { topic: newest, latest: { key: body:/id, version: body:/version } }
+  coded: { topic: coded }
+  batches: { topic: batches, once: true }
+`;
+
+const { dev } = await startSuite(CONFIG);
+
+test('selectors deduplicate and delay by the body, and a return is not delayed again', async (t) => {
+  const app = open(t);
+  const seen: string[] = [];
+  app.subscribe('selecting', (message) => seen.push(message.text()));
+  // These IDs are equal as doubles.
+  const [first, second] = ['9007199254740993', '9007199254740992'].map((id) => `{"id":${id},"wait":"1h"}`);
+  for (const body of [first, second, '{"wait":"1h"}']) await app.publish('selecting', Buffer.from(body!));
+  assert.deepEqual(await takeDeadLetters('selecting', 1), ['{"wait":"1h"}: SELECTOR_FAILED']);
+  await settled(2);
+  assert.equal(seen.length, 0);
+  await dev.advance('61m');
+  await settled();
+  await app.publish('selecting', Buffer.from(first!));
+  await settled(1);
+  await dev.advance('61m');
+  await settled();
+  assert.deepEqual(seen.toSorted(), [second, first]);
+});
+
+test('selectors order each stream of a composite key', async (t) => {
+  const app = open(t);
+  const seen: Record<string, number[]> = { 1: [], 2: [] };
+  app.subscribe('ordering', (message) => {
+    const { till, n } = message.json<{ till: number; n: number }>();
+    seen[till]?.push(n);
+  });
+  for (const n of [3, 2, 1]) {
+    for (const till of [1, 2]) await app.publish('ordering', { shop: 'a', till, n });
+    await settled();
+  }
+  assert.deepEqual(seen, { 1: [1, 2, 3], 2: [1, 2, 3] });
+});
+
+test('an old message expires, and a delayed message ages from its due time', async (t) => {
+  const app = open(t);
+  const seen: unknown[] = [];
+  await app.publish('expiring', 'old');
+  await app.publish('expiring', 'delayed', { delay: '1h' });
+  await dev.advance('11m');
+  app.subscribe('expiring', (message) => seen.push(message.json()));
+  assert.deepEqual(await takeDeadLetters('expiring', 1), ['"old": EXPIRED']);
+  await settled(1);
+  await dev.advance('50m');
+  await settled();
+  assert.deepEqual(seen, ['delayed']);
+});
+
+test('debounce delivers the last message of a burst, and no other subscriber sees its return', async (t) => {
+  const app = open(t);
+  const seen = { debouncing: [] as number[], bystander: [] as number[] };
+  for (const [name, edits] of Object.entries(seen)) {
+    app.subscribe(name, (message) => edits.push(message.json<{ edit: number }>().edit));
+  }
+  for (const edit of [1, 2, 3]) {
+    await app.publish('edits', { id: 'a', edit });
+    await until(async () => (await stackState()).unacked === 0, 'the edit is stored', 25);
+    await dev.advance('40m');
+  }
+  assert.equal(seen.debouncing.length, 0);
+  await dev.advance('21m');
+  await settled();
+  assert.deepEqual(seen, { debouncing: [3], bystander: [1, 2, 3] });
+  assert.deepEqual(app.problems, []);
+});
+
+test('newest wins skips older and repeated versions', async (t) => {
+  const app = open(t);
+  const seen: number[] = [];
+  app.subscribe('newest', (message) => seen.push(message.json<{ version: number }>().version));
+  for (const version of [2, 1, 2, 10, 9]) {
+    await app.publish('newest', { id: 'a', version });
+    await settled();
+  }
+  assert.deepEqual(seen, [2, 10]);
+});
+
+test('a selector in code can be a function', async (t) => {
+  const select = { dedupId: ({ data }: { data: Buffer }) => data.toString().split(',')[0] };
+  const coded = { deadLetterTopic: 'coded-dead-letters', once: true, select };
+  const app = open(t, { subscribers: { coded } });
+  const seen: string[] = [];
+  app.subscribe('coded', (message) => seen.push(message.text()));
+  for (const row of ['1,tea', '1,tea', '2,tea']) {
+    await app.publish('coded', Buffer.from(row));
+    await settled();
+  }
+  assert.deepEqual(seen, ['1,tea', '2,tea']);
+});
+
+/** No test waits this long, so a batch that starts has not waited for `maxWait`. */
+const PATIENT = { batch: { maxMessages: 10, maxWait: '20m' }, handlerTimeout: '60m' } as const;
+
+test('a batch starts when it fills the concurrency, and each message has its own outcome', async (t) => {
+  const app = open(t);
+  const sizes: number[] = [];
+  app.subscribe(
+    'batches',
+    (messages) => {
+      sizes.push(messages.length);
+      const [broken, ...valid] = messages.toSorted((a, b) => b.data.length - a.data.length);
+      for (const message of valid) message.settle(ack());
+      broken?.json();
+      return retry(new Error('unreachable'));
+    },
+    { ...PATIENT, concurrency: 3 },
+  );
+  for (const body of [1, 2, Buffer.from('{broken')]) await app.publish('batches', body);
+  assert.deepEqual(await takeDeadLetters('batches', 1), ['{broken: INVALID_DATA']);
+  await settled();
+  assert.deepEqual(sizes, [3]);
+});
+
+test('close runs the open batch and acknowledges it', async (t) => {
+  const app = open(t);
+  const batches: number[][] = [];
+  let validated = 0;
+  const validate = (value: unknown) => ((validated += 1), { value: Number(value) });
+  const schema = { '~standard': { version: 1, vendor: 'test', validate } } as const;
+  app.subscribe(
+    'batches',
+    (messages) => batches.push(messages.map(({ body }) => body).toSorted((a, b) => a - b)),
+    { ...PATIENT, schema },
+  );
+  for (const body of [1, 2]) await app.publish('batches', body);
+  await until(() => validated === 2);
+  assert.deepEqual([batches.length, (await stackState()).unacked], [0, 2]);
+  await app.close();
+  assert.deepEqual(batches, [[1, 2]]);
+  await settled();
+});
