@@ -33,6 +33,9 @@ test('a selector reads attributes, JSON Pointers and functions, and numbers keep
     ['body:/id', '{"id":18446744073709551615}', '18446744073709551615'],
     ['body:/id', '{"id":-9007199254740993,"huge":1e999}', '-9007199254740993'],
     ['body:/id', '{"id":0.12345678901234567890}', '0.12345678901234567890'],
+    ['body:', '9007199254740993', '9007199254740993'],
+    ['body:/a/2/id', '{"a":[true,"],\\"{1",{"x":[{"id":1.5}],"\\u0069d":2.50}],"id":3.5}', '2.50'],
+    ['body:/id', '{"id":9007199254740992,"x":null,"id":9007199254740993}', '9007199254740993'],
     ['body:/id', '{"id":7.0}', '7'],
     [['attribute:a', 'body:/id'], '{"id":1}', '["x","1"]'],
     [() => 2n ** 64n, '', '18446744073709551616'],
@@ -138,6 +141,7 @@ test('invalid selectors and combinations are rejected at startup', () => {
   assert.throws(() => select({}), /select is empty/);
   assert.throws(() => select({ sequence: ['body:/a'] }), /only a key can be a list/);
   assert.throws(() => select({ delay: 'body:/a', deliverAt: 'body:/b' }), /only one of them/);
+  assert.throws(() => select({ delay: 'body:/a', sequence: 'body:/b' }), /cannot be delayed/);
   const stage = select({ dedupId: 'body:/id' });
   const build = (stages: object) => () =>
     guarded(forward('out'), { publisher: memoryPublisher(), deadLetterTopic: 'dead', ...stages });

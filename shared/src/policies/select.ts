@@ -77,6 +77,11 @@ export function compileSelectors(
 ): (message: Message, isReturn?: boolean) => Message {
   const fields = parseFields(selectors);
   checkOptions<SelectOptions>(options, { onMissing: oneOf('deadLetter', 'continue') });
+  const timing = TIMING.find((name) => selectors[name] !== undefined);
+  if (timing !== undefined && selectors.sequence !== undefined && options.onMissing !== 'continue') {
+    const accepted = 'only one of them, because a message in a stream cannot be delayed';
+    throw refusedAs('select.sequence', `set together with select.${timing}`, accepted);
+  }
   return (message, isReturn = false) => {
     const isCancel = message.attributes[ATTRIBUTE.cancel] !== undefined;
     const skipped = isReturn ? TIMING : isCancel ? DUE_TIME : [];

@@ -62,10 +62,7 @@ function parseSource(path: string, source: unknown): (message: Message) => unkno
   return ({ data }) => {
     const body = parseOnce(data);
     const value = keys.reduce(member, body.value);
-    if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
-    // A reviver is several times slower, so it runs only for a number that may have been rounded.
-    body.exact ??= JSON.parse(body.text, keepDigits);
-    return keys.reduce(member, body.exact);
+    return typeof value === 'number' && !Number.isSafeInteger(value) ? findDigits(body.text, keys) : value;
   };
 }
 
@@ -75,10 +72,39 @@ const member = (holder: unknown, key: string): unknown =>
     ? Reflect.get(holder, key)
     : undefined;
 
-const keepDigits = (_key: string, value: unknown, context?: Readonly<{ source?: string }>): unknown =>
-  typeof value === 'number' ? context?.source : value;
+/**
+ * Returns the number at `keys` as it is written in valid JSON. As in `JSON.parse`, the last of equal keys wins.
+ * A reviver would also give the digits, but it takes seconds and hundreds of megabytes for a large body.
+ */
+function findDigits(json: string, keys: readonly string[]): string | undefined {
+  const token = /-?\d[\d.eE+-]*|["[\]{},]/g;
+  // An index for each open array, and a key for each open object. The key is undefined until it has been read.
+  const path: (number | string | undefined)[] = [];
+  let digits: string | undefined;
+  for (let match = token.exec(json); match !== null; match = token.exec(json)) {
+    const [text] = match;
+    const last = path.length - 1;
+    const step = path[last];
+    if (text === '[' || text === '{') path.push(text === '[' ? 0 : undefined);
+    else if (text === ']' || text === '}') path.pop();
+    else if (text === ',') path[last] = typeof step === 'number' ? step + 1 : undefined;
+    else if (text === '"') {
+      token.lastIndex = endOfString(json, match.index);
+      path[last] ??= JSON.parse(json.slice(match.index, token.lastIndex)) as string;
+    } else if (path.length === keys.length && keys.every((key, depth) => key === String(path[depth])))
+      digits = text;
+  }
+  return digits;
+}
 
-type Body = { readonly text: string; readonly value: unknown; exact?: unknown };
+/** A regular expression would overflow its stack on a string with millions of escapes. */
+function endOfString(json: string, start: number): number {
+  let at = start + 1;
+  while (json[at] !== '"') at += json[at] === '\\' ? 2 : 1;
+  return at + 1;
+}
+
+type Body = Readonly<{ text: string; value: unknown }>;
 
 /** All selectors of a delivery share one parse, or one failure. */
 const bodies = new WeakMap<Uint8Array, Body | JsonError>();
