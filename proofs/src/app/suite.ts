@@ -12,7 +12,7 @@ export async function startSuite(config: string): Promise<Readonly<{ dev: DevSta
   const dev = await startDev(config);
   Object.assign(process.env, dev.environment);
   const pubsub = new PubSub({ projectId: 'demo-project' });
-  subscriptions = new v1.SubscriberClient((await pubsub.getClientConfig()) as object);
+  subscriptions = new v1.SubscriberClient((await pubsub.getClientConfig()) as Record<string, string>);
   after(async () => {
     await Promise.all([subscriptions.close(), pubsub.close()]);
     await dev.close();
@@ -58,7 +58,7 @@ export async function takeDeadLetters(name: string, count: number): Promise<read
     const [{ receivedMessages }] = await subscriptions.pull({ subscription, maxMessages: 100 });
     for (const { message, ackId } of receivedMessages ?? []) {
       lines.push(`${String(message?.data)}: ${message?.attributes?.['deadLetterReason']}`);
-      await subscriptions.acknowledge({ subscription, ackIds: [ackId!] });
+      await subscriptions.acknowledge({ subscription, ackIds: [String(ackId)] });
     }
     return lines.length >= count;
   });
