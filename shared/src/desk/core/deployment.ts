@@ -28,7 +28,8 @@ export type ReadStores = Readonly<{
   claim: ReadClaim;
   streams: Pick<StreamStore, 'read' | 'held'> & Pick<StreamAdmin, 'list'>;
   ledger: Pick<Ledger, 'read'>;
-  latest: Pick<LatestStore, 'read'>;
+  /** Only for a consumer that uses newest wins. */
+  latest?: Pick<LatestStore, 'read'> | undefined;
   counters: CounterStart;
   /** Only checked for unmigrated data. */
   outbox?: object;

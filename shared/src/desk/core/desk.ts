@@ -24,7 +24,7 @@ import type { Records } from './records.ts';
 export type Stores = Readonly<{
   claim: ReadStores['claim'];
   redis: ReadStores['redis'];
-  latest: ReadStores['latest'];
+  latest?: ReadStores['latest'];
   counters: ReadStores['counters'] & CounterStore;
   streams: StreamStore & StreamAdmin;
   ledger: Ledger;

@@ -149,7 +149,9 @@ async function ofVersion(
   described: DescribedFunction,
   key: string,
 ): Promise<Status> {
-  const found = await storesOf(described).latest.read(latestRecordId(described.consumer, key));
+  const { latest } = storesOf(described);
+  if (latest === undefined) throw new Error(`The stores of ${described.consumer} have no newest-wins store.`);
+  const found = await latest.read(latestRecordId(described.consumer, key));
   if (found === undefined) {
     return { state: 'no record', text: 'No version of this key has started within the retention period.' };
   }
