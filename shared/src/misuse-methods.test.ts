@@ -89,6 +89,8 @@ const inLedger =
   (name: 'reserve' | 'put' | 'cancel'): Method =>
   async (first, ...rest) =>
     ledger.transact(async (own) => (plans[name] as Method)(first === OWN ? own : first, ...rest));
+const sendInOutbox: Method = async (first, ...rest) =>
+  store.transact(async (own) => (outbox(store).send as Method)(first === OWN ? own : first, ...rest));
 const inJobs: Method = async (first, list) =>
   jobStore.transact(async (own) => work.enqueue((first === OWN ? own : first) as never, list as never));
 
@@ -105,8 +107,8 @@ const options: Argument = [{}, 'undefined', '{}'];
 
 const MADE: Readonly<Record<string, Made>> = {
   outbox: {
-    object: { ...outbox(store), reserve: inOutbox },
-    methods: { reserve: [[OWN], options] },
+    object: { ...outbox(store), reserve: inOutbox, send: sendInOutbox },
+    methods: { reserve: [[OWN], options], send: [[OWN], [message], options] },
     // Of no effect without a payload store.
     without: ['prepare'],
   },

@@ -67,6 +67,7 @@ function setUp(environment: Headers = {}, keys = KEYS) {
     log: silent,
     clock: { ...systemClock(), monotonic: () => time.ms },
     description: config.description,
+    postgresOutbox: undefined,
   };
   const desk = new Proxy(ports, {
     get(target, port) {

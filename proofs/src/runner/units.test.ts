@@ -11,7 +11,8 @@ const UNITS = units(ROOT, testFiles(ROOT));
 test('the units cover every test file of the repository, each once', () => {
   const everywhere = globSync('**/*.test.ts', {
     cwd: ROOT,
-    exclude: (name) => /node_modules|dist|releases/.test(name),
+    // The projects in examples/projects have their own test runners.
+    exclude: (name) => /node_modules|dist|releases|^build$|examples\/projects/.test(name),
   });
   const planned = UNITS.flatMap(({ files }) => files);
   assert.ok(planned.length > 200);
