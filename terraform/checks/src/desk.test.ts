@@ -25,12 +25,15 @@ const grantsOf = (service: Planned): readonly JsonObject[] =>
     .map(({ values }) => values)
     .filter(({ member, role }) => role !== undefined && member === `serviceAccount:${accountOf(service)}`);
 
-test('the desk accepts the description of every example, which names each of its functions', async () => {
+test('the desk accepts the description of every example, which names its functions and subscribers', async () => {
   for (const name of KEPT) {
     const plan = await readPlan(name);
     assert.deepEqual(
       parseDescription(JSON.stringify(plan.description)).functions.map(({ consumer }) => consumer),
-      plan.resources.flatMap((one) => environmentOf(one)['CONSUMER'] ?? []),
+      [
+        ...plan.resources.flatMap((one) => environmentOf(one)['CONSUMER'] ?? []),
+        ...(name === 'stack' ? ['billing'] : []),
+      ],
     );
   }
 });
