@@ -20,6 +20,8 @@ import { openOutbox } from '../outbox/postgres-fixture.ts';
 import { end } from '../servers/child-processes.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 
+process.env['METADATA_SERVER_DETECTION'] = 'none';
+
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const [binaries] = postgresBinaries();
 const skip = binaries === undefined && 'no postgres on this machine';
