@@ -1,5 +1,6 @@
 /** The streams of `fifo` and `pipeline`: what is held runs on with the next delivery, a wake-up or the sweep. */
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
+import type { Middleware } from 'pubsub-guarantees/internal';
 import { orderedDelivery } from 'pubsub-guarantees/order';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
@@ -8,8 +9,13 @@ import { needed } from './needed.ts';
 import type { Pipeline } from './pipeline.ts';
 import { payloadSweep } from './sweeps.ts';
 
-/** `stages` are those of the function that are not about order. */
-export function ordered(config: Config, ports: Ports, stages: Omit<Stages, 'inOrder'>): Pipeline {
+/** `stages` are those of the function that are not about order. `prepare` receives each handler that a stream runs. */
+export function ordered(
+  config: Config,
+  ports: Ports,
+  stages: Omit<Stages, 'inOrder'>,
+  prepare: Middleware = (handler) => handler,
+): Pipeline {
   const { gap, start, lease, maxAttempts, onPoison, onGap, onUnknownStale, scope } = config.order;
   const streams = orderedDelivery(needed(ports.streams, 'stream store'), {
     clock: ports.clock,
@@ -25,11 +31,14 @@ export function ordered(config: Config, ports: Ports, stages: Omit<Stages, 'inOr
     ...(ports.wakes !== undefined && { wake: ports.wakes.wake }),
     ...(ports.payloads !== undefined && { payloads: ports.payloads }),
   });
-  const handler = forwarding(config, ports, { ...stages, inOrder: streams.middleware });
+  const handler = forwarding(config, ports, {
+    ...stages,
+    inOrder: (next) => streams.middleware(prepare(next)),
+  });
   return {
     handler,
-    sweeps: { order: streams.sweep(handler.inner), ...payloadSweep(ports) },
-    wake: streams.wake(handler.inner),
+    sweeps: { order: streams.sweep(prepare(handler.inner)), ...payloadSweep(ports) },
+    wake: streams.wake(prepare(handler.inner)),
     stop: streams.stop,
   };
 }

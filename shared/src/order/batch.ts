@@ -1,23 +1,28 @@
 /**
  * A batch: consecutive numbers of one stream that run one after the other under one lease. What became of them is
- * written by a commit afterwards; a crash before that runs them again, in their order.
+ * written by a commit afterwards; a crash before that runs them again, in their order. The `fifo` function's numbers
+ * share Publish requests (batch-publish.ts).
  *
  * A delivery runs in its own asynchronous context, trace and time. A held message has no delivery: it runs in the time
  * of the batch's host, which is entered first, with the message's own span inside it. Its signal is aborted when the
  * lease's local deadline or the host's passes, or when the lease is known to be lost; a handler that does not listen is
  * left behind a second later, and nothing is written for it.
  */
-import type { Context } from '../core/handler.ts';
+import assert from 'node:assert/strict';
+import type { Context, Handler } from '../core/handler.ts';
 import { type Outcome, outcomeOf, retry } from '../core/outcome.ts';
 import type { Message } from '../core/message.ts';
 import { observeHeld } from '../telemetry/stages.ts';
 import type { Clock } from '../core/clock.ts';
 import { ConfigError, leaseLost } from '../core/errors.ts';
+import { type Deferral, isDeferrable } from '../publish/deferred.ts';
+import { BatchPublish } from './batch-publish.ts';
 import type { Delivery, Visit, VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import {
   deadLetterPublisher,
   exhausted,
+  type Failure,
   failureOf,
   isDeadLettered,
   judgeFailure,
@@ -86,31 +91,48 @@ export async function runBatch(
 ): Promise<void> {
   const { clock } = ports;
   const endsAt = clock.monotonic() + ports.leaseMs / 3;
-  for (const entry of batch.entries) {
-    const now = clock.monotonic();
-    const isFirst = progress.done.length === 0;
-    // The first one starts as long as there is a lease: a batch with little time would never make progress.
-    const isLate = lease.isOver() || (!isFirst && now >= endsAt);
+  const hostOf = (entry: Entry): Delivery | Visit => {
     const host = entry.delivery ?? batch.host;
-    if (isLate || signals.stop.aborted || signals.lost.aborted || host === undefined || host.isOver()) return;
-    if (entry.held !== undefined && now >= host.startUntil) return;
+    assert.ok(host !== undefined, 'a batch with a held message has a host');
+    return host;
+  };
+  const maySend = (entry: Entry): boolean =>
+    !lease.isOver() && !signals.lost.aborted && !hostOf(entry).isOver();
+  const mayStart = (entry: Entry): boolean => {
+    const now = clock.monotonic();
+    // The first one starts as long as there is a lease: a batch with little time would never make progress.
+    if (signals.stop.aborted || (entry !== batch.entries[0] && now >= endsAt)) return false;
+    return maySend(entry) && (entry.held === undefined || now < hostOf(entry).startUntil);
+  };
+  const run = (entry: Entry, deferral?: Deferral): Promise<Ran> =>
+    runEntry(ports, lease, signals.lost, entry, hostOf(entry), deferral);
+  const isReady = ({ held }: Entry): boolean => held?.payload === undefined;
+  const together =
+    batch.entries.length > 1 && batch.entries.every((entry) => isDeferrable(hostOf(entry).next))
+      ? new BatchPublish(batch.entries, { run, mayStart, isReady, maySend })
+      : undefined;
+
+  for (const entry of batch.entries) {
+    if (!together?.isSent(entry) && !mayStart(entry)) break;
+    const isFirst = progress.done.length === 0;
     const before = isFirst ? batch : { attempts: 0, uncounted: 0 };
-    const ran =
-      isFirst && batch.isExhausted ? undefined : await runEntry(ports, lease, signals.lost, entry, host);
-    if (ran?.kind === 'hung') {
+    const ran = isFirst && batch.isExhausted ? 'exhausted' : await (together?.resultOf(entry) ?? run(entry));
+    if (ran === undefined) break;
+    let failure: Failure;
+    if (ran === 'exhausted') failure = exhausted(before.attempts);
+    else if (ran.kind === 'hung') {
       progress.end = { kind: 'hung', entry };
-      return;
-    }
-    if (ran?.outcome.kind === 'ack') {
+      break;
+    } else if (ran.outcome.kind === 'ack') {
       progress.done.push({ entry, outcome: ran.outcome });
       onDone();
       continue;
-    }
-    const failure = ran === undefined ? exhausted(before.attempts) : failureOf(ran.outcome, ran.aborted);
+    } else failure = failureOf(ran.outcome, ran.aborted);
     const verdict = judgeFailure(ports, before, failure);
-    progress.end = await ended(ports, ref, lease, signals.lost, entry, host, verdict);
-    return;
+    progress.end = await ended(ports, ref, lease, signals.lost, entry, hostOf(entry), verdict);
+    break;
   }
+  together?.cancel();
 }
 
 function runEntry(
@@ -119,15 +141,18 @@ function runEntry(
   lost: AbortSignal,
   entry: Entry,
   host: Delivery | Visit,
+  deferral: Deferral | undefined,
 ): Promise<Ran> {
   const { delivery, held } = entry;
+  const next: Handler = (message, inner) =>
+    deferral?.run(() => host.next(message, inner)) ?? host.next(message, inner);
   return withinHost(host, payloads, () =>
     runUnderLease(clock, lease, lost, sourceOf(entry), host.context, async (inner) => {
-      if (held === undefined) return host.next(delivery.message, inner);
+      if (held === undefined) return next(delivery.message, inner);
       // Decoded inside the run: bytes that no reader understands are a failure of their number like any other.
       const message = await load(payloads, held);
       assertInTime(clock, inner);
-      return observeHeld(message, () => host.next(message, inner));
+      return observeHeld(message, () => next(message, inner));
     }),
   );
 }

@@ -149,5 +149,5 @@ const emptyLane = (): Lane => ({
   isAnswered: false,
 });
 
-const timedOut = (timeoutMs: number): TransientError =>
+export const timedOut = (timeoutMs: number): TransientError =>
   new TransientError('PUBLISH_TIMEOUT', `the publish was not confirmed within ${timeoutMs} ms`);

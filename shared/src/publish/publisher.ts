@@ -12,4 +12,13 @@ export type Publisher = Readonly<{
    * otherwise; a transient rejection does not say that the message was not published.
    */
   publish(message: OutgoingMessage): Promise<string>;
+  /**
+   * Optional. Publishes messages with one topic and one ordering key in a single request, and resolves with one ID for
+   * each. Rejects with PermanentError only if none of them was stored. After any other rejection, a prefix of them may
+   * have been stored. The `fifo` function calls it with at most 50 messages and 1 MB.
+   */
+  publishBatch?: ((messages: readonly OutgoingMessage[]) => Promise<readonly string[]>) | undefined;
 }>;
+
+/** The size limit of a request with several messages. A larger message gets its own request. */
+export const MAX_REQUEST_BYTES = 1_000_000;

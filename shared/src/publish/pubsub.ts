@@ -11,14 +11,16 @@
 import { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { TransientError } from '../core/errors.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
 import { guardedStart } from '../google/client.ts';
 import { consoleLog, type Log } from '../core/log.ts';
 import { checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkEmulator, checkNode, textWithAdvice } from '../google/pubsub-start.ts';
-import { batching } from './batching.ts';
+import { withTimeLimit } from '../async/time-limit.ts';
+import { batching, timedOut } from './batching.ts';
 import { publishError } from './pubsub-errors.ts';
-import type { Publisher } from './publisher.ts';
+import { MAX_REQUEST_BYTES, type Publisher } from './publisher.ts';
+import { unconfirmed } from './send-all.ts';
 import {
   address,
   checkBelow,
@@ -67,9 +69,6 @@ export type PubsubPublisher = Publisher &
 type ClientOptions = ConstructorParameters<typeof v1.PublisherClient>[0];
 
 const aPubsub = port(['getClientConfig', 'topic'], 'a client for Pub/Sub, for example new PubSub()');
-
-/** A request of several messages ends here; a larger message goes alone. */
-const REQUEST_BYTES = 1_000_000;
 
 /**
  * `client` stays the caller's: it gives the project, the endpoint and the credentials, and is not closed here.
@@ -154,17 +153,39 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     timeoutMs,
     delayMs: toMilliseconds(batchDelay, 'batchDelay'),
     maxMessages: batchMessages,
-    maxBytes: REQUEST_BYTES,
+    maxBytes: MAX_REQUEST_BYTES,
   });
+
+  const batchRequests = new Set<Promise<unknown>>();
+  const assertOpen = (): void => {
+    if (closing !== undefined) throw new TransientError('PUBLISHER_CLOSED', 'the publisher is closed');
+  };
 
   return {
     async publish(message) {
-      if (closing !== undefined) throw new TransientError('PUBLISHER_CLOSED', 'the publisher is closed');
+      assertOpen();
       checkOutgoing(message, maxBytes);
       return batches.publish(copyOf(message));
     },
+    // Bypasses `batches`, which splits a rejected request and continues after the rejected message.
+    async publishBatch(messages) {
+      assertOpen();
+      checkBatch(messages, maxBytes);
+      if (messages.length === 0) return [];
+      const copies = messages.map(copyOf);
+      const request = withTimeLimit(
+        clock,
+        timeoutMs,
+        () => send(copies),
+        () => timedOut(timeoutMs),
+      );
+      batchRequests.add(request);
+      const ids = await request.finally(() => batchRequests.delete(request));
+      if (ids.length !== copies.length || ids.includes('')) throw unconfirmed();
+      return ids;
+    },
     close() {
-      closing ??= batches.idle().then(async () => {
+      closing ??= Promise.allSettled([batches.idle(), ...batchRequests]).then(async () => {
         const publisher = await connection?.catch(() => undefined);
         await publisher?.close();
       });
@@ -192,6 +213,18 @@ export function pubsubClient(
   client.options.servicePath = host;
   client.options.port = port;
   return client;
+}
+
+function checkBatch(messages: readonly OutgoingMessage[], maxBytes: number): void {
+  const [first] = messages;
+  for (const message of messages) {
+    checkOutgoing(message, maxBytes);
+    if (message.topic === first?.topic && (message.orderingKey ?? '') === (first.orderingKey ?? '')) continue;
+    throw new PermanentError(
+      'INVALID_MESSAGE',
+      'The messages of a batch have different topics or ordering keys. Publish them in separate batches.',
+    );
+  }
 }
 
 /** The caller may go on and change its objects while the message waits. An empty ordering key means none. */

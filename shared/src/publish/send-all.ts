@@ -64,7 +64,7 @@ async function sendEach(
   }
 }
 
-const unconfirmed = (): TransientError =>
+export const unconfirmed = (): TransientError =>
   new TransientError('PUBLISH_UNCONFIRMED', 'the service answered without an ID for the message');
 export const behind = (cause: unknown): TransientError =>
   new TransientError('PUBLISH_FAILED', 'a publish before it failed', { cause });

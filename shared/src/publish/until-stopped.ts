@@ -4,7 +4,6 @@
  */
 import { onAbort } from '../async/on-abort.ts';
 import { TransientError } from '../core/errors.ts';
-import type { OutgoingMessage } from '../core/message.ts';
 import type { Publisher } from './publisher.ts';
 
 /**
@@ -17,13 +16,16 @@ import type { Publisher } from './publisher.ts';
  * process.once('SIGTERM', () => setTimeout(() => end.abort(), 6_000));
  */
 export function untilStopped(publisher: Publisher, stop: AbortSignal): Publisher {
+  const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
+    new Promise((resolve, reject) => {
+      const end = (): void => reject(new TransientError('PUBLISH_STOPPED', 'the process has to end'));
+      if (stop.aborted) return end();
+      const forget = onAbort(stop, end);
+      send().then(resolve, reject).finally(forget);
+    });
+  const publishBatch = publisher.publishBatch?.bind(publisher);
   return {
-    publish: (message: OutgoingMessage): Promise<string> =>
-      new Promise((resolve, reject) => {
-        const end = (): void => reject(new TransientError('PUBLISH_STOPPED', 'the process has to end'));
-        if (stop.aborted) return end();
-        const forget = onAbort(stop, end);
-        publisher.publish(message).then(resolve, reject).finally(forget);
-      }),
+    publish: (message) => unlessStopped(() => publisher.publish(message)),
+    ...(publishBatch && { publishBatch: (messages) => unlessStopped(() => publishBatch(messages)) }),
   };
 }
