@@ -16,6 +16,8 @@ export type Ground = Readonly<{
   /** Of the whole server so far: transactions that wrote something, and bytes of its log. */
   written(): Promise<Readonly<{ commits: number; walBytes: number }>>;
   pool: pg.Pool;
+  /** Opens another pool of at most `max` connections, which `close` ends. */
+  openPool(max: number): pg.Pool;
   config: pg.PoolConfig;
   /** Tables in a schema of this name. */
   store(schema: string): Promise<Store>;
@@ -41,12 +43,17 @@ export async function openGround(
     max_wal_size: '4GB',
     ...settings,
   });
-  const pool = new pg.Pool({ ...server.config, max: CONNECTIONS });
   let isClosing = false;
   const tell = (error: Error): void => {
     if (!isClosing) print(`a connection broke: ${error.message}`);
   };
-  pool.on('error', tell).on('connect', (client) => client.on('error', tell));
+  const pools: pg.Pool[] = [];
+  const openPool = (max: number): pg.Pool => {
+    const opened = new pg.Pool({ ...server.config, max });
+    pools.push(opened);
+    return opened.on('error', tell).on('connect', (client) => client.on('error', tell));
+  };
+  const pool = openPool(CONNECTIONS);
   return {
     version: binaries.name,
     cpuMs: () => serverCpuMs(server.pid),
@@ -57,6 +64,7 @@ export async function openGround(
       return { commits: Number(rows[0]?.commits), walBytes: Number(rows[0]?.wal) };
     },
     pool,
+    openPool,
     config: server.config,
     async store(schema) {
       await migrate(pool, { schema });
@@ -65,7 +73,7 @@ export async function openGround(
     },
     async close() {
       isClosing = true;
-      await pool.end();
+      await Promise.all(pools.map((each) => each.end()));
       await server.close();
     },
   };

@@ -1,11 +1,12 @@
 /**
- * Jobs in Postgres: throughput beside graphile-worker, a rare role behind many ready jobs, claims under an old snapshot,
- * renewals, enqueues and a take-over. Ratios, both sides in one run, each the median of five rounds.
+ * Jobs in Postgres: throughput beside graphile-worker and pg-boss, a rare role behind many ready jobs, claims under an
+ * old snapshot, renewals, enqueues and a take-over. Ratios, both sides in one run, each the median of five rounds.
  */
 import { limits } from '../limits.ts';
 import { enqueues } from './enqueues.ts';
 import { openGround, type Print } from './ground.ts';
 import { oldSnapshot } from './old-snapshot.ts';
+import { comparePgBoss } from './pg-boss.ts';
 import { rareRole } from './rare-role.ts';
 import { renewals } from './renewals.ts';
 import { takeOver } from './take-over.ts';
@@ -29,9 +30,9 @@ export async function jobsBench(print: Print, size: number): Promise<object> {
     const speed = await throughput(ground, print, of(JOBS));
     atLeast('10 handlers ÷ graphile-worker as it is by default with 10', speed.byDefault.ratio, 2);
     atLeast('10 handlers ÷ 10 that claim one each, by hand', speed.overByHand.ratio, 1.5);
-    atLeast('200 in hand ÷ pg-boss in batches of 100', speed.overPgBoss.ratio, 1.3);
     atLeast('200 in hand ÷ graphile-worker with 100 and a local queue of 200', speed.inHand.ratio, 1);
     print(`       200 in hand ÷ the same with completions in batches: ${speed.inHandOverBatches.ratio}`);
+    const pgBoss = await comparePgBoss(ground, print, of(JOBS), atLeast);
     print(`one job of a rare role behind ${of(READY_ROWS)} of another:`);
     const rare = await rareRole(ground, print, of(READY_ROWS));
     atLeast('a claim with role = any ÷ a claim by levels', rare.order.ratio, 30);
@@ -53,6 +54,7 @@ export async function jobsBench(print: Print, size: number): Promise<object> {
       postgres: ground.version,
       size,
       speed,
+      pgBoss,
       rare,
       snapshot,
       renewed,
@@ -60,6 +62,21 @@ export async function jobsBench(print: Print, size: number): Promise<object> {
       takeOverSeconds,
       missed: missed(),
     };
+  } finally {
+    await ground.close();
+  }
+}
+
+/** Only the comparison with pg-boss. */
+export async function pgBossBench(print: Print, size: number): Promise<object> {
+  const ground = await openGround(print);
+  if (ground === undefined) return { skipped: 'postgres' };
+  try {
+    const jobs = Math.ceil(JOBS * size);
+    print(`Postgres ${ground.version}, commits to disk, ${jobs} trivial jobs a round`);
+    const { atLeast, missed } = limits(print);
+    const pgBoss = await comparePgBoss(ground, print, jobs, atLeast);
+    return { postgres: ground.version, size, pgBoss, missed: missed() };
   } finally {
     await ground.close();
   }

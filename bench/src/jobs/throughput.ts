@@ -1,17 +1,16 @@
 /**
  * Trivial jobs a second, beside graphile-worker on the same server: its default with 10 at once, and with a local queue;
- * beside pg-boss in batches; and beside a table written by hand.
+ * and beside a table written by hand.
  * A round is each side once, in turn, over as many jobs that were all there at its start.
  */
 import { Logger, run, runMigrations, type RunnerOptions } from 'graphile-worker';
-import { PgBoss } from 'pg-boss';
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
 import { median } from '../median.ts';
-import { empty, fill, type Ground, perSecond, type Print, rounded } from './ground.ts';
+import { empty, fill, type Ground, perSecond, type Print, rounded, type Store } from './ground.ts';
 import { CLAIM_TASK, indexTasks, makeTasks } from './task-table.ts';
 
-type Spent = Readonly<{
+export type Spent = Readonly<{
   perSecond: number;
   /** For a job, what another load of the machine changes little: CPU time of this process, and of the server. */
   clientMicros: number;
@@ -20,10 +19,10 @@ type Spent = Readonly<{
   commits: number;
   walBytes: number;
 }>;
-type Side = Readonly<{ name: string; work(jobs: number): Promise<Spent> }>;
+export type Side = Readonly<{ name: string; work(jobs: number): Promise<Spent> }>;
 
 const ROUNDS = 5;
-const SCHEMA = 'speed';
+export const SCHEMA = 'speed';
 const quiet = new Logger(() => () => {});
 
 /** Of each side the medians; `ratio` is the median of the rounds'. */
@@ -37,12 +36,12 @@ export async function throughput(
   ground: Ground,
   print: Print,
   jobs: number,
-): Promise<
-  Readonly<Record<'byDefault' | 'overByHand' | 'inHand' | 'inHandOverBatches' | 'overPgBoss', Pace>>
-> {
-  await ground.store(SCHEMA);
+): Promise<Readonly<Record<'byDefault' | 'overByHand' | 'inHand' | 'inHandOverBatches', Pace>>> {
   await runMigrations({ pgPool: ground.pool, logger: quiet });
-  const [ten, twoHundred] = [await ours(ground, 10), await ours(ground, 200)];
+  const [ten, twoHundred] = [
+    ours(ground, [await ground.store(SCHEMA)], 10),
+    ours(ground, [await ground.store(SCHEMA)], 200),
+  ];
   const theirTen = theirs(ground, 'graphile-worker, 10 at once', { concurrency: 10 });
   const localQueue = { size: 200 };
   const queue = theirs(ground, 'graphile-worker, 100 at once, local queue of 200', {
@@ -58,12 +57,11 @@ export async function throughput(
     overByHand: await compared(ten, byHand(ground), jobs, print),
     inHand: await compared(twoHundred, queue, jobs, print),
     inHandOverBatches: await compared(twoHundred, batches, jobs, print),
-    overPgBoss: await compared(twoHundred, pgBoss(ground), jobs, print),
   };
 }
 
 /** Both in turn. The first round of each warms up and is not counted. */
-async function compared(one: Side, other: Side, jobs: number, print: Print): Promise<Pace> {
+export async function compared(one: Side, other: Side, jobs: number, print: Print): Promise<Pace> {
   const rounds: Readonly<{ mine: Spent; its: Spent; ratio: number }>[] = [];
   for (let round = 0; round <= ROUNDS; round += 1) {
     const count = round === 0 ? Math.ceil(jobs / 10) : jobs;
@@ -118,35 +116,27 @@ async function stopwatch({ cpuMs, written }: Ground, count: number): Promise<() 
   };
 }
 
-async function ours(ground: Ground, concurrency: number): Promise<Side> {
-  const { pool, store } = ground;
-  const jobStore = await store(SCHEMA);
+/** Runs one worker for each store, with `concurrency` handlers each. */
+export function ours(ground: Ground, stores: readonly Store[], concurrency: number): Side {
+  const { pool } = ground;
   return {
-    name: `jobs, ${concurrency} at once`,
+    name: `jobs, ${stores.length} × ${concurrency} at once`,
     async work(count) {
       await empty(pool, SCHEMA);
       await fill(pool, SCHEMA, { role: 'r', count });
       await pool.query(`vacuum analyze "${SCHEMA}".job`);
       const done = counting(count);
       const spent = await stopwatch(ground, count);
-      const running = worker(
-        jobStore,
-        {
-          r: {
-            runTimeout: '1m',
-            handle: {
-              async k() {
-                done.one();
-                return ack();
-              },
-            },
-          },
-        },
-        { concurrency, drainOnSigterm: false },
+      const k = async () => {
+        done.one();
+        return ack();
+      };
+      const workers = stores.map((store) =>
+        worker(store, { r: { runTimeout: '1m', handle: { k } } }, { concurrency, drainOnSigterm: false }),
       );
       await done.all;
       const found = await spent();
-      await running.stop();
+      await Promise.all(workers.map((running) => running.stop()));
       return found;
     },
   };
@@ -197,30 +187,8 @@ const byHand = (ground: Ground): Side => ({
   },
 });
 
-const pgBoss = (ground: Ground): Side => ({
-  name: 'pg-boss, two batches of 100 at once',
-  async work(count) {
-    const db = { executeSql: (text: string, values?: unknown[]) => ground.pool.query(text, values) };
-    const boss = await new PgBoss({ db, supervise: false, schedule: false }).start();
-    await boss.createQueue('r');
-    await ground.pool.query('truncate pgboss.job');
-    await boss.insert(
-      'r',
-      Array.from({ length: count }, (_, n) => ({ data: { n } })),
-    );
-    await ground.pool.query('vacuum analyze pgboss.job');
-    const spent = await drain(ground, count, 2, async () => {
-      const ids = (await boss.fetch('r', { batchSize: 100 })).map(({ id }) => id);
-      if (ids.length > 0) await boss.complete('r', ids);
-      return ids.length;
-    });
-    await boss.stop({ graceful: false });
-    return spent;
-  },
-});
-
 /** Each lane calls `step`, which answers how many jobs it has done, until it finds none. */
-async function drain(
+export async function drain(
   ground: Ground,
   count: number,
   lanes: number,

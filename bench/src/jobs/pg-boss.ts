@@ -1,0 +1,64 @@
+/**
+ * Trivial jobs against pg-boss, with 200 jobs in hand and the same number of connections on each side. A worker uses one
+ * connection, and so does a pg-boss loop. Each side has pools of exactly that size, so neither can use more.
+ */
+import { PgBoss } from 'pg-boss';
+import { postgresJobs } from 'pubsub-guarantees/jobs/postgres';
+import type { Limits } from '../limits.ts';
+import { type Ground, type Print, rounded } from './ground.ts';
+import { compared, drain, ours, SCHEMA, type Side, type Spent } from './throughput.ts';
+
+const JOBS_IN_HAND = 200;
+
+export async function comparePgBoss(
+  ground: Ground,
+  print: Print,
+  jobs: number,
+  atLeast: Limits['atLeast'],
+): Promise<readonly object[]> {
+  await ground.store(SCHEMA);
+  const results: object[] = [];
+  for (const connections of [1, 2]) {
+    const stores = Array.from({ length: connections }, () =>
+      postgresJobs(ground.openPool(1), { schema: SCHEMA, rescueAfterStart: '0s' }),
+    );
+    const [workers, loops] = [ours(ground, stores, JOBS_IN_HAND / connections), pgBoss(ground, connections)];
+    const pace = await compared(workers, loops, jobs, print);
+    const [ourCpu, theirCpu] = [cpuMicros(pace.sides[workers.name]), cpuMicros(pace.sides[loops.name])];
+    const cpuRatio = rounded(ourCpu / theirCpu);
+    atLeast(`rate ÷ pg-boss, connections on each side: ${connections}`, pace.ratio, 1.3);
+    print(`       CPU time per job, process plus server: ${ourCpu} µs ÷ ${theirCpu} µs = ${cpuRatio}`);
+    results.push({ connections, ...pace, cpuRatio });
+  }
+  return results;
+}
+
+/** NaN if the server's CPU time is unknown. */
+const cpuMicros = (spent: Spent | undefined): number =>
+  (spent?.clientMicros ?? NaN) + (spent?.serverMicros ?? NaN);
+
+function pgBoss(ground: Ground, connections: number): Side {
+  const batchSize = JOBS_IN_HAND / connections;
+  const pool = ground.openPool(connections);
+  const db = { executeSql: (text: string, values?: unknown[]) => pool.query(text, values) };
+  return {
+    name: `pg-boss, ${connections} × ${batchSize} at once`,
+    async work(count) {
+      const boss = await new PgBoss({ db, supervise: false, schedule: false }).start();
+      await boss.createQueue('r');
+      await ground.pool.query('truncate pgboss.job');
+      await boss.insert(
+        'r',
+        Array.from({ length: count }, (_, n) => ({ data: { n } })),
+      );
+      await ground.pool.query('vacuum analyze pgboss.job');
+      const spent = await drain(ground, count, connections, async () => {
+        const ids = (await boss.fetch('r', { batchSize })).map(({ id }) => id);
+        if (ids.length > 0) await boss.complete('r', ids);
+        return ids.length;
+      });
+      await boss.stop({ graceful: false });
+      return spent;
+    },
+  };
+}
