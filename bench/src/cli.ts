@@ -8,10 +8,11 @@ import { deskFlood } from './desk/flood.ts';
 import { deskPages } from './desk/pages.ts';
 import { deskReplay } from './desk/replay.ts';
 import { endToEnd, latency } from './end-to-end/end-to-end.ts';
-import { hotStream } from './hot-stream/hot-stream.ts';
+import { fifoBench } from './end-to-end/fifo.ts';
+import { hotStream, scaleOut } from './hot-stream/hot-stream.ts';
 import { exploreBench } from './explore/explore.ts';
 import { inOrderBench } from './in-order/in-order.ts';
-import { jobsBench } from './jobs/jobs.ts';
+import { jobsBench, pgBossBench } from './jobs/jobs.ts';
 import { jobsSoak } from './jobs/soak.ts';
 import { later } from './later/later.ts';
 import { memory } from './memory/memory.ts';
@@ -64,6 +65,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run: endToEnd,
     hasSizes: true,
   },
+  fifo: {
+    what: 'the fifo function on one key: rate, CPU time and Publish requests, against one that only forwards',
+    run: fifoBench,
+    hasSizes: true,
+  },
   'hot-stream': {
     what: 'one stream spread over many instances, against bare transactions on one document',
     run: hotStream,
@@ -76,6 +82,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   jobs: {
     what: 'jobs in Postgres: throughput against graphile-worker, a rare role, an old snapshot, renewals',
     run: jobsBench,
+    hasSizes: true,
+  },
+  'jobs-pg-boss': {
+    what: 'rate and CPU time per job against pg-boss, with one and with two connections on each side',
+    run: pgBossBench,
     hasSizes: true,
   },
   'jobs-soak': {
@@ -128,6 +139,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   sagas: {
     what: 'sagas of four steps: how many a second, how long each takes, against the same steps by hand; operations a step',
     run: sagasBench,
+  },
+  'scale-out': {
+    what: 'one stream on 20 instances, with and without fastHold: p99 under load, and rate against bare transactions',
+    run: scaleOut,
   },
   sequencer: {
     what: 'numbers a second of one hot key, against a transaction for each; the outbox',

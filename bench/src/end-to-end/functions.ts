@@ -65,13 +65,20 @@ function cases(redisPort: number | undefined): readonly Case[] {
   ];
 }
 
-/** The bare function comes first. Each runs, beside empty servers, until the caller asks for the next. */
-export async function* subjects(print: (line: string) => void): AsyncGenerator<Subject> {
+/**
+ * The bare function comes first. Each runs, beside empty servers, until the caller asks for the next.
+ * `names` selects functions; the default is all of them.
+ */
+export async function* subjects(
+  print: (line: string) => void,
+  names?: readonly string[],
+): AsyncGenerator<Subject> {
   await promisify(execFile)(process.execPath, ['--conditions=source', path('../../../packaging/src/cli.ts')]);
   const stack = await startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });
   const redis = await startRedis(print);
   try {
     for (const each of cases(redis?.port)) {
+      if (names !== undefined && !names.includes(each.name)) continue;
       const running = await start(each, stack);
       try {
         yield { name: each.name, stack, push: pusher(each, running, stack) };

@@ -5,44 +5,84 @@
 import type { Firestore } from '@google-cloud/firestore';
 import { orderedDelivery } from 'pubsub-guarantees/order';
 import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
+import { limits } from '../limits.ts';
 import { total } from '../order-cost/billed.ts';
 import { type Counted, counted } from '../order-cost/counted.ts';
 import { all } from '../order-cost/streams.ts';
 import { startEmbedded } from '../servers/start.ts';
-import { type Spread, spreadOver } from './instances.ts';
+import { type Figures, type Spread, spreadOver } from './instances.ts';
 
-const SPREADS: Readonly<Record<string, Spread>> = {
+type Print = (line: string) => void;
+type Spreads = Readonly<Record<string, Spread>>;
+type Row = Figures & Readonly<{ operations: number; transactionsPerSecond: number; ratio: number }>;
+type Rows = Readonly<Record<string, Row>>;
+
+const UNPACED = '20 × 1';
+const CALM = '20 × 1, 10 a second';
+const BUSY = '20 × 1, 25 a second';
+/** The unpaced row comes first as a warm-up. A cold start would raise the calm p99 and flatter the ratio. */
+const TWENTY_INSTANCES: Spreads = {
+  [UNPACED]: { instances: 20, outstanding: 1, messages: 300 },
+  [CALM]: { instances: 20, outstanding: 1, messages: 100, perSecond: 10 },
+  [BUSY]: { instances: 20, outstanding: 1, messages: 200, perSecond: 25 },
+};
+const SPREADS: Spreads = {
   '1 × 20': { instances: 1, outstanding: 20, messages: 1_000 },
   '4 × 20': { instances: 4, outstanding: 20, messages: 1_000 },
   '4 × 20, shuffled over 50': { instances: 4, outstanding: 20, messages: 1_000, window: 50 },
   '10 × 8': { instances: 10, outstanding: 8, messages: 800 },
-  '20 × 1': { instances: 20, outstanding: 1, messages: 300 },
-  '20 × 1, 10 a second': { instances: 20, outstanding: 1, messages: 100, perSecond: 10 },
-  '20 × 1, 25 a second': { instances: 20, outstanding: 1, messages: 200, perSecond: 25 },
+  ...TWENTY_INSTANCES,
   '50 × 1': { instances: 50, outstanding: 1, messages: 300 },
 };
 const TRANSACTIONS = 200;
 
-export async function hotStream(print: (line: string) => void): Promise<object> {
+export const hotStream = (print: Print): Promise<object> =>
+  withServer((server) => measure(server, SPREADS, { fastHold: false }, print));
+
+/** Measures 20 instances with the default hold and with `fastHold`. The goals apply to `fastHold`. */
+export const scaleOut = (print: Print): Promise<object> =>
+  withServer(async (server) => {
+    print('default hold:');
+    const byDefault = await measure(server, TWENTY_INSTANCES, { fastHold: false }, print);
+    print(`p99 at 25 a second ÷ at 10 a second: ${slowdown(byDefault).toFixed(1)}`);
+    print('fastHold:');
+    const fastHold = await measure(server, TWENTY_INSTANCES, { fastHold: true }, print);
+    const { atLeast, atMost, missed } = limits(print);
+    atMost('p99 at 25 a second ÷ at 10 a second', slowdown(fastHold), 10);
+    atLeast('rate ÷ bare transactions on one document', fastHold[UNPACED]?.ratio ?? NaN, 2);
+    return { byDefault, fastHold, missed: missed() };
+  });
+
+const slowdown = (rows: Rows): number => (rows[BUSY]?.p99Ms ?? NaN) / (rows[CALM]?.p99Ms ?? NaN);
+
+async function withServer(use: (server: Counted) => Promise<object>): Promise<object> {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const servers = await startEmbedded({ storeDelayMs: 15 });
   try {
-    return await counted(servers.firestorePort, (server) => measure(server, print));
+    return await counted(servers.firestorePort, use);
   } finally {
     await servers.close();
   }
 }
 
-async function measure({ firestore, take }: Counted, print: (line: string) => void): Promise<object> {
+async function measure(
+  { firestore, take }: Counted,
+  spreads: Spreads,
+  options: Readonly<{ fastHold: boolean }>,
+  print: Print,
+): Promise<Rows> {
   const row = (name: string, cells: readonly string[]): void =>
     print(name.padEnd(34) + cells.map((cell) => cell.padStart(15)).join(''));
   row('instances × outstanding', ['messages/s', 'p99 ms', 'operations', 'transactions/s', 'ratio']);
-  const figures: Record<string, object> = {};
-  for (const [name, spread] of Object.entries(SPREADS)) {
-    const bare = await transactionsPerSecond(firestore, spread.instances);
+  const figures: Record<string, Row> = {};
+  const bareByInstances = new Map<number, number>();
+  for (const [name, spread] of Object.entries(spreads)) {
+    const bare =
+      bareByInstances.get(spread.instances) ?? (await transactionsPerSecond(firestore, spread.instances));
+    bareByInstances.set(spread.instances, bare);
     await take();
     const { perSecond, p99Ms } = await spreadOver(
-      () => orderedDelivery(firestoreStreams(firestore)).middleware,
+      () => orderedDelivery(firestoreStreams(firestore), options).middleware,
       spread,
     );
     const operations = total((await take()).operations) / spread.messages;
