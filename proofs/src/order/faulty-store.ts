@@ -25,6 +25,7 @@ export const faultyStore = (store: Store, call: Call): Store => ({
     count: 'count',
     countHeld: 'countHeld',
   }),
+  hold: (ref, hold) => call('hold', async () => (await store.hold?.(ref, hold)) ?? false),
   transact: (ref, work) =>
     call('transact', () =>
       store.transact(ref, (inside) => work(through(call, inside, { read: 'read', held: 'held' }))),

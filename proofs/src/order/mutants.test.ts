@@ -13,7 +13,7 @@ import type { Store } from './faulty-store.ts';
 import * as mutations from './mutation.ts';
 import type { Mutation } from './mutation.ts';
 import { checkPromises } from './promises.ts';
-import { contextFor, type Schedule } from './schedule.ts';
+import { contextFor, RACING, type Schedule } from './schedule.ts';
 import { simulate } from './simulation.ts';
 
 Error.stackTraceLimit = 0;
@@ -73,6 +73,14 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
     mutations.countsElsewhere,
     { faultRate: 0, operated: false, failing: 0.5 },
   ],
+  'a fast hold that is not marked': [mutations.unmarkedHold, RACING],
+  'a fast hold that asks for no visit': [mutations.holdWithoutVisit, RACING],
+  'a rejected fast hold taken as applied': [mutations.rejectedHoldIgnored, { ...RACING, conflicts: 0.5 }],
+  'a fast hold acknowledged without a new read': [
+    mutations.holdWithoutRead,
+    { ...RACING, conflicts: 1, failing: 0, faultRate: 0 },
+  ],
+  'a leftover that stays counted': [mutations.leftoverStaysCounted, RACING],
 };
 
 for (const [name, [mutation, plan]] of Object.entries(searched)) {

@@ -8,7 +8,7 @@ import type { Handler } from '../../../shared/src/core/handler.ts';
 import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import type { StreamState } from '../../../shared/src/order/stream-state.ts';
-import type { HeldMessage, StreamChange } from '../../../shared/src/order/stream-store.ts';
+import type { HeldMessage, StreamChange, StreamDocument } from '../../../shared/src/order/stream-store.ts';
 import type { Store } from './faulty-store.ts';
 
 export type Mutation = Readonly<{
@@ -152,3 +152,58 @@ export const countsElsewhere: Mutation = {
       : outcome;
   },
 };
+
+/** A fast hold does not mark its messages, so nothing is recognised as a leftover. */
+export const unmarkedHold: Mutation = {
+  store: (store) => ({
+    ...store,
+    async hold(ref, hold) {
+      const create = hold.create.map(({ number, hash, source, message }) => ({
+        number,
+        hash,
+        source,
+        message,
+      }));
+      return (await store.hold?.(ref, { ...hold, create })) ?? false;
+    },
+  }),
+};
+
+/** A fast hold leaves no time for a visit. */
+export const holdWithoutVisit: Mutation = {
+  store: (store) => ({
+    ...store,
+    hold: async (ref, hold) => (await store.hold?.(ref, { ...hold, readyAt: null as never })) ?? false,
+  }),
+};
+
+/** A fast hold that the store rejects is reported as applied. */
+export const rejectedHoldIgnored: Mutation = {
+  store: (store) => ({ ...store, hold: async (ref, hold) => (await store.hold?.(ref, hold)) !== undefined }),
+};
+
+/** After a fast hold, the holder decides on the document that it read before. */
+export const holdWithoutRead: Mutation = {
+  store(store) {
+    const latest = new Map<string, StreamDocument>();
+    const stale = new Set<string>();
+    return {
+      ...store,
+      async read(ref) {
+        const document = (stale.delete(ref.key) && latest.get(ref.key)) || (await store.read(ref));
+        latest.set(ref.key, document);
+        return document;
+      },
+      async hold(ref, hold) {
+        stale.add(ref.key);
+        return (await store.hold?.(ref, hold)) ?? false;
+      },
+    };
+  },
+};
+
+/** The removal of a leftover does not lower the count. */
+export const leftoverStaysCounted: Mutation = writing(({ patch, ...rest }) => {
+  const isRemoval = rest.remove?.length && Object.keys(patch).join() === 'commit,held';
+  return { ...rest, patch: isRemoval ? { commit: patch.commit } : patch };
+});

@@ -21,7 +21,7 @@ const FOLDER = new URL('../../../shared/src/order/', import.meta.url);
 const OTHERS = /\.test\.ts$|^(?:memory|firestore)/;
 const SOURCE = /\/shared\/src\/order\/([a-z-]+)\.ts$/;
 const REQUEST =
-  /(?:\bstore|\bpayloads|\brepair|\baccess|^\s*)\.(read|commit|transact|held|list|count|countHeld|put|get|done|republish)\(/g;
+  /(?:\bstore|\bpayloads|\brepair|\baccess|^\s*)\.(read|commit|hold|transact|held|list|count|countHeld|put|get|done|republish)(?:\?\.)?\(/g;
 
 /** For example `cycle:87 held`. */
 export function everyPlace(): readonly string[] {

@@ -67,13 +67,12 @@ const cameLate = ({ settled }: Simulated, id: string): boolean => {
 
 function checkEnd(plan: Schedule, run: Simulated, key: string, state: StreamState | undefined): void {
   if (state === undefined) return;
-  const held = run.store.heldNumbers(refOf(key));
+  const stored = run.store.heldNumbers(refOf(key));
+  const held = stored.filter((number) => number > state.last);
   assert.deepEqual([state.lease, state.readyAt], [null, null], `${key} is not at rest`);
-  assert.deepEqual(
-    held.filter((number) => number <= state.last),
-    [],
-    `${key} keeps what is done`,
-  );
+  // A leftover whose holder died may stay for as long as the stream cannot drain.
+  const mayKeepLeftovers = run.store.fastHolds.leftovers > 0 && (state.blocked !== null || held.length > 0);
+  if (!mayKeepLeftovers) assert.deepEqual(stored, held, `${key} keeps what is done`);
   if (state.blocked !== null) {
     assert.ok(plan.onPoison === 'block' && !plan.operated, `${key} is blocked`);
     const isFatal = [...run.traffic.fatal.keys()].some((content) => isOf(content, key, state.last + 1));
@@ -107,7 +106,7 @@ function checkMessages(
     const state = store.stateOf(refOf(key));
     const ran = contents.get(`${key}#${number}`) === content;
     if (outcome.kind === 'ack') {
-      const waits = store.heldNumbers(refOf(key)).includes(number);
+      const waits = number > (state?.last ?? 0) && store.heldNumbers(refOf(key)).includes(number);
       assert.ok(ran || deadLettered.has(content) || waits, `${content} was acknowledged and never ran`);
       assert.ok(
         waits || number <= (state?.last ?? 0),

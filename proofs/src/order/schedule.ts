@@ -29,9 +29,25 @@ export type Schedule = TrafficPlan &
      * Otherwise the first message of each number comes at once and in order, and only repeats and copies are spread.
      */
     inTurn: boolean;
+    /** The share of processes that use `fastHold` (default: none). */
+    fastHold?: number;
     /** Where processes die more often than elsewhere. */
     crashSite?: string;
   }>;
+
+/** Many processes get copies of the same numbers while the stream moves. */
+export const RACING = {
+  fastHold: 1,
+  workers: 6,
+  keys: 1,
+  numbers: 12,
+  duplicates: 0.6,
+  fatal: 0,
+  dropped: 0,
+  large: false,
+  spreadMs: 2_000,
+  inTurn: false,
+} as const satisfies Partial<Schedule>;
 
 export const CONSUMER = 'simulated';
 export const SOURCE = 'sub';

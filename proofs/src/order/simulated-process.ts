@@ -68,6 +68,7 @@ export function startConsumer(world: World, died: () => void): Consumer {
     lease: '12s',
     retry: { min: '1s', max: '20s', maxAttempts: MAX_ATTEMPTS },
     pageSize: 4,
+    fastHold: plan.fastHold ? random.chance(plan.fastHold) : false,
     onPoison: plan.onPoison,
     deadLetters,
     onGap: plan.onGap,

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { checkPromises } from './promises.ts';
-import type { Schedule } from './schedule.ts';
+import { RACING, type Schedule } from './schedule.ts';
 import { simulate, type Simulated } from './simulation.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
@@ -41,6 +41,7 @@ const plans = (faultRate: fc.Arbitrary<number>): fc.Arbitrary<Schedule> =>
     woken: fc.boolean(),
     spreadMs: fc.constantFrom(1, 2_000, 60_000, 100_000),
     inTurn: fc.constantFrom(false, false, true),
+    fastHold: fc.constantFrom(0, 0.5, 1),
   });
 
 // Thousands of errors are made and thrown away here; their stacks would cost more than the schedules.
@@ -106,6 +107,22 @@ test('runs every number once when nothing goes wrong', async () => {
   );
 });
 
+test('keeps every promise when fast holds race with the owner of a stream', async (context) => {
+  const total = { applied: 0, leftovers: 0 };
+  await fc.assert(
+    fc.asyncProperty(plans(fc.constantFrom(0, 0.03, 0.08)), async (drawn) => {
+      const { fatal, dropped, fastHold } = drawn;
+      const mixed = { fatal: fatal / 3, dropped: dropped / 3, fastHold: fastHold || 1 };
+      const { fastHolds } = (await checked({ ...drawn, ...RACING, ...mixed })).store;
+      total.applied += fastHolds.applied;
+      total.leftovers += fastHolds.leftovers;
+    }),
+    { numRuns: Math.ceil(RUNS / 5), seed: SEED },
+  );
+  context.diagnostic(`${total.applied} fast holds, ${total.leftovers} leftovers`);
+  assert.ok(total.leftovers > 0, 'no fast hold landed after its number had passed');
+});
+
 /** A schedule in which what leads to one of the rarer places happens often, and processes die there. */
 function aimedAt(plan: Schedule, crashSite: string): Schedule {
   const aimed: Schedule = {
@@ -130,7 +147,8 @@ function aimedAt(plan: Schedule, crashSite: string): Schedule {
     return { ...aimed, fatal: 0, failing: 0, dropped: 0.5, onGap: 'skip', repairs };
   }
   if (crashSite.startsWith('stored-form')) return { ...aimed, large: true };
+  if (crashSite.startsWith('fast-hold')) return { ...aimed, ...RACING };
   // Processes meet each other in one stream.
-  if (crashSite.startsWith('cycle')) return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
+  if (/^(cycle|reads)/.test(crashSite)) return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
   return aimed;
 }

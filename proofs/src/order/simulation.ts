@@ -23,7 +23,7 @@ export type Simulated = Readonly<{
   deliveries: ReadonlyMap<string, number>;
   /** Contents whose dead letter the consumer or the operator has published. */
   deadLettered: ReadonlySet<string>;
-  store: MemoryStreams;
+  store: ReturnType<typeof watchedStore>;
   recording: Recording;
   faults: number;
   clock: VirtualClock;

@@ -1,5 +1,6 @@
 /**
- * A store that checks itself after each commit: the document counts what is held, nothing up to `last` is held, what is
+ * A store that checks itself after each commit: the document counts what is held, nothing up to `last` is held (except
+ * by a fast hold that landed after its number had passed), what is
  * held is visible to a visit, a gap or an operator, and no more attempts are counted than handlers have failed, and
  * leases were taken over; one more where the number was in the batch of a process that died.
  */
@@ -7,19 +8,24 @@ import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import { isSuspect, type StreamState } from '../../../shared/src/order/stream-state.ts';
 import type { StreamRef } from '../../../shared/src/order/stream-store.ts';
 
+export type FastHolds = Readonly<{ applied: number; leftovers: number }>;
+
 /** `failures`: of handlers, by `key#number`. */
 export function watchedStore(
   store: MemoryStreams,
   violations: string[],
   failures: ReadonlyMap<string, number>,
-): MemoryStreams {
+): MemoryStreams & Readonly<{ fastHolds: FastHolds }> {
+  const fastHolds = { applied: 0, leftovers: 0 };
+  const leftovers = new Set<string>();
   const takeovers = new Map<string, number>();
   const complain = (text: string): void => void violations.push(text);
 
   const look = (ref: StreamRef, before: StreamState | undefined): void => {
     const state = store.stateOf(ref);
     if (state === undefined || state === before) return;
-    const held = store.heldNumbers(ref);
+    const stored = store.heldNumbers(ref);
+    const held = stored.filter((number) => !leftovers.has(`${ref.key}#${number}`));
     const next = `${ref.key}#${state.last + 1}`;
     if (before !== undefined && isTakeover(before, state)) {
       takeovers.set(next, (takeovers.get(next) ?? 0) + 1);
@@ -28,7 +34,8 @@ export function watchedStore(
     if (state.attempts > (failures.get(next) ?? 0) + (takeovers.get(next) ?? 0) + inBatch) {
       complain(`${next} has ${state.attempts} attempts, and did not fail so often`);
     }
-    if (state.held !== held.length) complain(`${ref.key}: ${state.held} counted, and ${held.length} held`);
+    if (state.held !== stored.length)
+      complain(`${ref.key}: ${state.held} counted, and ${stored.length} held`);
     if (held.some((number) => number <= state.last))
       complain(`${ref.key}: ${held.join(', ')} held up to ${state.last}`);
     if (before !== undefined && before.last > state.last)
@@ -47,6 +54,17 @@ export function watchedStore(
       const version = await store.commit(ref, ...rest);
       look(ref, before);
       return version;
+    },
+    fastHolds,
+    async hold(ref, hold) {
+      const before = store.stateOf(ref);
+      if (!(await store.hold?.(ref, hold))) return false;
+      const passed = hold.create.filter(({ number }) => number <= (before?.last ?? 0));
+      for (const { number } of passed) leftovers.add(`${ref.key}#${number}`);
+      fastHolds.applied += 1;
+      fastHolds.leftovers += passed.length;
+      look(ref, before);
+      return true;
     },
     async transact(ref, work) {
       let before = store.stateOf(ref);

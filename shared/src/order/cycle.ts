@@ -21,18 +21,21 @@
  *
  * A read that shows this process's own last commit leads from both of them back to `alone`. A commit whose reply is lost
  * is recognised by its ID, or by the name of the lease that it wrote.
+ *
+ * With `fastHold`, a cycle that only holds messages in `met` or `queued` writes them unconditionally (fast-hold.ts).
  */
-import { identifierHash } from '../core/hash.ts';
 import { type Moment, momentOf, sleep } from '../core/clock.ts';
-import { codeOf, storeUnavailable, TransientError } from '../core/errors.ts';
+import { codeOf, storeUnavailable } from '../core/errors.ts';
 import { retry } from '../core/outcome.ts';
 import type { Need, Situation } from './draft.ts';
-import { heldView, type HeldView, type Page } from './held-view.ts';
+import { StoredMessages, toFastHold, writeFastHold } from './fast-hold.ts';
+import { heldView, type HeldView } from './held-view.ts';
 import type { StreamPolicy } from './options.ts';
-import { type Complete, plan, type Plan } from './plan.ts';
+import { type Complete, contentBytes, isCommit, plan, type Plan } from './plan.ts';
+import { type Access, contradiction, findLeftovers, firstState, look, lookFor, PASSED } from './reads.ts';
 import { storedForm } from './stored-form.ts';
-import { freshStream, openingStream, applyPatch, type StreamState } from './stream-state.ts';
-import type { StreamChange, StreamRef, StreamTransaction } from './stream-store.ts';
+import { applyPatch, type StreamState } from './stream-state.ts';
+import type { StreamChange, StreamRef } from './stream-store.ts';
 
 /** What the worker knows when a plan is made. It is asked each time, so that a plan has all that has arrived. */
 export type Inputs = Pick<
@@ -77,19 +80,20 @@ type Known =
 
 type Others = Readonly<{ kind: 'alone' } | { kind: 'met' | 'queued'; ownCommit: string }>;
 
-/** How one attempt reads: `assertOpen` throws once nothing waits for the attempt any more. */
-type Access = Pick<StreamTransaction, 'read' | 'held'> & Readonly<{ assertOpen(): void }>;
-
 type Sent = Readonly<{ plan: Complete; sentAt: Moment; isCheckpoint: boolean }>;
 type Applied = Readonly<{ kind: 'applied'; committed: Committed }>;
 type Encode = Extract<Need, { kind: 'encode' }>;
-type Decided = Complete | Applied;
+type Leftovers = Readonly<{ kind: 'leftovers'; leftovers: readonly number[]; seen: Seen }>;
+/** `contended`: the stream changes faster than it can be read without a transaction. */
+type Decided = Complete | Applied | Leftovers | Readonly<{ kind: 'contended' }>;
 
 /** Of the retries of one cycle together. */
 const BUDGET_MS = 10_000;
 const PAUSE_MS = 500;
 /** Commits whose outcome is not known: by far more than fit into the time of one that can still be applied. */
 const MOST_UNKNOWN = 200;
+/** After this many reads that raced with other commits, the cycle continues in a transaction. */
+const MAX_RACES = 3;
 /** What is older is read again: by then the difference between the clocks may be another one. */
 const REMEMBERED_MS = 60_000;
 
@@ -103,11 +107,13 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   let others: Others = { kind: 'alone' };
   /** By ID: commits that may have been applied, or may still be. */
   const unknown = new Map<string, Sent>();
+  const stored = new StoredMessages();
 
   /** Reading, planning, looking and encoding, until the plan is complete. */
   async function decide(access: Access, inputs: () => Inputs): Promise<Decided> {
     let isFresh = false;
-    let contradicted: Seen | undefined;
+    /** The versions at which the held messages differed from the document's count. */
+    const contradicted: (string | undefined)[] = [];
     for (;;) {
       const before = known;
       let existing: readonly number[] = [];
@@ -117,6 +123,9 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
         const applied = recognised(read);
         if (applied !== undefined) return applied;
         if (before.kind === 'refused' && before.seen.version === read.version) existing = before.create;
+        const doubtful = stored.confirm(read.state);
+        const leftovers = doubtful.length > 0 ? await findLeftovers(access, read.state, doubtful) : [];
+        if (leftovers.length > 0) return { kind: 'leftovers', leftovers, seen: read };
       }
       const seen = current();
       const step: Plan = existing.length > 0 ? lookFor(existing) : plan(situation(seen, isFresh, inputs()));
@@ -125,21 +134,31 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
           doubt();
           break;
         case 'look': {
-          await look(access, seen, step.pages);
-          const isFound = existing.length === 0 || existing.some((number) => isHeld(seen.view, number));
+          const found = await look(access, seen, step.pages);
+          if (found.length > 0) return { kind: 'leftovers', leftovers: found, seen };
+          const isFound =
+            existing.length === 0 || existing.some((number) => typeof seen.view.at(number) === 'object');
           if (isFound && !seen.view.disagrees()) break;
-          // Read at two versions, most likely. If not, one of the two cannot be what a commit has left.
-          if (contradicted !== undefined && contradicted.version === seen.version) throw contradiction(ref);
-          contradicted = seen;
-          known = existing.length > 0 ? { kind: 'refused', seen, create: existing } : { kind: 'nothing' };
+          // Read at two versions, most likely. At one version, the count includes leftovers or the stream is damaged.
+          const repeats = contradicted.filter((version) => version === seen.version).length;
+          if (repeats > 1) throw contradiction(ref);
+          contradicted.push(seen.version);
+          known = { kind: 'nothing' };
+          const leftovers = repeats === 1 ? await findLeftovers(access, seen.state, [PASSED]) : [];
+          if (leftovers.length > 0) return { kind: 'leftovers', leftovers, seen };
+          if (existing.length > 0) known = { kind: 'refused', seen, create: existing };
+          if (access === direct && new Set(contradicted).size >= MAX_RACES) return { kind: 'contended' };
           break;
         }
         case 'encode':
           await encode(step);
           access.assertOpen();
           break;
-        case 'complete':
-          return step;
+        case 'complete': {
+          // A commit, or a transaction, checks the version itself.
+          if (isCommit(step) || access !== direct || !stored.addUnconfirmed(step, seen.view)) return step;
+          doubt();
+        }
       }
     }
   }
@@ -167,19 +186,14 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     return seen;
   }
 
-  async function look(access: Access, { view }: Seen, pages: readonly Page[]): Promise<void> {
-    const found = await Promise.all(pages.map(({ from, limit }) => access.held(from, limit)));
-    access.assertOpen();
-    for (const [index, page] of pages.entries()) view.learned(page, found[index] ?? []);
-  }
-
   const isOld = ({ readAt }: Seen): boolean =>
     clock.monotonic() - readAt.monotonic > REMEMBERED_MS || clock.now() - readAt.wall > REMEMBERED_MS;
 
   function situation({ state, view, offsetMs }: Seen, isFresh: boolean, inputs: Inputs): Situation {
     const monotonic = clock.monotonic();
     const nowMs = monotonic + offsetMs;
-    return { policy, state, view, nowMs, monotonic, isFresh, owner: policy.newId(), ...inputs };
+    const { confirmed } = stored;
+    return { policy, state, view, confirmed, nowMs, monotonic, isFresh, owner: policy.newId(), ...inputs };
   }
 
   /** The plan whose commit the document shows, although its reply was lost. */
@@ -210,17 +224,42 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     assertOpen: () => undefined,
   };
 
-  /** One attempt. Undefined: the commit was refused, and the next attempt looks why. */
+  const commit = ({ version, state }: Seen, change: StreamChange) =>
+    store.commit(ref, { version, state }, change);
+
+  const removalOf = ({ seen, leftovers }: Leftovers): StreamChange => ({
+    patch: { commit: policy.newId(), held: seen.state.held - leftovers.length },
+    remove: leftovers,
+  });
+
+  /** One attempt. Undefined: the commit was refused, or it was a fast hold or a removal. The next attempt reads again. */
   async function attempt(inputs: () => Inputs): Promise<Committed | undefined> {
+    const { progress, visit } = inputs();
+    const mayHoldFast = policy.fastHold && others.kind !== 'alone' && !progress && !visit;
+    if (others.kind === 'queued' && !mayHoldFast) return attemptInTransaction(inputs);
     const decided = await decide(direct, inputs);
     if (decided.kind === 'applied') return decided.committed;
+    if (decided.kind !== 'complete') {
+      known = { kind: 'nothing' };
+      const isRemoved =
+        decided.kind === 'leftovers' && (await commit(decided.seen, removalOf(decided))) !== undefined;
+      return isRemoved ? undefined : attemptInTransaction(inputs);
+    }
     const seen = current();
-    const { state, version } = seen;
     const sentAt = momentOf(clock);
-    if (!isCommit(decided)) return { plan: decided, token: version ?? '', sentAt };
+    if (!isCommit(decided)) return { plan: decided, token: seen.version ?? '', sentAt };
+    const nowMs = clock.monotonic() + seen.offsetMs;
+    const hold = mayHoldFast && !stored.hasHeld && toFastHold(decided, seen.state, nowMs);
+    if (hold) {
+      const { mailbox } = inputs();
+      doubt();
+      stored.addHeld(await writeFastHold(policy, ref, hold), mailbox);
+      return undefined;
+    }
+    if (others.kind === 'queued') return attemptInTransaction(inputs);
     const { id, ...change } = changeOf(decided, inputs().running !== undefined);
     doubt();
-    const committed = await store.commit(ref, { version, state }, change);
+    const committed = await commit(seen, change);
     if (committed === undefined) return refused(seen, decided);
     adopt(seen, decided, id, committed);
     unknown.clear();
@@ -243,6 +282,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
       doubt();
       const decided = await decide({ ...transaction, assertOpen }, inputs);
       assertOpen();
+      if (decided.kind === 'leftovers') transaction.commit(decided.seen.state, removalOf(decided));
       if (decided.kind !== 'complete') return { decided };
       const seen = current();
       if (!isCommit(decided)) return { decided, seen };
@@ -253,6 +293,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     const { applied, result } = await transacted.finally(() => (isOpen = false));
     const { decided, seen, id } = result;
     if (decided.kind === 'applied') return decided.committed;
+    if (decided.kind !== 'complete') return void doubt();
     if (id === undefined || seen === undefined) return { plan: decided, token: seen?.version ?? '', sentAt };
     if (!applied) return refused(seen, decided);
     adopt(seen, decided, id, undefined);
@@ -305,6 +346,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
 
   /** What is forgotten is read again: a commit that only its ID would have shown counts as another process's. */
   function bound(): void {
+    stored.clear();
     const held = known.kind === 'nothing' ? 0 : known.seen.view.bytes();
     if (fits(held + contentBytes([...unknown.values()].map((sent) => sent.plan)))) return;
     known = { kind: 'nothing' };
@@ -321,7 +363,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
       for (const [id, { isCheckpoint }] of unknown) if (isCheckpoint) unknown.delete(id);
       for (;;) {
         try {
-          const committed = await (others.kind === 'queued' ? attemptInTransaction(inputs) : attempt(inputs));
+          const committed = await attempt(() => stored.restrict(inputs()));
           if (committed === undefined) continue;
           bound();
           return committed;
@@ -340,50 +382,3 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     forget: () => void (known = { kind: 'nothing' }),
   };
 }
-
-/**
- * What a stream that no commit has written yet starts from. A crash before it is written changes nothing: the next
- * delivery asks the counter again. Rejects with TransientError `COUNTER_MISSING` where the start is a counter that is not
- * there: beginning anywhere would be a guess.
- */
-async function firstState(
-  { start, counter, maxAhead }: StreamPolicy,
-  { key }: StreamRef,
-): Promise<StreamState> {
-  if (counter === undefined) return freshStream(start);
-  const found = await counter.read(key);
-  if (found !== undefined) return openingStream(found, maxAhead);
-  throw new TransientError(
-    'COUNTER_MISSING',
-    `sequenceKey ${identifierHash(key)} has no counter, at which its stream is to begin; accepted: a counter under the configured collection and scope, or a number as start`,
-  );
-}
-
-const isCommit = ({ fields, create, remove }: Complete): boolean =>
-  Object.keys(fields).length > 0 || create.length > 0 || remove.length > 0;
-
-/** Each by itself: they need not follow each other. */
-const lookFor = (numbers: readonly number[]): Need => ({
-  kind: 'look',
-  pages: numbers.map((from) => ({ from, limit: 1 })),
-});
-
-const isHeld = (view: HeldView, number: number): boolean => typeof view.at(number) === 'object';
-
-/** Of all messages that the plans refer to, each counted once. */
-function contentBytes(plans: readonly Complete[]): number {
-  const contents = new Set<Uint8Array>();
-  for (const { create, remove, answers, batch } of plans) {
-    for (const { message } of [...create, ...remove]) contents.add(message);
-    for (const { delivery } of answers) contents.add(delivery.message.data);
-    for (const { delivery, held } of batch?.entries ?? [])
-      contents.add(held === undefined ? delivery.message.data : held.message);
-  }
-  return [...contents].reduce((sum, { length }) => sum + length, 0);
-}
-
-const contradiction = (ref: StreamRef): TransientError =>
-  new TransientError(
-    'UNREADABLE_STATE',
-    `what is held for the stream ${identifierHash(ref.key)} is not what its document counts: another program has changed it`,
-  );

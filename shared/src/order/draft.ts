@@ -22,6 +22,8 @@ export type Situation = Readonly<{
   /** On this process's clock. */
   monotonic: number;
   view: HeldView;
+  /** By number: messages that were stored before `state` was read, and that it does not contradict. */
+  confirmed?: ReadonlyMap<number, HeldMessage>;
   /** What has become of the batch that was started last, where that is not settled yet. */
   progress: Progress | undefined;
   /** The batch is still at it: this cycle is a checkpoint beside a handler. */

@@ -61,8 +61,9 @@ function judge(situation: Situation, draft: Draft, delivery: Delivery): Outcome 
   // A number that was started without being held has no document of its own; its identity is in the stream's.
   const started = runHash(state, number);
   if (started !== undefined && started !== hash) return deadLetter(conflict(arrival));
-  const held = heldAt(draft, situation.view, number);
-  if (held === 'unknown' || held === 'absent') return undefined;
+  const inView = heldAt(draft, situation.view, number);
+  const held = inView === 'unknown' ? situation.confirmed?.get(number) : inView;
+  if (held === undefined || held === 'absent') return undefined;
   return held.hash === hash ? ack('held') : deadLetter(conflict(arrival));
 }
 

@@ -115,6 +115,12 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
     async commit(ref, seen, change) {
       return versionOf(ref) === seen.version ? apply(ref, seen.state, change) : undefined;
     },
+    async hold(ref, { commit, readyAt, create }) {
+      const state = entries.get(idOf(ref))?.state;
+      if (state === undefined) return false;
+      const patch = { commit, readyAt, held: state.held + create.length };
+      return apply(ref, state, { patch, create }) !== undefined;
+    },
     async transact(ref, work) {
       for (let repeats = 0; repeats < MOST_REPEATS; repeats += 1) {
         const version = versionOf(ref);

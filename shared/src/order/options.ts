@@ -14,6 +14,7 @@ import {
   checkOptions,
   clock as aClock,
   durationFrom,
+  flag,
   oneOf,
   payloads as somePayloads,
   port,
@@ -101,6 +102,11 @@ export type StreamOptions = Readonly<{
    * `SEQUENCE_STALE_UNKNOWN`. `ack`: it is acknowledged, with a warning and a metric; for a seek or a replay.
    */
   onUnknownStale?: 'deadLetter' | 'ack';
+  /**
+   * Holds an early message without a transaction if several processes share its stream (default false). Enable it only
+   * after every process of the consumer runs a release that has this option: older ones stop at the leftovers it can cause.
+   */
+  fastHold?: boolean;
   /** How many held messages one read may fetch (default 32, at least 1). */
   pageSize?: number;
   /** Where messages wait that are too large for the store. Without it they are refused and come again. */
@@ -139,6 +145,7 @@ export type StreamPolicy = Readonly<{
   gapTimeoutMs: number;
   repair: GapRepair | undefined;
   onUnknownStale: 'deadLetter' | 'ack';
+  fastHold: boolean;
   pageSize: number;
   payloads: PayloadStore | undefined;
   deadLetters: Middleware;
@@ -173,6 +180,7 @@ const SHAPE: Shape<Required<StreamOptions>> = {
     repair: port(['republish'], 'a repair, for example that of relay(store, publisher)'),
   }),
   onUnknownStale: oneOf('deadLetter', 'ack'),
+  fastHold: flag,
   pageSize: whole(1),
   payloads: somePayloads,
   deadLetters: callable,
@@ -195,6 +203,7 @@ export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOp
     onGap = 'wait',
     gap = {},
     onUnknownStale = 'deadLetter',
+    fastHold = false,
     pageSize = 32,
     payloads,
     deadLetters,
@@ -206,6 +215,13 @@ export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOp
   const { minMs: retryMinMs, maxMs: retryMaxMs } = retryPauses(pauses, '1s', '60s');
   if (onPoison === 'skip' && deadLetters === undefined) {
     throw refused('onPoison', onPoison, 'skip only with deadLetters: nothing is skipped without a trace');
+  }
+  if (fastHold && store.hold === undefined) {
+    throw refused(
+      'fastHold',
+      fastHold,
+      'true only with a store that has a hold method, such as firestoreStreams',
+    );
   }
   return {
     store,
@@ -223,6 +239,7 @@ export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOp
     gapTimeoutMs: toMilliseconds(timeout, 'gap.timeout'),
     repair,
     onUnknownStale,
+    fastHold,
     pageSize,
     payloads,
     deadLetters: deadLetters ?? ((next) => next),

@@ -192,7 +192,9 @@ function releaseOrWait(situation: Situation, draft: Draft, { takesOver }: Choice
   if (takesOver) addToCommit(draft, { lease: null, ...takenOver(before) }, nowMs);
   else if (draft.isOwner) addToCommit(draft, { lease: null }, nowMs);
   const { state } = draft;
-  const isVisited = visit !== undefined && state.lease === null && isDue(state, nowMs);
+  // A fast hold that lands after the stream was blocked leaves it on the sweep's list.
+  const isListed = isDue(state, nowMs) || (state.blocked !== null && state.readyAt !== null);
+  const isVisited = visit !== undefined && state.lease === null && isListed;
   if (state.lease !== null || !(isWritten(draft) || isVisited)) return undefined;
   if (state.blocked !== null) {
     addToCommit(draft, { readyAt: null, ...NO_GAP }, nowMs);
@@ -273,6 +275,21 @@ function wakeAt({ state: before, nowMs, visit }: Situation, { state }: Draft): n
   if (state.readyAt === null || state.blocked !== null || hasLiveLease(state, nowMs)) return undefined;
   if (state.readyAt !== before.readyAt) return state.readyAt;
   return visit === undefined && isDue(state, nowMs) ? Math.max(nowMs, state.nextTryAt) : undefined;
+}
+
+export const isCommit = ({ fields, create, remove }: Complete): boolean =>
+  Object.keys(fields).length > 0 || create.length > 0 || remove.length > 0;
+
+/** Of all messages that the plans refer to, each counted once. */
+export function contentBytes(plans: readonly Complete[]): number {
+  const contents = new Set<Uint8Array>();
+  for (const { create, remove, answers, batch } of plans) {
+    for (const { message } of [...create, ...remove]) contents.add(message);
+    for (const { delivery } of answers) contents.add(delivery.message.data);
+    for (const { delivery, held } of batch?.entries ?? [])
+      contents.add(held === undefined ? delivery.message.data : held.message);
+  }
+  return [...contents].reduce((sum, { length }) => sum + length, 0);
 }
 
 export const STOPPING: Outcome = retry(new TransientError('DELIVERY_STOPPED', 'the process is about to end'));

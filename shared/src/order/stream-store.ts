@@ -21,6 +21,8 @@ export type HeldMessage = Readonly<{
   /** As `encodeMessage` gives it; empty where the content is in the payload store. */
   message: Uint8Array;
   payload?: PayloadRef;
+  /** Present if `hold` stored the message. `epoch` is the stream's, as the holder read it. */
+  unchecked?: Readonly<{ epoch: string | null }>;
 }>;
 
 /** A stream's document as it was read. */
@@ -46,6 +48,9 @@ export type StreamChange = Readonly<{
   create?: readonly HeldMessage[];
   remove?: readonly number[];
 }>;
+
+/** One unconditional write: the messages to create, and the new `commit` and `readyAt` of the stream's document. */
+export type StreamHold = Readonly<{ commit: string; readyAt: number; create: readonly HeldMessage[] }>;
 
 /** What may be done inside `transact`. Reads come before the commit; there is at most one commit, and it comes last. */
 export type StreamTransaction = Readonly<{
@@ -82,6 +87,13 @@ export type StreamStore = Readonly<{
    * itself, so undefined may also mean that this very commit was applied: the caller reads, and looks for its ID.
    */
   commit(ref: StreamRef, seen: Seen, change: StreamChange): Promise<string | undefined>;
+
+  /**
+   * Needed only for `fastHold`. Creates the messages, adds their count to the document's `held`, and sets its `commit`
+   * and `readyAt`, all or nothing and at any version. Resolves with false, and writes nothing, if the document is absent
+   * or one of the messages exists. A repeated request therefore never counts a stored message twice.
+   */
+  hold?(ref: StreamRef, hold: StreamHold): Promise<boolean>;
 
   /**
    * One serialisable transaction, in which processes that contend for a document queue up instead of being refused.

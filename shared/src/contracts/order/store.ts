@@ -97,6 +97,43 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual(found, wanted);
     });
 
+    test('hold creates messages at any version, and counts each of them once', async (context) => {
+      const { hold } = store();
+      if (hold === undefined) return context.skip('the store has no hold method');
+      const ref = newStream();
+      const holding = (...held: number[]) => ({
+        commit: randomUUID(),
+        readyAt: 1_900_000_000_000,
+        create: held.map((number) => ({
+          ...heldAs(number),
+          unchecked: { epoch: number === 3 ? 'e' : null },
+        })),
+      });
+      assert.equal(await hold(ref, holding(3)), false, 'an absent stream stays absent');
+      assert.deepEqual([await stateOf(ref), await numbers(ref)], [undefined, []]);
+
+      const version = await commit(ref, undefined, { lease: LEASE, held: 1 }, { create: [heldAs(9)] });
+      const before = await stateOf(ref);
+      const [first, second] = [holding(3, 4), holding(5)];
+      assert.deepEqual(await Promise.all([hold(ref, first), hold(ref, second)]), [true, true]);
+      const after = await store().read(ref);
+      assert.ok([first, second].some((one) => one.commit === after.state?.commit));
+      assert.deepEqual(after.state, {
+        ...before,
+        held: 4,
+        readyAt: first.readyAt,
+        commit: after.state?.commit,
+      });
+      assert.deepEqual(await store().held(ref, 1, 2), first.create);
+      assert.equal(await commit(ref, version, { last: 1 }), undefined, 'a hold changes the version');
+
+      assert.deepEqual([await hold(ref, first), await hold(ref, holding(5, 6))], [false, false]);
+      assert.deepEqual(
+        [(await store().read(ref)).version, await numbers(ref)],
+        [after.version, [3, 4, 5, 9]],
+      );
+    });
+
     test('a lease ends its length after the commit, on the clock that reads are judged by', async () => {
       const ref = newStream();
       const sent = await store().read(ref);

@@ -117,6 +117,7 @@ export const heldFields = (held: HeldMessage): DocumentData => ({
   source: held.source,
   message: Buffer.from(held.message),
   ...(held.payload !== undefined && { payload: { ...held.payload } }),
+  ...(held.unchecked !== undefined && { unchecked: { epoch: held.unchecked.epoch } }),
 });
 
 /** Throws as `streamState` does. */
@@ -128,6 +129,7 @@ export function heldMessage(snapshot: StoredDocument): HeldMessage {
     source: data.source as string,
     message: data.message as Uint8Array,
     ...(data.payload !== undefined && { payload: data.payload as PayloadRef }),
+    ...(data.unchecked !== undefined && { unchecked: { epoch: data.unchecked.epoch } }),
   };
 }
 
@@ -255,4 +257,5 @@ const HELD_FIELDS: Fields = {
   source: isText,
   message: (value) => value instanceof Uint8Array,
   payload: (value) => value === undefined || has({ id: isText, bytes: isWhole, digest: isText })(value),
+  unchecked: (value) => value === undefined || has({ epoch: orNull(isText) })(value),
 };

@@ -1,0 +1,112 @@
+/**
+ * Holding early messages with an unconditional write, so that processes that share a stream do not queue for it.
+ *
+ * The stream can move between the holder's read and its write. The stored message is therefore marked `unchecked`, and
+ * two rules apply to every process, whether or not it uses this hold itself:
+ *
+ *   1. An unchecked message that the stream's document contradicts is a leftover. It is removed before any plan sees it.
+ *   2. A delivery's outcome rests on an unchecked message only if the document was read after the message was stored.
+ *
+ * A message that passes such a read cannot become a leftover: its number can only start, or be skipped, in a commit
+ * whose version includes the message.
+ */
+import type { Situation } from './draft.ts';
+import type { HeldView, Page } from './held-view.ts';
+import type { Delivery } from './mailbox.ts';
+import type { StreamPolicy } from './options.ts';
+import type { Complete } from './plan.ts';
+import { hasLiveLease, runHash, type StreamState } from './stream-state.ts';
+import type { HeldMessage, StreamHold, StreamRef } from './stream-store.ts';
+
+/** An older gap is a real one. Each fast hold makes the stream due, and the sweep leaves the gap of a due stream alone. */
+const MAX_GAP_AGE_MS = 1_000;
+
+/** True if the message's number has passed or started with other content, or if the stream was replaced. */
+function isLeftover(state: StreamState, { number, hash, unchecked }: HeldMessage): boolean {
+  if (unchecked === undefined) return false;
+  const isOtherEpoch = unchecked.epoch !== null && unchecked.epoch !== state.epoch;
+  return number <= state.last || (runHash(state, number) ?? hash) !== hash || isOtherEpoch;
+}
+
+export const leftoverNumbers = (state: StreamState, messages: readonly HeldMessage[]): readonly number[] => [
+  ...new Set(messages.filter((one) => isLeftover(state, one)).map(({ number }) => number)),
+];
+
+/** The plan as an unconditional write. Undefined unless it only holds messages for a stream that is moving. */
+export function toFastHold(
+  { fields, create, remove }: Complete,
+  state: StreamState,
+  nowMs: number,
+): Omit<StreamHold, 'commit'> | undefined {
+  const onlyHolds = create.length > 0 && remove.length === 0 && Object.keys(fields).join() === 'held';
+  const since = state.waitingSince ?? state.readyAt ?? -Infinity;
+  const isMoving = state.lease === null ? nowMs - since < MAX_GAP_AGE_MS : hasLiveLease(state, nowMs);
+  // Removing a leftover does not discard a payload, so large messages take the conditional write.
+  if (!onlyHolds || !isMoving || create.some(({ payload }) => payload !== undefined)) return undefined;
+  return {
+    // Never later than it was: steady holds would keep the stream just ahead of each sweep.
+    readyAt: Math.min(state.readyAt ?? nowMs, nowMs),
+    create: create.map((message) => ({ ...message, unchecked: { epoch: state.epoch } })),
+  };
+}
+
+/** Returns the messages now stored under these numbers: the new ones, or any that made the store reject the write. */
+export async function writeFastHold(
+  { store, newId }: Pick<StreamPolicy, 'store' | 'newId'>,
+  ref: StreamRef,
+  hold: Omit<StreamHold, 'commit'>,
+): Promise<readonly HeldMessage[]> {
+  if (await store.hold?.(ref, { ...hold, commit: newId() })) return hold.create;
+  const pages = await Promise.all(hold.create.map(({ number }) => store.held(ref, number, 1)));
+  return pages.flat();
+}
+
+/** The messages that one cycle has written or found, each waiting for a read of the document (rule 2). */
+export class StoredMessages {
+  /** Stored before the latest read, and not contradicted by it. */
+  readonly confirmed = new Map<number, HeldMessage>();
+  #pending: readonly HeldMessage[] = [];
+  #mailbox: ReadonlySet<Delivery> | undefined;
+
+  /** A cycle makes one fast hold at most. */
+  get hasHeld(): boolean {
+    return this.#mailbox !== undefined;
+  }
+
+  addHeld(messages: readonly HeldMessage[], mailbox: readonly Delivery[]): void {
+    this.#pending = [...this.#pending, ...messages];
+    this.#mailbox = new Set(mailbox);
+  }
+
+  /** Leaves deliveries that arrived after the hold to the next cycle, so that steady traffic cannot prolong this one. */
+  restrict<Inputs extends Pick<Situation, 'mailbox'>>(inputs: Inputs): Inputs {
+    const waiting = this.#mailbox;
+    return waiting ? { ...inputs, mailbox: inputs.mailbox.filter((one) => waiting.has(one)) } : inputs;
+  }
+
+  /** True if an outcome of the plan rests on an unchecked message that no read has confirmed. */
+  addUnconfirmed({ answers, keep }: Complete, view: HeldView): boolean {
+    const messages = [...answers, ...(keep ? [keep] : [])].flatMap(({ delivery }) => {
+      const held = view.at(delivery.arrival.number);
+      if (typeof held !== 'object' || held.unchecked === undefined) return [];
+      return this.confirmed.get(held.number)?.hash === held.hash ? [] : [held];
+    });
+    this.#pending = [...this.#pending, ...messages];
+    return messages.length > 0;
+  }
+
+  /** Call it after each read. Returns the pages that may contain a leftover of this cycle. */
+  confirm(state: StreamState): readonly Page[] {
+    const messages = [...this.confirmed.values(), ...this.#pending];
+    this.#pending = [];
+    this.confirmed.clear();
+    for (const one of messages) if (!isLeftover(state, one)) this.confirmed.set(one.number, one);
+    return messages.filter((one) => isLeftover(state, one)).map(({ number }) => ({ from: number, limit: 1 }));
+  }
+
+  clear(): void {
+    this.confirmed.clear();
+    this.#pending = [];
+    this.#mailbox = undefined;
+  }
+}
