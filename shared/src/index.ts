@@ -14,6 +14,5 @@ export { consoleLog, jsonLog, type JsonLogOptions, type Log, type LogFields, sil
 export type { Attributes, Message, OutgoingMessage } from './core/message.ts';
 export { ack, type AckReason, deadLetter, type Outcome, retry } from './core/outcome.ts';
 export { type MessageParts, outgoing } from './publish/compose-message.ts';
-export { batchForwarding } from './publish/deferred.ts';
 export type { Publisher } from './publish/publisher.ts';
 export type { Sweep, Swept } from './core/sweep.ts';

@@ -1,5 +1,5 @@
 /** `fifo`: the messages of each stream are forwarded in order. Consecutive messages share a Publish request. */
-import { batchForwarding } from 'pubsub-guarantees/internal';
+import { batchForwarding } from 'pubsub-guarantees/internal/publish/deferred';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import type { Stages } from './forwarding.ts';
