@@ -4,6 +4,7 @@
  */
 import { onAbort } from '../async/on-abort.ts';
 import { TransientError } from '../core/errors.ts';
+import { publisher as aPublisher } from '../core/options.ts';
 import type { Publisher } from './publisher.ts';
 
 /**
@@ -16,6 +17,7 @@ import type { Publisher } from './publisher.ts';
  * process.once('SIGTERM', () => setTimeout(() => end.abort(), 6_000));
  */
 export function untilStopped(publisher: Publisher, stop: AbortSignal): Publisher {
+  aPublisher('publisher', publisher);
   const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
     new Promise((resolve, reject) => {
       const end = (): void => reject(new TransientError('PUBLISH_STOPPED', 'the process has to end'));
