@@ -10,8 +10,8 @@ import { through } from '../../../shared/src/fixtures/through.ts';
 export type Store = StreamStore & StreamAdmin;
 type Method = Exclude<keyof Store, 'maxHeldBytes'>;
 
-/** The other ports for which a consumer waits: its payload store, its outbox, its dead-letter topic. */
-export type Request = Method | 'put' | 'get' | 'done' | 'republish' | 'dead letter';
+/** The other ports for which a consumer waits: its payload store, its outbox and its topics. */
+export type Request = Method | 'put' | 'get' | 'done' | 'republish' | 'dead letter' | 'publish';
 export type Call = Process<Request>['call'];
 
 export const lost = (request: Request, how: string): Error => storeUnavailable(`${request}: ${how}`);

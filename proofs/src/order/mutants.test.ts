@@ -8,6 +8,7 @@ import { compose, type Handler } from '../../../shared/src/core/handler.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { refusingGate, deliverAll } from './baseline.ts';
+import * as batchMutations from './batch-mutation.ts';
 import { bench, CONSUMER, messageOf, SOURCE } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 import * as mutations from './mutation.ts';
@@ -55,6 +56,9 @@ async function noticed(mutation: Mutation, plan: Partial<Schedule>, limit: numbe
   return 0;
 }
 
+const FORWARDING: Partial<Schedule> = { forwards: true, keys: 1, numbers: 9 };
+const REJECTING: Partial<Schedule> = { ...FORWARDING, fatal: 0.3 };
+
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
   'pointer and removals in two commits': [mutations.twoCommits, { faultRate: 0.2 }],
   'a hold without the count': [mutations.uncountedHold, {}],
@@ -81,6 +85,12 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
     { ...RACING, conflicts: 1, failing: 0, faultRate: 0 },
   ],
   'a leftover that stays counted': [mutations.leftoverStaysCounted, RACING],
+  'a batch that continues past a rejected message': [batchMutations.continuesPastRejection, REJECTING],
+  'a rejected batch blamed on its first message': [batchMutations.blamesFirst, REJECTING],
+  'a batch that continues after an unknown outcome': [batchMutations.continuesPastUnknown, FORWARDING],
+  'a failed batch counted as published': [batchMutations.ignoresFailure, FORWARDING],
+  'a batch sent as concurrent requests': [batchMutations.sendsConcurrently, FORWARDING],
+  'a batch request without its last message': [batchMutations.dropsLast, FORWARDING],
 };
 
 for (const [name, [mutation, plan]] of Object.entries(searched)) {

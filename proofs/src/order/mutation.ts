@@ -9,12 +9,14 @@ import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import type { StreamState } from '../../../shared/src/order/stream-state.ts';
 import type { HeldMessage, StreamChange, StreamDocument } from '../../../shared/src/order/stream-store.ts';
+import type { PublishBatch } from './checking-topic.ts';
 import type { Store } from './faulty-store.ts';
 
 export type Mutation = Readonly<{
   store?(store: Store): Store;
   outcome?(outcome: Outcome): Outcome;
   handler?(handler: Handler, clock: Clock): Handler;
+  publishBatch?(send: PublishBatch): PublishBatch;
   /** Repeats do not reach the handler: a number that is done may have been done under an earlier lease. */
   behindOnce?: true;
   sweeps?: false;

@@ -11,6 +11,8 @@ import type { Request } from './faulty-store.ts';
 export const HANDLER = 'the handler';
 /** The publish of a dead letter: by the consumer, or by an operator. */
 export const DEAD_LETTER = 'the dead letter';
+/** The Publish request of a forwarding handler. */
+export const PUBLISH = 'the publish';
 /** Only where a meter is registered, and for what it shows; and after a few refusals in a row, which has a test of its own. */
 const SELDOM = /^sweep:\d+ count$|^decided-commit:\d+ transact$/;
 /** Reads inside that transaction: the same requests outside of it are places of their own. */
@@ -29,12 +31,14 @@ export function everyPlace(): readonly string[] {
   const found = matchesIn(FOLDER, files, REQUEST)
     .filter(({ match: [text], above }) => !/^\s*\./.test(text) || /\bstore$/.test(above.at(-1) ?? ''))
     .map(({ file, line, match }) => `${file.replace('.ts', '')}:${line} ${match[1]}`);
-  return [HANDLER, DEAD_LETTER, ...found.filter((place) => !SELDOM.test(place))];
+  return [HANDLER, DEAD_LETTER, PUBLISH, ...found.filter((place) => !SELDOM.test(place))];
 }
 
 /** A place that the search does not require: the same request is made elsewhere too. */
 export const isSeldom = (place: string): boolean => SELDOM.test(place) || IN_SELDOM.test(place);
 
 /** The place of the request that is made now. Costs a stack trace. */
-export const placeOf = (request: Request): string =>
-  request === 'dead letter' ? DEAD_LETTER : `${callerIn(SOURCE) ?? 'somewhere'} ${request}`;
+export function placeOf(request: Request): string {
+  if (request === 'publish') return PUBLISH;
+  return request === 'dead letter' ? DEAD_LETTER : `${callerIn(SOURCE) ?? 'somewhere'} ${request}`;
+}

@@ -31,6 +31,8 @@ export type Schedule = TrafficPlan &
     inTurn: boolean;
     /** The share of processes that use `fastHold` (default: none). */
     fastHold?: number;
+    /** Whether the handler forwards in batch requests, as the `fifo` function does. */
+    forwards?: boolean;
     /** Where processes die more often than elsewhere. */
     crashSite?: string;
   }>;

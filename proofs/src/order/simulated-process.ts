@@ -11,6 +11,7 @@ import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import type { VisitContext } from '../../../shared/src/order/mailbox.ts';
 import type { Behaviour, Recording } from './checking-handler.ts';
+import { forwardingHandler } from './checking-topic.ts';
 import type { Faults } from './drawn-faults.ts';
 import { startProcess } from '../../../shared/src/testing/engine/process.ts';
 import { faultyStore, lost, type Request } from './faulty-store.ts';
@@ -77,9 +78,10 @@ export function startConsumer(world: World, died: () => void): Consumer {
     ...(plan.woken && { wake: ({ key }, atMs) => world.wake(key, atMs) }),
   };
   const checked = recording.handler(behaviour);
-  const handler = compose(mutation.handler?.(checked, clock) ?? checked, []);
+  const forwarding = plan.forwards ? forwardingHandler(world, process) : undefined;
+  const handler = forwarding?.handler ?? compose(mutation.handler?.(checked, clock) ?? checked, []);
   const streams = orderedDelivery(faulty, options);
-  const chain = compose(handler, [streams.middleware]);
+  const chain = compose(handler, [(next) => streams.middleware(forwarding?.allow(next) ?? next)]);
   const sweep = streams.sweep(handler);
   const wake = streams.wake(handler);
   return {

@@ -6,12 +6,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import type { Mutation } from './mutation.ts';
 import { checkPromises } from './promises.ts';
 import { RACING, type Schedule } from './schedule.ts';
 import { simulate, type Simulated } from './simulation.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
-import { DEAD_LETTER, everyPlace, isSeldom } from './places.ts';
+import { DEAD_LETTER, everyPlace, isSeldom, PUBLISH } from './places.ts';
 
 /** `npm run test:deep` takes as many, and demands deaths at each place. */
 const DEEP = 3_000;
@@ -123,6 +124,34 @@ test('keeps every promise when fast holds race with the owner of a stream', asyn
   assert.ok(total.leftovers > 0, 'no fast hold landed after its number had passed');
 });
 
+test('keeps every promise when consecutive numbers share a Publish request', async (context) => {
+  const total = { requests: 0, failed: 0 };
+  const counting: Mutation = {
+    publishBatch: (send) => (messages) => {
+      total.requests += 1;
+      return send(messages).catch((error: unknown) => {
+        total.failed += 1;
+        throw error;
+      });
+    },
+  };
+  await fc.assert(
+    fc.asyncProperty(plans(fc.constantFrom(0, 0.03, 0.08, 0.2)), async (drawn) => {
+      const plan = {
+        ...drawn,
+        forwards: true,
+        keys: 1,
+        numbers: drawn.numbers + 6,
+        dropped: drawn.dropped / 3,
+      };
+      checkPromises(plan, await simulate(plan, counting));
+    }),
+    { numRuns: Math.ceil(RUNS / 3), seed: SEED },
+  );
+  context.diagnostic(`${total.requests} batch requests, ${total.failed} failed`);
+  assert.ok(total.failed > 0 && total.requests > total.failed, 'batch requests must both fail and succeed');
+});
+
 /** A schedule in which what leads to one of the rarer places happens often, and processes die there. */
 function aimedAt(plan: Schedule, crashSite: string): Schedule {
   const aimed: Schedule = {
@@ -140,6 +169,7 @@ function aimedAt(plan: Schedule, crashSite: string): Schedule {
   };
   if (crashSite.startsWith('admin') || crashSite.startsWith('decided'))
     return { ...aimed, fatal: 0.6, dropped: 0 };
+  if (crashSite === PUBLISH) return { ...aimed, forwards: true, fatal: 0.1, dropped: 0 };
   if (crashSite === DEAD_LETTER) return { ...aimed, fatal: 0.6, onPoison: 'skip' };
   if (crashSite.startsWith('gaps')) {
     // Each number is missing with its neighbours, and nothing else stops the stream before it.

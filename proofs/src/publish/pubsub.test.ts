@@ -5,6 +5,7 @@ import test, { type TestContext } from 'node:test';
 import { protos, PubSub, type v1 } from '@google-cloud/pubsub';
 import { type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
 import { startPubsub, systemClock, turnsDuring, until } from 'pubsub-guarantees-emulator';
+import { codeOf } from '../../../shared/src/core/errors.ts';
 import type { Attributes, OutgoingMessage } from '../../../shared/src/core/message.ts';
 import {
   pubsubClient,
@@ -14,6 +15,7 @@ import {
 } from '../../../shared/src/publish/pubsub.ts';
 import { publishError } from '../../../shared/src/publish/pubsub-errors.ts';
 import { refusal } from '../../../shared/src/fixtures/refusal.ts';
+import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 
 const { PublishRequest, PublishResponse } = protos.google.pubsub.v1;
 type Request = protos.google.pubsub.v1.PublishRequest;
@@ -333,4 +335,54 @@ test('an emulator that is no host:port is refused when the client is made', () =
   for (const emulatorHost of ['h', '::1:1', '[::1]', 'h:0', 'h:99999', 'http://h:1']) {
     assert.throws(() => pubsubClient({ projectId: 'p', emulatorHost }), refusal('emulatorHost'));
   }
+});
+
+test('publishBatch sends one request and returns an ID for each message', async (t) => {
+  const { publisher, requests } = await fake(t, confirm);
+  const ids = await publisher.publishBatch?.([out('a', {}, 'k'), out('b', {}, 'k')]);
+  assert.deepEqual([ids, requests.map(texts)], [['id-0', 'id-1'], ['a b']]);
+});
+
+test('publishBatch does not split a rejected request', async (t) => {
+  const { publisher, requests } = await fake(t, failWith(3));
+  const rejection = { name: 'PermanentError', code: 'PUBLISH_REFUSED' };
+  await assert.rejects(async () => publisher.publishBatch?.([out('a'), out('b')]), rejection);
+  assert.deepEqual(requests.map(texts), ['a b']);
+});
+
+test('publishBatch rejects mixed topics or ordering keys without a request', async (t) => {
+  const { publisher, requests } = await fake(t, confirm);
+  for (const other of [out('b', {}, 'k'), { ...out('b'), topic: 'topic-2' }]) {
+    await assert.rejects(async () => publisher.publishBatch?.([out('a'), other]), {
+      code: 'INVALID_MESSAGE',
+    });
+  }
+  assert.equal(requests.length, 0);
+});
+
+test('publishBatch treats a missing ID as an unknown outcome', async (t) => {
+  const { publisher } = await fake(t, (_, answer) => answer(null, ['id-0']));
+  await assert.rejects(async () => publisher.publishBatch?.([out('a'), out('b')]), {
+    code: 'PUBLISH_UNCONFIRMED',
+  });
+});
+
+test('publishBatch times out on the injected clock, and close waits for it', async (t) => {
+  const clock = virtualClock();
+  const { publisher, requests } = await fake(
+    t,
+    (call, answer) => void clock.after(20_000, () => confirm(call, answer)),
+    { clock },
+  );
+  const events: string[] = [];
+  const failed = publisher
+    .publishBatch?.([out('a'), out('b')])
+    .catch((error: unknown) => events.push(codeOf(error)));
+  await until(() => requests.length === 1, 'the request arrives');
+  const closed = publisher.close().then(() => events.push('closed'));
+  await clock.advance(9_999);
+  assert.equal(events.length, 0);
+  await clock.advance(10_001);
+  await Promise.all([failed, closed]);
+  assert.deepEqual(events, ['PUBLISH_TIMEOUT', 'closed']);
 });

@@ -39,6 +39,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'emulator/src/stack/{cli,command,foreign*,later*,moved-*,real-time,toolkit-state}.test.ts',
     'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',
     'proofs/src/{app,cli}/**',
+    'proofs/src/order/batch-kills.test.ts',
     'proofs/src/policies/functions.test.ts',
     'proofs/src/desk/{overview,plans,hostile-text}.test.ts',
     'proofs/src/{credentials,cli,runner/cli,testing/on-stack,testing/replay,receive/pubsub-process}.test.ts',
