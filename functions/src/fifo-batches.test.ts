@@ -105,16 +105,26 @@ test('another ordering key starts another request, which is not sent after a fai
   assert.deepEqual([requests, state()?.last, state()?.held], [['1 2', '3 4'], 2, 4]);
 });
 
-test('an unknown outcome repeats the request with the same dedupIds, and counts no attempt', async () => {
+test('an unknown outcome repeats the messages with the same dedupIds, and counts no attempt', async () => {
   const errors = [new TransientError('PUBLISH_TIMEOUT', 'unknown outcome')];
   const { clock, send, requests, sent, state } = await fifo({ fail: () => errors.shift() });
   await send([1, 2, 3]);
   assert.deepEqual([requests, state()?.last, state()?.attempts], [['1 2 3'], 0, 0]);
   await clock.advance(5_000);
   await send([4]);
-  assert.deepEqual(requests, ['1 2 3', '1 2 3 4']);
+  assert.deepEqual(requests, ['1 2 3', '1', '2', '3', '4']);
   const ids = sent.map(({ attributes }) => attributes['dedupId']);
   assert.deepEqual([ids.slice(3, 6), new Set(ids).size], [ids.slice(0, 3), 4]);
+});
+
+test('a message that makes every request time out does not block its predecessors', async () => {
+  const fail = (numbers: readonly number[]) =>
+    numbers.includes(3) ? new TransientError('PUBLISH_TIMEOUT', 'unknown outcome') : undefined;
+  const { clock, send, requests, state } = await fifo({ fail });
+  await send([1, 2, 3]);
+  await clock.advance(5_000);
+  await send([4]);
+  assert.deepEqual([requests, state()?.last], [['1 2 3', '1', '2', '3'], 2]);
 });
 
 const rejectThree = (numbers: readonly number[]) =>

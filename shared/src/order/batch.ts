@@ -107,8 +107,11 @@ export async function runBatch(
   const run = (entry: Entry, deferral?: Deferral): Promise<Ran> =>
     runEntry(ports, lease, signals.lost, entry, hostOf(entry), deferral);
   const isReady = ({ held }: Entry): boolean => held?.payload === undefined;
+  // After a failure each number gets its own request, so a message that fails every request cannot block its predecessors.
   const together =
-    batch.entries.length > 1 && batch.entries.every((entry) => isDeferrable(hostOf(entry).next))
+    batch.entries.length > 1 &&
+    batch.uncounted === 0 &&
+    batch.entries.every((entry) => isDeferrable(hostOf(entry).next))
       ? new BatchPublish(batch.entries, { run, mayStart, isReady, maySend })
       : undefined;
 

@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Handler } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
+import type { OutgoingMessage } from '../core/message.ts';
+import { ack } from '../core/outcome.ts';
+import { batchForwarding } from '../publish/deferred.ts';
+import { virtualClock } from '../testing/virtual-clock.ts';
+import { orderedDelivery } from './in-order.ts';
+import { memoryStreams } from './memory.ts';
+
+test('a request is not sent if the lease ends while its messages are gathered', async () => {
+  const clock = virtualClock();
+  const sent: OutgoingMessage[] = [];
+  const publishBatch = async (messages: readonly OutgoingMessage[]) =>
+    messages.map((one) => String(sent.push(one)));
+  const publish = async (message: OutgoingMessage) => String(sent.push(message));
+  const { publisher, allow } = batchForwarding({ publish, publishBatch }, 'target');
+  const forward: Handler = async ({ id, data }) => {
+    if (id === '2') clock.suspend(60_000);
+    await publisher.publish({ topic: 'target', data, attributes: {} });
+    return ack();
+  };
+  const handler = orderedDelivery(memoryStreams({ clock }), { clock, lease: '60s' }).middleware(
+    allow(forward),
+  );
+  const { signal } = new AbortController();
+  const context = { consumer: 'c', source: 's', now: clock.now, deadline: 300_000, signal, log: silent };
+  const outcomes = ['1', '2'].map((id) => {
+    const attributes = { sequenceKey: 'k', sequence: id };
+    return handler({ id, data: Buffer.from(id), attributes, publishTime: new Date(clock.now()) }, context);
+  });
+  assert.deepEqual([await clock.until(Promise.all(outcomes)), sent], [[ack('held'), ack('held')], []]);
+});
