@@ -212,7 +212,7 @@ test('F7: steady holds do not keep a gap from being skipped', async () => {
   for (let number = 10; number < 20; number += 1) {
     await deliver(number);
     if (number % 4 === 3) await worker().sweep();
-    await clock.advance(500);
+    await clock.advance(900);
   }
   assert.deepEqual([written.slice(0, 2), state().last], [[10, 11], 19]);
 });

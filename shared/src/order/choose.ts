@@ -3,6 +3,7 @@
  */
 import type { Entry } from './batch.ts';
 import { type Answer, type Draft, heldAt, look, type Need, type Situation } from './draft.ts';
+import { isMoving } from './fast-hold.ts';
 import type { Waiting } from './judge.ts';
 import type { Delivery, Visit } from './mailbox.ts';
 import type { Permit } from './permits.ts';
@@ -41,6 +42,9 @@ export function choose(situation: Situation, draft: Draft, waiting: Waiting): Ch
   if (running !== undefined || isStopping || state.blocked !== null || nowMs < state.nextTryAt)
     return NOTHING;
   if (takesOver && (hasLiveLease(state, nowMs) || visit === undefined)) return NOTHING;
+  // The process that received the next number starts it. If every holder tried, their transactions would deadlock.
+  const hasNext = situation.mailbox.some(({ arrival }) => arrival.number === state.last + 1);
+  if (situation.mayHoldFast && !hasNext && isMoving(state, nowMs)) return NOTHING;
 
   const startsAlone = takesOver || state.attempts > 0 || isSuspect(state);
   // With a single attempt, no number may be started together with others that could end its process.

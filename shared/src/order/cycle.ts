@@ -189,11 +189,14 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   const isOld = ({ readAt }: Seen): boolean =>
     clock.monotonic() - readAt.monotonic > REMEMBERED_MS || clock.now() - readAt.wall > REMEMBERED_MS;
 
+  const mayHoldFast = ({ progress, visit }: Inputs): boolean =>
+    policy.fastHold && others.kind !== 'alone' && progress === undefined && visit === undefined;
+
   function situation({ state, view, offsetMs }: Seen, isFresh: boolean, inputs: Inputs): Situation {
     const monotonic = clock.monotonic();
     const nowMs = monotonic + offsetMs;
-    const { confirmed } = stored;
-    return { policy, state, view, confirmed, nowMs, monotonic, isFresh, owner: policy.newId(), ...inputs };
+    const fast = { confirmed: stored.confirmed, mayHoldFast: mayHoldFast(inputs) };
+    return { policy, state, view, ...fast, nowMs, monotonic, isFresh, owner: policy.newId(), ...inputs };
   }
 
   /** The plan whose commit the document shows, although its reply was lost. */
@@ -234,9 +237,8 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
 
   /** One attempt. Undefined: the commit was refused, or it was a fast hold or a removal. The next attempt reads again. */
   async function attempt(inputs: () => Inputs): Promise<Committed | undefined> {
-    const { progress, visit } = inputs();
-    const mayHoldFast = policy.fastHold && others.kind !== 'alone' && !progress && !visit;
-    if (others.kind === 'queued' && !mayHoldFast) return attemptInTransaction(inputs);
+    if (others.kind === 'queued' && !mayHoldFast(inputs())) return attemptInTransaction(inputs);
+    const wasRefused = known.kind === 'refused';
     const decided = await decide(direct, inputs);
     if (decided.kind === 'applied') return decided.committed;
     if (decided.kind !== 'complete') {
@@ -249,14 +251,14 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     const sentAt = momentOf(clock);
     if (!isCommit(decided)) return { plan: decided, token: seen.version ?? '', sentAt };
     const nowMs = clock.monotonic() + seen.offsetMs;
-    const hold = mayHoldFast && !stored.hasHeld && toFastHold(decided, seen.state, nowMs);
+    const hold = mayHoldFast(inputs()) && !stored.hasHeld && toFastHold(decided, seen.state, nowMs);
     if (hold) {
       const { mailbox } = inputs();
       doubt();
       stored.addHeld(await writeFastHold(policy, ref, hold), mailbox);
       return undefined;
     }
-    if (others.kind === 'queued') return attemptInTransaction(inputs);
+    if (others.kind === 'queued' && (wasRefused || decided.batch)) return attemptInTransaction(inputs);
     const { id, ...change } = changeOf(decided, inputs().running !== undefined);
     doubt();
     const committed = await commit(seen, change);

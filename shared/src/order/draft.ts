@@ -33,6 +33,8 @@ export type Situation = Readonly<{
   visit: Visit | undefined;
   /** The process is about to end: nothing starts any more. */
   isStopping: boolean;
+  /** Other processes share the stream, and this cycle may use the fast hold. */
+  mayHoldFast?: boolean;
   /** No other number runs alone in this process. */
   mayStart: boolean;
   /** The name of the lease, should a batch be started. */

@@ -18,8 +18,14 @@ import type { Complete } from './plan.ts';
 import { hasLiveLease, runHash, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamHold, StreamRef } from './stream-store.ts';
 
-/** An older gap is a real one. Each fast hold makes the stream due, and the sweep leaves the gap of a due stream alone. */
-const MAX_GAP_AGE_MS = 1_000;
+/** Fast holds end after this. Each makes the stream due, and the sweep does not act on the gap of a due stream. */
+const MAX_STANDSTILL_MS = 5_000;
+
+/** True if a process works on the stream, or if the stream has only just begun to wait. */
+export function isMoving(state: StreamState, nowMs: number): boolean {
+  if (state.lease !== null) return hasLiveLease(state, nowMs);
+  return nowMs - (state.waitingSince ?? state.readyAt ?? -Infinity) < MAX_STANDSTILL_MS;
+}
 
 /** True if the message's number has passed or started with other content, or if the stream was replaced. */
 function isLeftover(state: StreamState, { number, hash, unchecked }: HeldMessage): boolean {
@@ -39,10 +45,9 @@ export function toFastHold(
   nowMs: number,
 ): Omit<StreamHold, 'commit'> | undefined {
   const onlyHolds = create.length > 0 && remove.length === 0 && Object.keys(fields).join() === 'held';
-  const since = state.waitingSince ?? state.readyAt ?? -Infinity;
-  const isMoving = state.lease === null ? nowMs - since < MAX_GAP_AGE_MS : hasLiveLease(state, nowMs);
   // Removing a leftover does not discard a payload, so large messages take the conditional write.
-  if (!onlyHolds || !isMoving || create.some(({ payload }) => payload !== undefined)) return undefined;
+  if (!onlyHolds || !isMoving(state, nowMs) || create.some(({ payload }) => payload !== undefined))
+    return undefined;
   return {
     // Never later than it was: steady holds would keep the stream just ahead of each sweep.
     readyAt: Math.min(state.readyAt ?? nowMs, nowMs),
