@@ -211,6 +211,7 @@ accepts() { # variable, the kind of its function: its kinds of function, and its
     DEDUP_ON_STORE_UNAVAILABLE) printf 'dedup|pipeline ^(retry|process)$' ;;
     DELAY_LEDGER) printf 'delay|pipeline|saga ^(keys|all|off)$' ;;
     ORDER_ON_GAP | ORDER_GAP) printf 'fifo|pipeline ^(wait|skip)$' ;;
+    ORDER_FAST_HOLD) printf 'fifo|pipeline ^(on|off)$' ;;
     ORDER_GAP_TIMEOUT) printf 'fifo|pipeline ^[0-9]+(s|m|h|d)$' ;;
     ORDER_MAX_ATTEMPTS) printf 'fifo|pipeline ^[1-9][0-9]*$' ;;
     ORDER_ON_UNKNOWN_STALE) printf 'fifo|pipeline ^(deadLetter|ack)$' ;;

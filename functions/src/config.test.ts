@@ -28,6 +28,7 @@ test('fills in short names and defaults', () => {
       onPoison: 'block',
       onUnknownStale: 'deadLetter',
       scope: 'source',
+      fastHold: false,
       onGap: 'wait',
       gap: { timeout: '5m' },
     },

@@ -12,6 +12,7 @@ test('by default a stream waits and is blocked: nothing is skipped or acknowledg
     gap: { timeout: '5m' },
     onUnknownStale: 'deadLetter',
     scope: 'source',
+    fastHold: false,
   });
 });
 
@@ -25,6 +26,7 @@ test('each variable is read', () => {
     ORDER_GAP_TIMEOUT: '1h',
     ORDER_ON_UNKNOWN_STALE: 'ack',
     ORDER_SCOPE: 'consumer',
+    ORDER_FAST_HOLD: 'on',
   };
   assert.deepEqual(orderConfig(environment), {
     lease: '5s',
@@ -35,6 +37,7 @@ test('each variable is read', () => {
     gap: { timeout: '1h' },
     onUnknownStale: 'ack',
     scope: 'consumer',
+    fastHold: true,
   });
 });
 
@@ -55,6 +58,7 @@ test('a wrong value is refused by the name of its variable', () => {
     ORDER_GAP_TIMEOUT: '10ms',
     ORDER_ON_UNKNOWN_STALE: 'drop',
     ORDER_SCOPE: 'topic',
+    ORDER_FAST_HOLD: 'yes',
   };
   for (const [variable, value] of Object.entries(wrong)) {
     assert.throws(() => orderConfig({ [variable]: value }), new RegExp(`${variable} is "?${value}`));

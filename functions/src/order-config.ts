@@ -21,6 +21,8 @@ export type OrderConfig = Readonly<{
   onUnknownStale: 'deadLetter' | 'ack';
   /** What a stream belongs to: one subscription, or the function. */
   scope: 'source' | 'consumer';
+  /** Whether instances that share a stream hold early messages without a transaction. */
+  fastHold: boolean;
 }>;
 
 /** A deprecated variable, its replacement, and the current value for each of its values. */
@@ -58,6 +60,7 @@ export function orderConfig(environment: Environment): OrderConfig {
     },
     onUnknownStale: choice(environment, 'ORDER_ON_UNKNOWN_STALE', ['deadLetter', 'ack']),
     scope: choice(environment, 'ORDER_SCOPE', ['source', 'consumer']),
+    fastHold: choice(environment, 'ORDER_FAST_HOLD', ['off', 'on']) === 'on',
   };
 }
 

@@ -16,7 +16,7 @@ export function ordered(
   stages: Omit<Stages, 'inOrder'>,
   prepare: Middleware = (handler) => handler,
 ): Pipeline {
-  const { gap, start, lease, maxAttempts, onPoison, onGap, onUnknownStale, scope } = config.order;
+  const { gap, start, lease, maxAttempts, onPoison, onGap, onUnknownStale, scope, fastHold } = config.order;
   const streams = orderedDelivery(needed(ports.streams, 'stream store'), {
     clock: ports.clock,
     streamScope: scope,
@@ -27,6 +27,7 @@ export function ordered(
     onGap,
     gap: { timeout: gap.timeout, ...(ports.outbox !== undefined && { repair: ports.outbox.repair }) },
     onUnknownStale,
+    fastHold,
     deadLetters: deadLettering(ports.publisher, config.deadLetterTopic),
     ...(ports.wakes !== undefined && { wake: ports.wakes.wake }),
     ...(ports.payloads !== undefined && { payloads: ports.payloads }),

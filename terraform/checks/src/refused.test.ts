@@ -136,7 +136,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     const file = join(there!.folder, 'examples/minimal/main.tf');
     const text = await readFile(file, 'utf8');
     const settings = `function = "fifo"
-      order = { start = "counter", max_attempts = 5, on_poison = "skip", on_gap = "skip", gap_timeout_seconds = 120, on_unknown_stale = "ack", scope = "consumer" }
+      order = { start = "counter", max_attempts = 5, on_poison = "skip", on_gap = "skip", gap_timeout_seconds = 120, on_unknown_stale = "ack", scope = "consumer", fast_hold = true }
       outbox = { topics = ["orders", "orders-unique", "others"], shards = 32 }
       counter_scope = "shop"
       wake_queue = "projects/demo-project/locations/europe-west1/queues/wake"
@@ -161,6 +161,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
         gap: { timeout: '120s' },
         onUnknownStale: 'ack',
         scope: 'consumer',
+        fastHold: true,
       });
       assert.deepEqual(
         [outbox, checkWindows, debug],

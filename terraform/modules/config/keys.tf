@@ -30,6 +30,7 @@ locals {
     "functions.*.env.DELAY_LEDGER"               = ["keys", "all", "off"]
     "functions.*.env.DELAY_PAYLOADS"             = ["on", "off"]
     "functions.*.env.LOG_LEVEL"                  = ["info", "debug"]
+    "functions.*.env.ORDER_FAST_HOLD"            = ["on", "off"]
     "functions.*.env.ORDER_ON_GAP"               = ["wait", "skip"]
     "functions.*.env.ORDER_ON_POISON"            = ["block", "skip"]
     "functions.*.env.ORDER_ON_UNKNOWN_STALE"     = ["deadLetter", "ack"]

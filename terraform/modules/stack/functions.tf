@@ -81,6 +81,7 @@ module "functions" {
     gap_timeout_seconds = lookup(each.value.seconds, "ORDER_GAP_TIMEOUT", null)
     on_unknown_stale    = lookup(each.value.env, "ORDER_ON_UNKNOWN_STALE", null)
     scope               = lookup(each.value.env, "ORDER_SCOPE", null)
+    fast_hold           = lookup({ on = true, off = false }, lookup(each.value.env, "ORDER_FAST_HOLD", ""), null)
   }
   windows = {
     enforce                  = lookup(each.value.env, "CHECK_WINDOWS", "on") == "enforce"
