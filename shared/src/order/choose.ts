@@ -3,11 +3,10 @@
  */
 import type { Entry } from './batch.ts';
 import { type Answer, type Draft, heldAt, look, type Need, type Situation } from './draft.ts';
-import { isMoving } from './fast-hold.ts';
 import type { Waiting } from './judge.ts';
 import type { Delivery, Visit } from './mailbox.ts';
 import type { Permit } from './permits.ts';
-import { hasLiveLease, isSuspect } from './stream-state.ts';
+import { hasLiveLease, isMoving, isSuspect } from './stream-state.ts';
 
 export type Choice = Readonly<{
   kind: 'choice';

@@ -295,7 +295,10 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     const { applied, result } = await transacted.finally(() => (isOpen = false));
     const { decided, seen, id } = result;
     if (decided.kind === 'applied') return decided.committed;
-    if (decided.kind !== 'complete') return void doubt();
+    if (decided.kind !== 'complete') {
+      doubt();
+      return undefined;
+    }
     if (id === undefined || seen === undefined) return { plan: decided, token: seen?.version ?? '', sentAt };
     if (!applied) return refused(seen, decided);
     adopt(seen, decided, id, undefined);

@@ -15,17 +15,8 @@ import type { HeldView, Page } from './held-view.ts';
 import type { Delivery } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import type { Complete } from './plan.ts';
-import { hasLiveLease, runHash, type StreamState } from './stream-state.ts';
+import { isMoving, runHash, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamHold, StreamRef } from './stream-store.ts';
-
-/** Fast holds end after this. Each makes the stream due, and the sweep does not act on the gap of a due stream. */
-const MAX_STANDSTILL_MS = 5_000;
-
-/** True if a process works on the stream, or if the stream has only just begun to wait. */
-export function isMoving(state: StreamState, nowMs: number): boolean {
-  if (state.lease !== null) return hasLiveLease(state, nowMs);
-  return nowMs - (state.waitingSince ?? state.readyAt ?? -Infinity) < MAX_STANDSTILL_MS;
-}
 
 /** True if the message's number has passed or started with other content, or if the stream was replaced. */
 function isLeftover(state: StreamState, { number, hash, unchecked }: HeldMessage): boolean {

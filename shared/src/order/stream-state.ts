@@ -214,6 +214,15 @@ export const isSuspect = (state: StreamState): boolean => state.last < state.sus
 export const hasLiveLease = (state: StreamState, nowMs: number): boolean =>
   state.lease !== null && nowMs < state.lease.untilMs;
 
+/** Fast holds end after this. Each makes the stream due, and the sweep does not act on the gap of a due stream. */
+const MAX_STANDSTILL_MS = 5_000;
+
+/** True if a process works on the stream, or if the stream has only just begun to wait. */
+export function isMoving(state: StreamState, nowMs: number): boolean {
+  if (state.lease !== null) return hasLiveLease(state, nowMs);
+  return nowMs - (state.waitingSince ?? state.readyAt ?? -Infinity) < MAX_STANDSTILL_MS;
+}
+
 /** A visit should work on the stream now. */
 export const isDue = (state: StreamState, nowMs: number): boolean =>
   state.blocked === null && state.readyAt !== null && state.readyAt <= nowMs && state.nextTryAt <= nowMs;
