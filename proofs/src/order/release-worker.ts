@@ -1,0 +1,53 @@
+/**
+ * A consumer process of any release, for `releases.check.ts`. It gets deliveries over IPC and logs each run to a file.
+ */
+import { appendFileSync } from 'node:fs';
+import { Firestore } from '@google-cloud/firestore';
+import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
+import { ack } from '../../../shared/src/core/outcome.ts';
+import type * as Stores from '../../../shared/src/order/firestore/index.ts';
+import type * as Order from '../../../shared/src/order/in-order.ts';
+import type { StreamOptions } from '../../../shared/src/order/options.ts';
+import { CONSUMER, messageOf, SOURCE } from './bench.ts';
+
+export type ReleaseTask = Readonly<{
+  orderModule: string;
+  storeModule: string;
+  options: StreamOptions;
+  port: number;
+  file: string;
+}>;
+/** Without a number, the process sweeps. */
+export type ReleaseRequest = Readonly<{ id: number; key: string; number: number | undefined }>;
+export type ReleaseReply = Readonly<{ id: number; outcome: string }>;
+
+const task = JSON.parse(process.argv[2] ?? '') as ReleaseTask;
+const { orderedDelivery } = (await import(task.orderModule)) as typeof Order;
+const { firestoreStreams } = (await import(task.storeModule)) as typeof Stores;
+const firestore = new Firestore({
+  projectId: 'demo-project',
+  host: '127.0.0.1',
+  port: task.port,
+  ssl: false,
+});
+const streams = orderedDelivery(firestoreStreams(firestore), task.options);
+const record: Handler = async ({ attributes }) => {
+  appendFileSync(task.file, `${attributes['sequenceKey']} ${attributes['sequence']} ${process.pid}\n`);
+  return ack();
+};
+const [deliver, sweep] = [compose(record, [streams.middleware]), streams.sweep(record)];
+
+async function handle({ key, number }: ReleaseRequest): Promise<string> {
+  const time = { now: Date.now, deadline: performance.now() + 60_000, signal: AbortSignal.timeout(60_000) };
+  const context = { consumer: CONSUMER, source: SOURCE, log: silent, ...time };
+  if (number === undefined) return `${(await sweep(context)).failed} failed`;
+  const outcome = await deliver(messageOf(number, { key }), context);
+  return outcome.kind === 'ack' ? 'ack' : `${outcome.kind} ${(outcome.error as { code?: string }).code}`;
+}
+
+process.once('disconnect', () => process.exit());
+process.on('message', (request: ReleaseRequest) => {
+  void handle(request).then((outcome) => process.send?.({ id: request.id, outcome } satisfies ReleaseReply));
+});
+process.send?.('ready');
