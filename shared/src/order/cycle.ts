@@ -230,8 +230,9 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   const commit = ({ version, state }: Seen, change: StreamChange) =>
     store.commit(ref, { version, state }, change);
 
+  /** The count stays valid if somebody has deleted the document and left its held messages. */
   const removalOf = ({ seen, leftovers }: Leftovers): StreamChange => ({
-    patch: { commit: policy.newId(), held: seen.state.held - leftovers.length },
+    patch: { commit: policy.newId(), held: Math.max(0, seen.state.held - leftovers.length) },
     remove: leftovers,
   });
 
