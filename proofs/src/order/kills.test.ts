@@ -17,13 +17,13 @@ const ROUNDING_MS = 2;
 test(`consumers and publishers killed ${KILLS} times: streams stay in order and complete`, async (t) => {
   const found = await killWorkers(KILLS);
   const { lines, killed, committed, streams, leftBehind } = found;
-  const [takeovers, sweeps] = (['takeover', 'swept'] as const).map(
+  const [takeovers, sweeps, fastHolds] = (['takeover', 'swept', 'fast hold'] as const).map(
     (what) => lines.filter((line) => line.what === what).length,
   );
   const texts = [...committed.values()].flat();
   const repeats = [...committed].map(([key, ofKey]) => checkKey(found, key, ofKey));
   t.diagnostic(
-    `${killed.publisher} publishers and ${killed.consumer} consumers killed, ${texts.length} orders on ${committed.size} keys; ` +
+    `${killed.publisher} publishers and ${killed.consumer} consumers killed, ${texts.length} orders on ${committed.size} keys, ${fastHolds} fast holds; ` +
       `recovered: ${takeovers} takeovers, ${sweeps} streams taken by sweeps, ${leftBehind} rows left to the last relay; ` +
       `${repeats.reduce((sum, count) => sum + count, 0)} runs were repeats`,
   );

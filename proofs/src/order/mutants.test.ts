@@ -58,6 +58,8 @@ async function noticed(mutation: Mutation, plan: Partial<Schedule>, limit: numbe
 
 const FORWARDING: Partial<Schedule> = { forwards: true, keys: 1, numbers: 9 };
 const REJECTING: Partial<Schedule> = { ...FORWARDING, fatal: 0.3 };
+const CONFLICTING: Partial<Schedule> = { ...RACING, faultRate: 0, failing: 0, conflicts: 1 };
+const BURST: Partial<Schedule> = { ...CONFLICTING, spreadMs: 300, numbers: 4 };
 
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
   'pointer and removals in two commits': [mutations.twoCommits, { faultRate: 0.2 }],
@@ -77,14 +79,11 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
     mutations.countsElsewhere,
     { faultRate: 0, operated: false, failing: 0.5 },
   ],
-  'a fast hold that is not marked': [mutations.unmarkedHold, RACING],
+  'a fast hold that is not marked': [mutations.unmarkedHold, { ...CONFLICTING, spreadMs: 1_000, numbers: 8 }],
   'a fast hold that asks for no visit': [mutations.holdWithoutVisit, RACING],
-  'a rejected fast hold taken as applied': [mutations.rejectedHoldIgnored, { ...RACING, conflicts: 0.5 }],
-  'a fast hold acknowledged without a new read': [
-    mutations.holdWithoutRead,
-    { ...RACING, conflicts: 1, failing: 0, faultRate: 0 },
-  ],
-  'a leftover that stays counted': [mutations.leftoverStaysCounted, RACING],
+  'a rejected fast hold taken as applied': [mutations.rejectedHoldIgnored, BURST],
+  'a fast hold acknowledged without a new read': [mutations.holdWithoutRead, BURST],
+  'a leftover that stays counted': [mutations.leftoverStaysCounted, { ...CONFLICTING, spreadMs: 500 }],
   'a batch that continues past a rejected message': [batchMutations.continuesPastRejection, REJECTING],
   'a rejected batch blamed on its first message': [batchMutations.blamesFirst, REJECTING],
   'a batch that continues after an unknown outcome': [batchMutations.continuesPastUnknown, FORWARDING],

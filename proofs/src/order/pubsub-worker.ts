@@ -58,7 +58,7 @@ const handler: Handler = async ({ attributes, data }, { deadline, fencingToken =
   return ack();
 };
 
-/** A commit that records a death takes over the dead process's stream. */
+/** A commit that records a death takes over the dead process's stream. Fast holds are noted too. */
 function notingTakeovers(inner: StreamStore & StreamAdmin): StreamStore & StreamAdmin {
   const noteOf = ({ patch }: StreamChange): void => {
     if (patch.suspectsTo !== undefined) note({ what: 'takeover', worker: task.name });
@@ -69,6 +69,10 @@ function notingTakeovers(inner: StreamStore & StreamAdmin): StreamStore & Stream
       const version = await inner.commit(...args);
       if (version !== undefined) noteOf(args[2]);
       return version;
+    },
+    async hold(...args) {
+      note({ what: 'fast hold', worker: task.name });
+      return (await inner.hold?.(...args)) ?? false;
     },
     // Where several processes work at a stream, it is taken over in a transaction.
     async transact(ref, work) {
