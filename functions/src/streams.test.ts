@@ -142,11 +142,18 @@ async function rest<Answer>(path: string, body: object): Promise<Answer> {
 type Pulled = Readonly<{ ackId: string; message: { data?: string; attributes?: Record<string, string> } }>;
 
 /** Sends, and moves the clock: when this resolves what was pushed is answered. */
-async function publish(name: Name, sequenceKey: string, numbers: readonly number[]): Promise<void> {
+async function publish(
+  name: Name,
+  sequenceKey: string,
+  numbers: readonly number[],
+  orderingKey = '',
+): Promise<void> {
   for (const number of numbers) {
     const attributes = { sequenceKey, sequence: String(number) };
     await rest(`topics/${name}-in:publish`, {
-      messages: [{ data: Buffer.from(`${sequenceKey} ${number}`).toString('base64'), attributes }],
+      messages: [
+        { data: Buffer.from(`${sequenceKey} ${number}`).toString('base64'), attributes, orderingKey },
+      ],
     });
   }
   await stack.clock.advance(100);
@@ -361,7 +368,8 @@ test('P18: a process that is ended in the middle of a batch counts what has run,
   // The clock is stopped: a lease would last for ever. The first publish goes out, the second is kept back.
   const rule = { service: 'pubsub', method: 'Publish', resource: '*/ending-out', nth: 2, times: 1 };
   stack.faults.set({ rules: [{ ...rule, action: { type: 'delay', ms: 4 * SECOND_MS } }] });
-  await publish('ending', 'k', [2, 3]);
+  // Another ordering key puts 2 and 3 into a second request.
+  await publish('ending', 'k', [2, 3], 'other');
   const publishing = publish('ending', 'k', [1]);
   const streams = firestore.collectionGroup('ending-order-streams');
   const state = async () => (await streams.get()).docs[0]?.data() ?? {};
