@@ -15,6 +15,8 @@ export type ReleaseTask = Readonly<{
   orderModule: string;
   storeModule: string;
   options: StreamOptions;
+  /** The process kills itself between this fast hold and the read after it. */
+  diesAtHold: number | undefined;
   port: number;
   file: string;
 }>;
@@ -31,7 +33,15 @@ const firestore = new Firestore({
   port: task.port,
   ssl: false,
 });
-const streams = orderedDelivery(firestoreStreams(firestore), task.options);
+const store = firestoreStreams(firestore);
+let holds = 0;
+const hold: NonNullable<typeof store.hold> = async (...args) => {
+  const isApplied = (await store.hold?.(...args)) ?? false;
+  holds += 1;
+  if (holds === task.diesAtHold) process.kill(process.pid, 'SIGKILL');
+  return isApplied;
+};
+const streams = orderedDelivery(task.diesAtHold === undefined ? store : { ...store, hold }, task.options);
 const record: Handler = async ({ attributes }) => {
   appendFileSync(task.file, `${attributes['sequenceKey']} ${attributes['sequence']} ${process.pid}\n`);
   return ack();

@@ -47,25 +47,32 @@ after(async () => {
 
 type Consumer = Readonly<{ pid: number | undefined; send(key: string, number?: number): Promise<string> }>;
 
-async function start(root: string, storeFile: string, options: StreamOptions): Promise<Consumer> {
+async function start(
+  root: string,
+  storeFile: string,
+  options: StreamOptions,
+  diesAtHold?: number,
+): Promise<Consumer> {
   const [orderModule, storeModule] = ['in-order.ts', storeFile].map((name) =>
     join(root, 'shared/src/order', name),
   );
-  const task = { orderModule, storeModule, options, port, file } as ReleaseTask;
+  const task = { orderModule, storeModule, options, diesAtHold, port, file } as ReleaseTask;
   const child = fork(new URL('./release-worker.ts', import.meta.url), [JSON.stringify(task)]);
   children.push(child);
   await once(child, 'message', { signal: AbortSignal.timeout(60_000) });
   const replies: ((outcome: string) => void)[] = [];
   child.on('message', ({ id, outcome }: ReleaseReply) => replies[id]?.(outcome));
-  const send: Consumer['send'] = (key, number) =>
+  const killed = once(child, 'exit').then(() => 'killed');
+  const request: Consumer['send'] = (key, number) =>
     new Promise((resolve) =>
-      child.send({ id: replies.push(resolve) - 1, key, number } satisfies ReleaseRequest),
+      child.send({ id: replies.push(resolve) - 1, key, number } satisfies ReleaseRequest, () => undefined),
     );
-  return { pid: child.pid, send };
+  return { pid: child.pid, send: (key, number) => Promise.race([killed, request(key, number)]) };
 }
 
 const startOld = () => start(folder, 'firestore.ts', {});
-const startNew = (fastHold: boolean) => start(ROOT, 'firestore/index.ts', { fastHold });
+const startNew = (fastHold: boolean, diesAtHold?: number) =>
+  start(ROOT, 'firestore/index.ts', { fastHold }, diesAtHold);
 const [old, otherOld, current, fast, otherFast] = await Promise.all([
   startOld(),
   startOld(),
@@ -100,27 +107,37 @@ async function share(key: string, consumers: readonly Consumer[]): Promise<reado
     await Promise.all(round.map((number, index) => deliver(number, from + index)));
   }
   assert.equal(await current.send(key), '0 failed');
-  const runs = await runsOf(key);
-  assert.deepEqual(runs.numbers, numbers);
-  const isOld = (pid: number): boolean => pid === old.pid || pid === otherOld.pid;
-  assert.equal(new Set([...runs.pids].map(isOld)).size, 2, 'both releases ran messages');
+  assert.deepEqual((await runsOf(key)).numbers, numbers);
   assert.equal(await store.countHeld({ ...REF, key }), 0);
   return failures;
+}
+
+async function assertBothRan(key: string): Promise<void> {
+  const isOld = (pid: number): boolean => pid === old.pid || pid === otherOld.pid;
+  assert.equal(new Set([...(await runsOf(key)).pids].map(isOld)).size, 2, 'both releases ran messages');
 }
 
 const LIMIT = { timeout: 300_000 };
 
 test('during a rollout, every number runs once and in order, and no delivery fails', LIMIT, async () => {
   assert.deepEqual(await share('rollout', [old, current, otherOld]), []);
+  await assertBothRan('rollout');
 });
 
 test('with fastHold enabled too early, every number still runs once and in order', LIMIT, async (context) => {
   const failures = await share('early', [old, fast, otherOld, otherFast]);
+  await assertBothRan('early');
   context.diagnostic(`${failures.length} deliveries were retried`);
   assert.deepEqual(
     failures.filter((outcome) => outcome !== 'retry UNREADABLE_STATE'),
     [],
   );
+});
+
+test('processes that are killed after a fast hold lose and repeat nothing', LIMIT, async () => {
+  const doomed = await Promise.all([1, 2, 3, 4].map((holds) => startNew(true, holds)));
+  assert.deepEqual(new Set(await share('kills', [fast, ...doomed, otherFast])), new Set(['killed']));
+  for (const one of doomed) assert.equal(await one.send('kills'), 'killed');
 });
 
 test('ac5f078a stops at a leftover until a current process removes it', LIMIT, async () => {
