@@ -4,6 +4,7 @@ import type { Block, Cell, Link, Table } from 'pubsub-guarantees/desk';
 import { type Html, pathOf, table, timeHtml } from '../page.ts';
 import { chartHtml } from './chart.ts';
 import { addressOf, fieldText, formOf, hiddenFields, type Reader } from './forms.ts';
+import { timelineHtml } from './timeline.ts';
 
 export function blockHtml(block: Block, reader: Reader): Html {
   switch (block.kind) {
@@ -16,6 +17,11 @@ export function blockHtml(block: Block, reader: Reader): Html {
       return section(block.title, html`<dl>${facts}</dl>`);
     }
     case 'table':
+      if (block.layout === 'timeline')
+        return section(
+          block.title,
+          timelineHtml(block, (cell) => cellHtml(cell, reader)),
+        );
       return section(block.title, tableHtml(block, reader));
     case 'charts': {
       const notes = block.notes.map((note) => html`<p>${cellHtml(note, reader)}</p>`);
