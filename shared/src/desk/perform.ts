@@ -5,7 +5,8 @@ import { type Action, type Actor, type Download, hasRole, ROLES, seesData } from
 import { audit, audited } from './core/audit.ts';
 import { DEAD_LETTER_LISTS } from './dead-letters/lists.ts';
 import { type Desk, notFound } from './core/desk.ts';
-import { doctor, lookup, traffic, windows } from './actions/diagnosis.ts';
+import { doctor, traffic, windows } from './actions/diagnosis.ts';
+import { lookup } from './actions/lookup.ts';
 import { overview } from './actions/overview.ts';
 import { JOB_LISTS } from './actions/jobs.ts';
 import { OUTBOX_ACTIONS } from './actions/outbox.ts';
