@@ -14,7 +14,7 @@ export function blockHtml(block: Block, reader: Reader): Html {
       const facts = block.facts
         .filter(([, value]) => value !== undefined)
         .map(([name, value]) => html`<dt>${name}</dt><dd>${cellHtml(value, reader)}</dd>`);
-      return section(block.title, html`<dl>${facts}</dl>`);
+      return section(block, html`<dl>${facts}</dl>`);
     }
     case 'table':
       if (block.layout === 'timeline')
@@ -22,27 +22,34 @@ export function blockHtml(block: Block, reader: Reader): Html {
           block.title,
           timelineHtml(block, (cell) => cellHtml(cell, reader)),
         );
-      return section(block.title, tableHtml(block, reader));
+      return section(block, tableHtml(block, reader));
     case 'charts': {
       const notes = block.notes.map((note) => html`<p>${cellHtml(note, reader)}</p>`);
       const charts = block.charts.map((chart) => chartHtml(chart, block));
-      return section(block.title, html`${notes}<div class="charts">${charts}</div>`);
+      return section(block, html`${notes}<div class="charts">${charts}</div>`);
     }
     case 'data':
-      return section(block.title, html`<pre tabindex="0">${block.text}</pre>`);
+      return section(block, html`<pre tabindex="0">${block.text}</pre>`);
     case 'links': {
       const links = html`<p class="links">${block.links.filter(reader.may).map(linkHtml)}</p>`;
       if (block.warning === undefined) return links;
       return html`<section><h2 class="warning">${block.warning}</h2>${links}</section>`;
     }
     case 'form':
-      return reader.may(block.call)
-        ? html`<section>${formOf(block.call, block.ask, reader)}</section>`
-        : html``;
+      if (!reader.may(block.call)) return html``;
+      return block.isFolded
+        ? section({ title: block.call.text, isFolded: true }, formOf(block.call, block.ask, reader))
+        : html`<section>${formOf(block.call, block.ask, reader)}</section>`;
   }
 }
 
-const section = (title: string, content: Html): Html => html`<section><h2>${title}</h2>${content}</section>`;
+const section = (
+  { title, isFolded }: Readonly<{ title: string; isFolded?: boolean }>,
+  content: Html,
+): Html =>
+  isFolded
+    ? html`<details class="fold"><summary><h2>${title}</h2></summary>${content}</details>`
+    : html`<section><h2>${title}</h2>${content}</section>`;
 
 const linkHtml = (link: Link): Html => html`<a href="${addressOf(link)}">${link.text}</a>`;
 

@@ -49,18 +49,21 @@ type Charts = Readonly<{
   }>[];
 }>;
 
+/** With `isFolded`, a page shows only the block's title until the reader opens it. A terminal prints the whole block. */
+type Foldable = Readonly<{ isFolded?: boolean }>;
+
 /** One part of a view, which a page or a terminal draws. */
 export type Block =
-  | Table
-  | Charts
+  | (Table & Foldable)
+  | (Charts & Foldable)
   | Readonly<{ kind: 'text'; text: Cell }>
   /** A fact without a value is left out. */
-  | Readonly<{ kind: 'facts'; title: string; facts: readonly (readonly [string, Cell])[] }>
-  | Readonly<{ kind: 'data'; title: string; text: string }>
+  | (Readonly<{ kind: 'facts'; title: string; facts: readonly (readonly [string, Cell])[] }> & Foldable)
+  | (Readonly<{ kind: 'data'; title: string; text: string }> & Foldable)
   /** With a `warning` as their heading, the links lead to what is wrong. */
   | Readonly<{ kind: 'links'; links: readonly Link[]; warning?: string }>
   /** A call whose parameters `ask` the operator fills in. */
-  | Readonly<{ kind: 'form'; call: Link; ask: readonly string[] }>;
+  | (Readonly<{ kind: 'form'; call: Link; ask: readonly string[] }> & Foldable);
 
 /** `false` and `undefined` are left out, so that a block can follow on `&&`. */
 export type View = readonly (Block | false | undefined)[];
