@@ -19,7 +19,7 @@ export function blockHtml(block: Block, reader: Reader): Html {
     case 'table':
       if (block.layout === 'timeline')
         return section(
-          block.title,
+          block,
           timelineHtml(block, (cell) => cellHtml(cell, reader)),
         );
       return section(block, tableHtml(block, reader));
