@@ -5,6 +5,7 @@ import { type Html, pathOf, table, timeHtml } from '../page.ts';
 import { chartHtml } from './chart.ts';
 import { addressOf, fieldText, formOf, hiddenFields, type Reader } from './forms.ts';
 import { timelineHtml } from './timeline.ts';
+import { topologyHtml } from './topology.ts';
 
 export function blockHtml(block: Block, reader: Reader): Html {
   switch (block.kind) {
@@ -21,6 +22,11 @@ export function blockHtml(block: Block, reader: Reader): Html {
         return section(
           block,
           timelineHtml(block, (cell) => cellHtml(cell, reader)),
+        );
+      if (block.layout === 'topology')
+        return section(
+          block,
+          topologyHtml(block, (cell) => cellHtml(cell, reader)),
         );
       return section(block, tableHtml(block, reader));
     case 'charts': {

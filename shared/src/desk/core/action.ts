@@ -60,8 +60,11 @@ export type Action<Declared extends Parameters = Parameters, Result extends obje
   exitCode?(result: Result): number;
 }>;
 
-/** A sentence that the overview says while it `holds`, as a link to the list behind it. `subject` names what it reads. */
-export type Watch = Readonly<{ subject: string; link: Link; holds(): Promise<boolean> }>;
+/**
+ * A problem that the overview shows as `link` while `holds` resolves to true. If `holds` resolves to a sentence, that
+ * sentence replaces the link's text. `subject` names the store for the case that it cannot be read.
+ */
+export type Watch = Readonly<{ subject: string; link: Link; holds(): Promise<boolean | string> }>;
 
 /** Infers the types of input and result within the declaration, and hides them from the list of all actions. */
 export const action = <Declared extends Parameters, Result extends object>(

@@ -28,8 +28,12 @@ export type Table = Readonly<{
   rows: readonly (readonly Cell[])[];
   /** Shown in place of a table without rows. */
   empty: string;
-  /** How a page draws the rows. `timeline`: each row is a time, a title whose tone colours the marker, and details. */
-  layout?: 'timeline';
+  /**
+   * How a page draws the rows. `timeline`: each row is a time, a title whose tone colours the marker, and details.
+   * `topology`: each row is a source topic, a consumer, its kind, its target topic, its delay queue, its delayed messages,
+   * its dead letters, and further counts.
+   */
+  layout?: 'timeline' | 'topology';
   /** A page offers a check box for each row, and passes the ticked `values` as `parameter` to one of `calls`. */
   select?: Readonly<{ parameter: string; values: readonly string[]; calls: readonly Link[] }>;
 }>;

@@ -1,0 +1,53 @@
+/**
+ * Draws a table with `layout: 'topology'` as a diagram. The markup is nested lists, so a screen reader follows the same
+ * path as a message. The style sheet adds the arrows and turns them downwards if a branch runs out of width.
+ */
+import { html } from 'hono/html';
+import type { Cell, Table } from 'pubsub-guarantees/desk';
+import type { Html } from '../page.ts';
+
+type Row = Table['rows'][number];
+type DrawCell = (cell: Cell) => Html | string;
+
+/** Each step of a chain nests two containers, and indents on a narrow screen. A longer chain continues as a new tree. */
+const MAX_DEPTH = 4;
+
+export function topologyHtml({ rows, empty }: Table, draw: DrawCell): Html {
+  if (rows.length === 0) return html`<p class="empty">${empty}</p>`;
+  const undrawn = Map.groupBy(rows, ([from]) => from);
+  const sources = new Set(undrawn.keys());
+  const targets = new Set(rows.map(([, , , to]) => to));
+
+  function topicHtml(topic: Cell, depth: number): Html {
+    const consumers = depth < MAX_DEPTH ? undrawn.get(topic) : undefined;
+    // A topic in a cycle, or with several publishers, lists its consumers only once.
+    const isElsewhere = consumers === undefined && sources.has(topic);
+    const where = undrawn.has(topic) ? 'continues below' : 'continues above';
+    const node = html`<p class="topic"><span class="unseen">${depth === 0 ? 'Topic' : 'Publishes to topic'} </span>${draw(topic)}${
+      isElsewhere && html` <small>${where}</small>`
+    }</p>`;
+    if (consumers === undefined) return html`<div class="flow">${node}</div>`;
+    undrawn.delete(topic);
+    const branches = consumers.map((row) => {
+      const [, , , to] = row;
+      return html`<li><div class="branch">${consumerHtml(row, draw)}${
+        to !== undefined && html`<div class="next">${topicHtml(to, depth + 1)}</div>`
+      }</div></li>`;
+    });
+    return html`<div class="flow">${node}<ul role="list" aria-label="Consumers of ${topic}">${branches}</ul></div>`;
+  }
+
+  const roots = [...sources].toSorted((one, other) => Number(targets.has(one)) - Number(targets.has(other)));
+  const trees = roots.flatMap((topic) => (undrawn.has(topic) ? html`<li>${topicHtml(topic, 0)}</li>` : []));
+  return html`<ul class="topology" role="list">${trees}</ul>`;
+}
+
+function consumerHtml([, name, kind, , queue, delayed, deadLetters, ...counts]: Row, draw: DrawCell): Html {
+  const shown = counts.filter((count) => count !== undefined).map((count) => html`${draw(count)} `);
+  return html`<div class="stage">
+<div class="consumer"><p><b>${draw(name)}</b> <small>${draw(kind)}</small></p>${shown.length > 0 && html`<p>${shown}</p>`}</div>
+<div class="sides">${
+    queue !== undefined &&
+    html`<p><span class="unseen">Delays through </span>${draw(queue)} ${draw(delayed)}</p>`
+  }<p>${deadLetters === undefined ? 'dead letters' : draw(deadLetters)}</p></div></div>`;
+}
