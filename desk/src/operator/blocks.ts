@@ -37,7 +37,7 @@ export function blockHtml(block: Block, reader: Reader): Html {
     case 'data':
       return section(block, html`<pre tabindex="0">${block.text}</pre>`);
     case 'links': {
-      const links = html`<p class="links">${block.links.filter(reader.may).map(linkHtml)}</p>`;
+      const links = html`<p class="links">${block.links.filter(reader.may).map((link) => linkHtml(link, block.current))}</p>`;
       if (block.warning === undefined) return links;
       return html`<section><h2 class="warning">${block.warning}</h2>${links}</section>`;
     }
@@ -57,7 +57,8 @@ const section = (
     ? html`<details class="fold"><summary><h2>${title}</h2></summary>${content}</details>`
     : html`<section><h2>${title}</h2>${content}</section>`;
 
-const linkHtml = (link: Link): Html => html`<a href="${addressOf(link)}">${link.text}</a>`;
+const linkHtml = (link: Link, current: string | undefined): Html =>
+  html`<a href="${addressOf(link)}"${link.text === current && html` aria-current="true"`}>${link.text}</a>`;
 
 function cellHtml(cell: Cell, reader: Reader): Html | string {
   if (cell instanceof Date) return timeHtml(cell.getTime());

@@ -64,8 +64,8 @@ export type Block =
   /** A fact without a value is left out. */
   | (Readonly<{ kind: 'facts'; title: string; facts: readonly (readonly [string, Cell])[] }> & Foldable)
   | (Readonly<{ kind: 'data'; title: string; text: string }> & Foldable)
-  /** With a `warning` as their heading, the links lead to what is wrong. */
-  | Readonly<{ kind: 'links'; links: readonly Link[]; warning?: string }>
+  /** `warning` is a heading for links to problems. `current` is the text of the link to the page being shown. */
+  | Readonly<{ kind: 'links'; links: readonly Link[]; warning?: string; current?: string }>
   /** A call whose parameters `ask` the operator fills in. */
   | (Readonly<{ kind: 'form'; call: Link; ask: readonly string[] }> & Foldable);
 
