@@ -8,12 +8,12 @@ import { type Desk, notFound } from './core/desk.ts';
 import { doctor, traffic, windows } from './actions/diagnosis.ts';
 import { lookup } from './actions/lookup.ts';
 import { overview } from './actions/overview.ts';
-import { JOB_LISTS } from './actions/jobs.ts';
+import { JOB_PAGES } from './actions/job-pages.ts';
 import { OUTBOX_ACTIONS } from './actions/outbox.ts';
 import { parseInput } from './core/parameters.ts';
 import { DRAFTS, PLAN_ACTIONS } from './actions/plans.ts';
 import { probe } from './actions/probe.ts';
-import { SAGA_LISTS } from './actions/sagas.ts';
+import { SAGA_PAGES } from './actions/saga-pages.ts';
 import { SCHEDULE_LISTS } from './actions/schedules.ts';
 import { STREAM_LISTS } from './actions/streams.ts';
 import type { Block, Call } from './core/view.ts';
@@ -24,8 +24,8 @@ export const ACTIONS: readonly Action[] = [
   ...DEAD_LETTER_LISTS,
   ...STREAM_LISTS,
   ...SCHEDULE_LISTS,
-  ...SAGA_LISTS,
-  ...JOB_LISTS,
+  ...SAGA_PAGES,
+  ...JOB_PAGES,
   ...DRAFTS,
   ...PLAN_ACTIONS,
   lookup,

@@ -77,9 +77,16 @@ export type JobList = Readonly<{
   nextPageToken?: string;
 }>;
 
+/** A job that is done or cancelled. */
+export type FinishedJob = Pick<JobView, 'id' | 'role' | 'kind' | 'attempts'> & Readonly<{ finishedAt: Date }>;
+
 export type JobViews = Readonly<{
   /** Jobs that have not ended, newest first. */
   list(query: JobListQuery): Promise<JobList>;
+  /** Jobs that are done or cancelled and still in the log, newest first. */
+  finished?(
+    query: Omit<JobListQuery, 'state'> & Readonly<{ state: 'done' | 'cancelled' }>,
+  ): Promise<Readonly<{ jobs: readonly FinishedJob[]; nextPageToken?: string }>>;
   /** Undefined: there is none, or it ended longer ago than the log is kept. */
   show(id: string): Promise<JobDetails | undefined>;
 }>;

@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../core/clock.ts';
 import { defineSaga, type SagaDefinition } from '../../sagas/definition.ts';
+import { timelineOf } from '../../fixtures/desk-timeline.ts';
 import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { memoryGround } from '../../fixtures/saga-ground.ts';
 import { stage } from '../../fixtures/saga-stage.ts';
+import { perform } from '../perform.ts';
 import { progressOf } from '../plans/plan.ts';
 
 const trip = defineSaga('trip', { version: 1 })
@@ -44,16 +46,16 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
 
   assert.deepEqual(await parked(), ['trip/a/1', 'trip/b']);
   const overview = async () => JSON.stringify(await ask('overview'));
-  assert.match(await overview(), /"Sagas of shop are parked"/);
+  assert.match(await overview(), /2 sagas of shop are parked/);
   const instances = ['trip/a/1'];
   assert.deepEqual(await notesOf('sagas cancel', { instances }), [
-    'changed: the orchestrator answered tooLate',
+    'changed: the orchestrator returned tooLate',
   ]);
   assert.deepEqual(await notesOf('sagas settle', { instances, step: 'ticket', outcome: 'done' }), [
-    'done: the orchestrator answered settled',
+    'done: the orchestrator returned settled',
   ]);
   assert.deepEqual(await notesOf('sagas retry', { saga: 'trip' }), [
-    'done: the orchestrator answered retried',
+    'done: the orchestrator returned retried',
   ]);
   await sagas.flow();
   assert.doesNotMatch(await overview(), /are parked/);
@@ -101,7 +103,7 @@ test('an editor settles with a reply, which neither the plan nor the audit shows
   const { sagas, ask, run } = await afterRefusals(keeping, { a: 'ticket' });
   const input = { saga: 'trip', ...TICKET_DONE, reply: btoa('{"seat":"secret"}') };
   await assert.rejects(ask('sagas settle', input, { ...EDITOR, role: 'operator' }), /role editor/);
-  await assert.rejects(ask('sagas settle', { ...input, reply: btoa('secret') }), /no JSON/);
+  await assert.rejects(ask('sagas settle', { ...input, reply: btoa('secret') }), /not valid JSON/);
   await assert.rejects(ask('sagas settle', { ...input, outcome: 'undone' }), /only with done/);
   const shown = JSON.stringify([await run('sagas settle', input), await ask('audit')]);
   assert.equal((await sagas.instance('trip', 'a'))?.data, '{"seat":"secret"}');
@@ -128,4 +130,81 @@ test('an answer that comes late within the wait counts', async () => {
     (...delivery) => sleep(clock, 240_000).then(() => handler(...delivery)),
   ]);
   assert.equal(progressOf(await run('sagas settle', { saga: 'trip', ...TICKET_DONE, wait: '5m' })), '1 done');
+});
+
+const order = defineSaga('order', { version: 1 })
+  .compensable('stock', { topic: 'stock', do: () => ({}), undo: () => ({}) })
+  .pivot('pay', { topic: 'pay', do: () => ({}) })
+  .retriable('ship', { topic: 'ship', do: () => ({}), replied: () => 'secret' })
+  .retriable('mail', { topic: 'mail', do: () => ({}) });
+
+test('each instance is listed under one state, and has a timeline', async () => {
+  const { desk, ask, sagas } = await afterRefusals(order, { a: 'none', b: 'pay', 'c/1': 'ship' });
+  sagas.start(order, 'd');
+  await sagas.deliver('start');
+  const namesIn = async (state: string) =>
+    (await ask<{ instances: { name: string }[] }>('sagas list', { state })).instances.map(({ name }) => name);
+  const timeline = async (instance: string) =>
+    timelineOf(await perform(desk, EDITOR, 'sagas show', { instance }));
+
+  assert.deepEqual(
+    await Promise.all(['completed', 'compensated', 'parked', 'running', 'compensating'].map(namesIn)),
+    [['order/a'], ['order/b'], ['order/c/1'], ['order/d'], []],
+  );
+  assert.equal((await namesIn('all')).length, 4);
+  assert.deepEqual(await timeline('order/b'), [
+    'Started',
+    'Step stock succeeded',
+    'Step pay was rejected',
+    'Step stock was undone',
+    'Compensated',
+  ]);
+  assert.deepEqual((await timeline('order/c/1')).slice(3), [
+    'Step ship was rejected',
+    'Waiting for step ship',
+    'Parked',
+    'Step mail',
+  ]);
+  await assert.rejects(timeline('order/e'), { code: 'DESK_NOT_FOUND' });
+  await assert.rejects(timeline('order'), /SAGA\/ID/);
+});
+
+test('a timeline counts repeated events and reports dropped events', async () => {
+  const { desk, sagas, run } = await afterRefusals(trip, { a: 'ticket' });
+  sagas.refusing.add('ticket');
+  for (let retries = 0; retries < 50; retries += 1) {
+    await run('sagas retry', { saga: 'trip' });
+    await sagas.flow();
+  }
+  const shown = await perform(desk, EDITOR, 'sagas show', { instance: 'trip/a' });
+  assert.deepEqual(timelineOf(shown), [
+    'Started',
+    'Retry requested',
+    'Step ticket was rejected',
+    'Waiting for step ticket',
+    'Parked',
+  ]);
+  assert.match(JSON.stringify(shown.view), /Only the last 100 events.*50 times/);
+});
+
+test("a viewer does not see a saga's data", async () => {
+  const { desk } = await afterRefusals(order, { a: 'none' });
+  const shownTo = async (actor: object) =>
+    JSON.stringify(await perform(desk, { ...EDITOR, ...actor }, 'sagas show', { instance: 'order/a' }));
+  assert.match(await shownTo({ role: 'reader' }), /secret.*"reply"/);
+  for (const actor of [{ role: 'viewer' }, { hidesData: true }])
+    assert.doesNotMatch(await shownTo(actor), /secret|"reply"/);
+});
+
+test('a subscriber with `later` is offered only if it has run a saga', async () => {
+  const { desk, ask } = await afterRefusals(trip, { a: 'ticket' });
+  const shop = { ...desk.description.functions[0]!, kind: 'subscriber', delays: { topic: 'return' } };
+  const mailer = { ...shop, consumer: 'mailer' };
+  Object.assign(desk.description, { functions: [mailer, shop] });
+  assert.partialDeepStrictEqual(await ask('sagas list'), { consumer: 'shop', hasSagas: true });
+  assert.doesNotMatch(JSON.stringify(await ask('sagas list')), /mailer/);
+  for (const functions of [[mailer], []]) {
+    Object.assign(desk.description, { functions });
+    assert.partialDeepStrictEqual(await ask('sagas list'), { hasSagas: false });
+  }
 });

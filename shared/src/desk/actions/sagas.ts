@@ -1,6 +1,6 @@
 /**
- * Sagas that wait for an operator: their list, and the plans that retry, cancel or settle them. Each is a call to the
- * orchestrator under an ID of the plan and the instance, which the orchestrator applies once however often it is made.
+ * Finds a deployment's orchestrators, and declares the plans that retry, cancel or settle parked sagas. Each change is a
+ * message to the orchestrator with an ID derived from the plan and the instance, so a repeat is applied only once.
  */
 import { codeOf, refusedAs } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -8,24 +8,38 @@ import { decodeText, InputError, parseJsonDocument } from '../../input/index.ts'
 import { MAX_STATE_BYTES } from '../../sagas/size.ts';
 import { isOpenFor } from '../../sagas/operations.ts';
 import { type CallAnswer, type CallOptions, type Sagas, sagas } from '../../sagas/sagas.ts';
-import { type SagaView, stepNote } from '../../sagas/view.ts';
-import { type Action, action, type Watch } from '../core/action.ts';
-import { CONSUMER, consumersAmong, otherConsumerLinks } from '../core/consumers.ts';
+import type { SagaView } from '../../sagas/view.ts';
+import type { Watch } from '../core/action.ts';
+import { CONSUMER } from '../core/consumers.ts';
 import type { DescribedFunction, Orchestrator } from '../core/description.ts';
-import type { Desk } from '../core/desk.ts';
+import { type Desk, functionOf } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
-import { link, links, nextPage, onThisPage } from '../core/view.ts';
+import { link } from '../core/view.ts';
 
-const ORCHESTRATING = consumersAmong(({ description: { functions, orchestrators } }) => [
-  ...functions.filter((described) => described.kind === 'saga'),
-  ...orchestrators,
-  // Only the user's code knows which of these run a saga.
-  ...functions.filter(({ kind, delays }) => kind === 'subscriber' && delays !== undefined),
-]);
+type Described = DescribedFunction | Orchestrator;
 
-function sagasOf(desk: Desk, described: DescribedFunction | Orchestrator): Sagas {
+/** A subscriber with `later` may run a saga. Only the application's code says whether it does. */
+export const possibleOrchestrators = ({ description }: Desk): readonly Described[] => [
+  ...description.functions.filter(({ kind }) => kind === 'saga'),
+  ...description.orchestrators,
+  ...description.functions.filter(({ kind, delays }) => kind === 'subscriber' && delays !== undefined),
+];
+
+/** Returns the declared orchestrators and the subscribers that have a stored instance. Costs one read per subscriber. */
+export async function findOrchestrators(desk: Desk): Promise<readonly Described[]> {
+  const found = await Promise.all(
+    possibleOrchestrators(desk).map(async (described) => {
+      if (!('kind' in described) || described.kind !== 'subscriber') return [described];
+      const { sagas: instances } = await sagasOf(desk, described).list({ pageSize: 1 });
+      return instances.length > 0 ? [described] : [];
+    }),
+  );
+  return found.flat();
+}
+
+export function sagasOf(desk: Desk, described: Described): Sagas {
   const { publisher, clock } = desk;
   const [store, topic] =
     'kind' in described
@@ -34,81 +48,28 @@ function sagasOf(desk: Desk, described: DescribedFunction | Orchestrator): Sagas
   return sagas(store, { consumer: described.consumer, topic, publisher, clock, answerTimeout: '10s' });
 }
 
-/** The name of a saga has no slash, and the ID of an instance may have some. */
-const nameOf = ({ saga, id }: SagaView): string => `${saga}/${id}`;
-function partsOf(name: string): [saga: string, id: string] {
+/** A saga name cannot contain a slash, but an instance ID can. */
+export const nameOf = ({ saga, id }: SagaView): string => `${saga}/${id}`;
+export function partsOf(name: string): [saga: string, id: string] {
   const [saga = '', ...id] = name.split('/');
   return [saga, id.join('/')];
 }
 
-const list = action({
-  name: 'sagas list',
-  title: 'Parked sagas',
-  summary: 'Lists the instances of sagas that wait for an operator.',
-  role: 'viewer',
-  isInMenu: true,
-  parameters: { consumer: CONSUMER, saga: parameter.text('only instances of this saga'), ...parameter.PAGE },
-  async run(desk, input) {
-    const { saga, pageSize, pageToken } = input;
-    const { described, whose } = ORCHESTRATING.listed(desk, input);
-    const page = await sagasOf(desk, described).list({
-      parked: true,
-      pageSize,
-      ...(saga && { saga }),
-      ...(pageToken && { pageToken }),
-    });
-    const instances = page.sagas.map((one) => ({
-      name: nameOf(one),
-      state: one.state,
-      startedAt: one.startedAt,
-      problems: one.problems,
-      steps: one.steps.map((step) => `${step.name}: ${stepNote(one, step) ?? step.status}`),
-    }));
-    return { ...whose, instances, nextPageToken: page.nextPageToken };
-  },
-  view: ({ consumer, otherConsumers, instances, nextPageToken }, input) => [
-    otherConsumerLinks('sagas list', otherConsumers),
-    links(input.saga !== undefined && link('Retry all', 'sagas retry', { consumer, saga: input.saga })),
-    {
-      kind: 'table',
-      title: `Parked at ${consumer}`,
-      columns: ['Instance', 'State', 'Started', 'Problems', 'Steps'],
-      rows: instances.map(({ name, state, startedAt, problems, steps }) => [
-        name,
-        state,
-        startedAt,
-        problems.join('; '),
-        steps.join(', '),
-      ]),
-      empty: `No instance${onThisPage(input.pageToken, nextPageToken)} is parked.`,
-      select: {
-        parameter: 'instances',
-        values: instances.map(({ name }) => name),
-        calls: [
-          link('Retry the selected', 'sagas retry', { consumer }),
-          link('Cancel the selected', 'sagas cancel', { consumer }),
-          link('Settle a step of the selected', 'sagas settle', { consumer }),
-        ],
-      },
-    },
-    nextPage('sagas list', input, nextPageToken),
-  ],
-});
-
 const SELECTION = {
-  instances: parameter.list('each as SAGA/ID, in place of a saga'),
-  saga: parameter.text('all parked instances of this saga'),
+  instances: parameter.list('the instances, each as SAGA/ID'),
+  saga: parameter.text('select all parked instances of this saga instead'),
   consumer: CONSUMER,
 } as const;
 type Selected = Run<parameter.InputOf<typeof SELECTION>>;
 
-const clientOf = ({ desk, input }: Selected): Sagas => sagasOf(desk, ORCHESTRATING.named(desk, input));
+const clientOf = ({ desk, input }: Selected): Sagas =>
+  sagasOf(desk, functionOf(possibleOrchestrators(desk), input.consumer));
 
-/** A parked instance goes on being tried. It counts as unchanged while it is parked at the same steps. */
+/** A parked instance is still retried. It counts as unchanged while it is parked at the same steps. */
 const versionOf = ({ state, steps }: SagaView): string =>
   [state, ...steps.flatMap(({ problem }, index) => (problem === undefined ? [] : index))].join('/');
 
-/** `classOf` leaves a parked instance out by giving it another class than `parked`. */
+/** `classOf` excludes a parked instance by returning a class other than `parked`. */
 async function* candidates(
   run: Selected,
   classOf = (_found: SagaView): string => 'parked',
@@ -146,7 +107,7 @@ async function ask(
   const found = await client.inspect(...partsOf(id));
   const isRepeat = found?.history.some((event) => event.id === callOf(run, id));
   if (!isRepeat && (!found?.isParked || versionOf(found) !== version))
-    return changed('it has moved on since the dry run');
+    return changed('the instance has changed since the dry run');
   try {
     const { answer } = await call(client, ...partsOf(id), { call: callOf(run, id) });
     return outcomeOf(answer);
@@ -160,16 +121,18 @@ async function confirm(run: Selected, { id }: Item) {
   const found = await clientOf(run).inspect(...partsOf(id));
   const answer = found?.history.find((event) => event.id === callOf(run, id))?.answer;
   if (answer !== undefined) return outcomeOf(answer);
-  return found === undefined || found.isEnded ? changed('it ended before the call came') : undefined;
+  return found === undefined || found.isEnded
+    ? changed('the instance finished before the request arrived')
+    : undefined;
 }
 
 function outcomeOf(answer: string) {
-  const note = `the orchestrator answered ${answer}`;
+  const note = `the orchestrator returned ${answer}`;
   if (['retried', 'settled', 'cancelling', 'asked'].includes(answer)) return { ...DONE, note };
   return answer === 'failed' || answer === 'notOpen' ? failed(note) : changed(note);
 }
 
-/** Throws ConfigError `INVALID_OPTION`. Its text goes into the audit, and so quotes nothing of the reply. */
+/** Throws ConfigError `INVALID_OPTION`. The message goes into the audit log, so it never quotes the reply. */
 function parseReply({ reply, outcome }: Readonly<{ reply: Buffer | undefined; outcome: string }>): unknown {
   if (reply === undefined) return undefined;
   if (outcome !== 'done') throw refusedAs('reply', `given with ${outcome}`, 'a reply only with done');
@@ -180,11 +143,7 @@ function parseReply({ reply, outcome }: Readonly<{ reply: Buffer | undefined; ou
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
     const problem = error.problem.replace(/^duplicate key ".*"/, 'duplicate key');
-    throw refusedAs(
-      'reply',
-      `no JSON that can be read (line ${error.line}: ${problem})`,
-      'JSON in UTF-8 or UTF-16',
-    );
+    throw refusedAs('reply', `not valid JSON (line ${error.line}: ${problem})`, 'JSON in UTF-8 or UTF-16');
   }
 }
 
@@ -196,26 +155,40 @@ const OF_SAGAS = {
   candidates: (run: Selected) => candidates(run),
   confirm,
 } as const;
-const NOT_PARKED = { 'not-parked': 'It does not wait for an operator.' } as const;
+const NOT_PARKED = { 'not-parked': 'The instance is not parked.' } as const;
+
+/** Counting reads whole instances. */
+const MAX_COUNTED = 10;
 
 export const sagaWatches = (desk: Desk): readonly Watch[] =>
-  ORCHESTRATING.all(desk).map((described) => ({
+  possibleOrchestrators(desk).map((described) => ({
     subject: `the sagas of ${described.consumer}`,
     link: link(`Sagas of ${described.consumer} are parked`, 'sagas list', { consumer: described.consumer }),
-    holds: async () => (await sagasOf(desk, described).list({ parked: true, pageSize: 1 })).sagas.length > 0,
+    async holds() {
+      const { sagas: parked } = await sagasOf(desk, described).list({ parked: true, pageSize: MAX_COUNTED });
+      if (parked.length === 1) return `1 saga of ${described.consumer} is parked.`;
+      const count = `${parked.length}${parked.length === MAX_COUNTED ? ' or more' : ''}`;
+      return parked.length > 0 && `${count} sagas of ${described.consumer} are parked.`;
+    },
   }));
 
-export const SAGA_LISTS: readonly Action[] = [list];
+/** Counts up to `max`, and reads at most `max` instances per orchestrator. */
+export async function countParkedSagas(desk: Desk, max: number): Promise<number> {
+  const pages = await Promise.all(
+    possibleOrchestrators(desk).map((one) => sagasOf(desk, one).list({ parked: true, pageSize: max })),
+  );
+  return Math.min(max, pages.flatMap((page) => page.sagas).length);
+}
 
 export const SAGA_KINDS: readonly Kind[] = [
   kind({
     ...OF_SAGAS,
     name: 'sagas retry',
     title: 'Retry parked sagas',
-    summary: 'Plans to send the open commands of parked instances again, now.',
+    summary: 'Resends the unanswered commands of parked instances immediately.',
     classes: {
       parked:
-        'Its open commands are sent again. The plan does not wait for the replies, so it may park again.',
+        'Its commands are resent. The plan does not wait for the replies, so the instance may park again.',
       ...NOT_PARKED,
     },
     act: (run, item) => ask(run, item, (client, ...call) => client.retry(...call)),
@@ -224,33 +197,31 @@ export const SAGA_KINDS: readonly Kind[] = [
     ...OF_SAGAS,
     name: 'sagas cancel',
     title: 'Cancel parked sagas',
-    summary: 'Plans to give parked instances up.',
-    classes: { parked: 'It is compensated, unless its pivot is done.', ...NOT_PARKED },
+    summary: 'Stops parked instances and undoes their completed steps.',
+    classes: { parked: 'The instance is compensated, unless its pivot step has succeeded.', ...NOT_PARKED },
     act: (run, item) => ask(run, item, (client, ...call) => client.cancel(...call)),
   }),
   kind({
     ...OF_SAGAS,
     name: 'sagas settle',
     title: 'Settle a step',
-    summary: 'Plans to write the outcome of a step that no participant will report any more.',
+    summary: 'Records the outcome of a step whose participant will never reply.',
     role: 'editor',
     parameters: {
-      step: parameter.required(parameter.text('the name of the step')),
-      outcome: parameter.required(
-        parameter.choice('what the step has come to', ['done', 'refused', 'undone']),
-      ),
+      step: parameter.required(parameter.text('the step name')),
+      outcome: parameter.required(parameter.choice('the outcome to record', ['done', 'refused', 'undone'])),
       // Reports and the audit show bytes as a hash.
       reply: parameter.bytes(
-        'of a step that is done: the JSON that its participant would have replied',
+        'with the outcome done: the JSON reply that the participant would have sent',
         262_144,
       ),
       ...SELECTION,
     },
     classes: {
-      parked: 'The instance goes on as if the participant had answered so.',
-      'not-open': 'The step does not wait for this outcome.',
+      parked: 'The instance continues as if the participant had sent this outcome.',
+      'not-open': 'The step is not waiting for this outcome.',
       'parked-elsewhere':
-        'The step has no problem, and its participant may still answer. To settle it all the same, name the instance.',
+        'The step has no problem, and its participant may still reply. To settle it anyway, name the instance.',
       ...NOT_PARKED,
     },
     candidates(run) {
@@ -266,7 +237,7 @@ export const SAGA_KINDS: readonly Kind[] = [
       const options = {
         outcome: run.input.outcome,
         reply: parseReply(run.input),
-        reason: `plan ${run.plan} of the desk`,
+        reason: `Desk plan ${run.plan}`,
       };
       return ask(run, item, (client, saga, id, call) =>
         client.settle(saga, id, run.input.step, { ...call, ...options }),

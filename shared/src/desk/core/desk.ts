@@ -48,7 +48,10 @@ export type Desk = Readonly<{
   /** Undefined where the desk knows no database of jobs. */
   jobs:
     | (() => Promise<
-        Readonly<{ queue: Pick<Jobs<never>, 'dead' | 'relaunch' | 'discard'>; views: JobViews }>
+        Readonly<{
+          queue: Pick<Jobs<never>, 'dead' | 'relaunch' | 'discard'> & Partial<Pick<Jobs<never>, 'look'>>;
+          views: JobViews;
+        }>
       >)
     | undefined;
   /**

@@ -1,7 +1,7 @@
 /**
  * What operators ask of jobs in MongoDB: cancellations, dead jobs, counts, health, deletions, and single jobs.
  */
-import type { Filter } from 'mongodb';
+import type { Filter, Hint } from 'mongodb';
 import { cancel, CRASHED, jobOf, relaunch } from '../decide.ts';
 import { FAILING_AFTER, SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS, windowOf } from '../health.ts';
 import { PRIORITIES } from '../job.ts';
@@ -168,6 +168,19 @@ export const viewsOf = (db: Database): JobViews => ({
     const { documents, next } = await pageOf(db, filter, pageSize, pageToken);
     return { jobs: documents.map(viewOf), ...(next !== undefined && { nextPageToken: next }) };
   },
+  async finished({ role: onlyRole, state, pageSize, pageToken }) {
+    // Most documents are done, so reading by ID fills a page sooner than sorting all of them.
+    const hint = state === 'done' && onlyRole === undefined ? { _id: 1 } : BY_STATE;
+    const { documents, next } = await pageOf(db, { state, ...ofRole(onlyRole) }, pageSize, pageToken, hint);
+    const jobs = documents.map(({ _id, role, kind, attempts, finishedMs = 0 }) => ({
+      id: String(_id),
+      role,
+      kind,
+      attempts,
+      finishedAt: new Date(finishedMs),
+    }));
+    return { jobs, ...(next !== undefined && { nextPageToken: next }) };
+  },
   async show(id) {
     const document = await db.jobs.findOne({ _id: Number(id) });
     if (document === null) return undefined;
@@ -217,10 +230,16 @@ async function readyRoles(db: Database): Promise<readonly string[]> {
 const ofRole = (role: string | undefined) => (role === undefined ? {} : { role });
 
 /** Newest first. */
-async function pageOf(db: Database, filter: Jobs, size: number, after: string | undefined) {
+async function pageOf(
+  db: Database,
+  filter: Jobs,
+  size: number,
+  after: string | undefined,
+  hint: Hint = BY_STATE,
+) {
   const older = after === undefined ? {} : { _id: { $lt: Number(after) } };
   const found = await db.jobs
-    .find({ ...filter, ...older }, { sort: { _id: -1 }, limit: size + 1, hint: BY_STATE })
+    .find({ ...filter, ...older }, { sort: { _id: -1 }, limit: size + 1, hint })
     .toArray();
   const documents = found.slice(0, size);
   return { documents, next: found.length > size ? String(documents.at(-1)?._id) : undefined };

@@ -5,7 +5,7 @@
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { connectionsOf, jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
-import type { JobDetails, JobEnd, JobList, JobView, JobViews, UnfinishedState } from '../job-views.ts';
+import type { FinishedJob, JobDetails, JobEnd, JobView, JobViews, UnfinishedState } from '../job-views.ts';
 import { jobJsonOf } from './json.ts';
 
 const LIMIT_MS = 30_000;
@@ -33,13 +33,30 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
       const number = state === undefined ? null : STATES.indexOf(state);
       const values = [role ?? null, number, pageToken ?? null, pageSize + 1];
       const rows = await query('a list of jobs', text, values);
-      const found = rows.map((row) => viewOf(jsonOf<Found>(row, 'job')));
-      const jobs = found.slice(0, pageSize);
-      const last = jobs.at(-1);
-      return {
-        jobs,
-        ...(found.length > pageSize && last !== undefined && { nextPageToken: last.id }),
-      } satisfies JobList;
+      return pageOf(
+        rows.map((row) => viewOf(jsonOf<Found>(row, 'job'))),
+        pageSize,
+      );
+    },
+    async finished({ role, state, pageSize, pageToken }) {
+      const text = `select json_build_object('id', g.id::text, 'role', g.role, 'kind', g.kind, 'attempts', g.attempts,
+          'finishedMs', ${milliseconds('g.finished_at')})::text as job
+        from ${s}.job_log g where ($1::text is null or g.role = $1) and g.outcome = $2
+          and ($3::bigint is null or g.id < $3) order by g.id desc limit $4`;
+      const rows = await query('a list of jobs', text, [
+        role ?? null,
+        state,
+        pageToken ?? null,
+        pageSize + 1,
+      ]);
+      const found = rows.map((row) => {
+        const { finishedMs, ...job } = jsonOf<Omit<FinishedJob, 'finishedAt'> & { finishedMs: number }>(
+          row,
+          'job',
+        );
+        return { ...job, finishedAt: new Date(finishedMs) };
+      });
+      return pageOf(found, pageSize);
     },
     async show(id) {
       const text = `select json_build_object(
@@ -62,6 +79,13 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
       return found === null ? undefined : detailsOf(found, ends);
     },
   };
+}
+
+/** `found` has one job more than `pageSize` if there is another page. */
+function pageOf<Job extends Readonly<{ id: string }>>(found: readonly Job[], pageSize: number) {
+  const jobs = found.slice(0, pageSize);
+  const last = jobs.at(-1);
+  return { jobs, ...(found.length > pageSize && last !== undefined && { nextPageToken: last.id }) };
 }
 
 type Found = Readonly<

@@ -1,0 +1,202 @@
+/** The list of jobs by state, and the page of one job. */
+import { refused } from '../../core/errors.ts';
+import { isJobId, type JobError, type JobState } from '../../jobs/job.ts';
+import { type DeadJob, type Depths, LOG_RETENTION_MS, MOST_COUNTED } from '../../jobs/job-store.ts';
+import { displayablePayload, type FinishedJob, type JobView } from '../../jobs/job-views.ts';
+import { type Action, type Actor, action, seesData } from '../core/action.ts';
+import { type Desk, notFound } from '../core/desk.ts';
+import * as parameter from '../core/parameters.ts';
+import {
+  type Block,
+  type Cell,
+  link,
+  links,
+  nextPage,
+  onThisPage,
+  type Table,
+  type Values,
+} from '../core/view.ts';
+import { jobTimeline } from './job-timeline.ts';
+import { errorText, FILTER, listDead, NO_DATABASE, openJobs } from './jobs.ts';
+import { jsonPreview } from './json-preview.ts';
+
+const STATES = ['dead', 'running', 'ready', 'waiting', 'done', 'cancelled'] as const;
+const LABELS: Readonly<Record<JobState, string>> = {
+  dead: 'Dead',
+  running: 'Running',
+  ready: 'Ready',
+  waiting: 'Waiting',
+  done: 'Done',
+  cancelled: 'Cancelled',
+};
+const TONES: Readonly<Partial<Record<JobState, 'good' | 'warning' | 'error'>>> = {
+  dead: 'error',
+  done: 'good',
+  cancelled: 'warning',
+};
+
+const RETENTION = `A done or cancelled job is kept for ${LOG_RETENTION_MS / 86_400_000} days, without its payload`;
+
+const LIST = {
+  state: parameter.withDefault(parameter.choice('only jobs in this state', STATES), 'dead'),
+  ...FILTER,
+  ...parameter.PAGE,
+} as const;
+
+type ListedJob = DeadJob | JobView | FinishedJob;
+type JobPage = Readonly<{ jobs: readonly ListedJob[]; nextPageToken?: string | undefined }>;
+
+const lastErrorOf = (job: ListedJob): JobError | undefined =>
+  'reason' in job ? job.reason : 'error' in job ? job.error : undefined;
+
+async function listJobs(desk: Desk, input: parameter.InputOf<typeof LIST>, actor: Actor): Promise<JobPage> {
+  const { state, role, error = '', pageSize, pageToken } = input;
+  if (pageToken !== undefined && !isJobId(pageToken))
+    throw refused('pageToken', pageToken, 'the nextPageToken of the previous page');
+  if (state === 'dead') {
+    const { items, next } = await listDead(desk, input, {
+      limit: pageSize,
+      ...(pageToken && { after: pageToken }),
+    });
+    const jobs = items.map((job) => ({
+      ...job,
+      payload: seesData(actor) ? displayablePayload(job.payload) : 'hidden',
+    }));
+    return { jobs, nextPageToken: next };
+  }
+  const { views } = await openJobs(desk);
+  const query = { pageSize, ...(role && { role }), ...(pageToken && { pageToken }) };
+  const page: JobPage | undefined =
+    state === 'done' || state === 'cancelled'
+      ? await views.finished?.({ ...query, state })
+      : await views.list({ ...query, state });
+  if (page === undefined) throw notFound(`list of ${state} jobs in this store`);
+  return { ...page, jobs: page.jobs.filter((job) => errorText(lastErrorOf(job)).includes(error)) };
+}
+
+function stateLinks(current: JobState, role: string | undefined, counts: Depths | undefined): Block {
+  const labelOf = (state: JobState): string => {
+    const count = state === 'done' || state === 'cancelled' ? undefined : counts?.[state];
+    if (count === undefined) return LABELS[state];
+    return `${LABELS[state]} (${count >= MOST_COUNTED ? `${MOST_COUNTED - 1}+` : count})`;
+  };
+  return {
+    kind: 'links',
+    links: STATES.map((state) => link(labelOf(state), 'jobs list', { state, role })),
+    current: labelOf(current),
+  };
+}
+
+const FINISHED_COLUMNS = ['Finished', 'Attempts'];
+const COLUMNS: Readonly<Record<JobState, readonly string[]>> = {
+  dead: ['Died', 'Error', 'Payload'],
+  running: ['Due', 'Attempts', 'Last error'],
+  ready: ['Due', 'Attempts', 'Last error'],
+  waiting: ['Due', 'Attempts', 'Last error'],
+  done: FINISHED_COLUMNS,
+  cancelled: FINISHED_COLUMNS,
+};
+
+function cellsOf(job: ListedJob): readonly Cell[] {
+  if ('diedMs' in job) return [new Date(job.diedMs), errorText(job.reason), jsonPreview(job.payload, 200)];
+  if ('finishedAt' in job) return [job.finishedAt, job.attempts];
+  return [job.runAt, `${job.attempts} of ${job.maxAttempts}`, errorText(job.error)];
+}
+
+const changesOf = (suffix: string, input: Values) => [
+  link(`Relaunch${suffix}`, 'jobs relaunch', input),
+  link(`Discard${suffix}`, 'jobs discard', input),
+];
+
+const list = action({
+  name: 'jobs list',
+  title: 'Jobs',
+  summary: 'Lists jobs by state, newest first. A dead job needs your attention.',
+  role: 'viewer',
+  isInMenu: true,
+  parameters: LIST,
+  async run(desk, input, actor) {
+    if (desk.jobs === undefined)
+      return { hasDatabase: false, counts: undefined, jobs: [], nextPageToken: undefined };
+    // `look` also validates the role, so it runs first.
+    const counts = await (await desk.jobs()).queue.look?.(input.role);
+    const { jobs, nextPageToken } = await listJobs(desk, input, actor);
+    return { hasDatabase: true, counts, jobs, nextPageToken };
+  },
+  view({ hasDatabase, counts, jobs, nextPageToken }, input) {
+    if (!hasDatabase) return [{ kind: 'text', text: `There is no ${NO_DATABASE}.` }];
+    const { state, role, error, pageToken } = input;
+    const isFiltered = (role ?? error) !== undefined;
+    const select: Table['select'] = {
+      parameter: 'ids',
+      values: jobs.map(({ id }) => id),
+      calls: changesOf(' selected', {}),
+    };
+    return [
+      stateLinks(state, role, counts),
+      {
+        kind: 'table',
+        title: `${LABELS[state]} jobs`,
+        columns: ['Job', 'Role', 'Kind', ...COLUMNS[state]],
+        rows: jobs.map((job) => [
+          link(`Job ${job.id}`, 'jobs show', { id: job.id }),
+          link(job.role, 'jobs list', { state, role: job.role }),
+          job.kind,
+          ...cellsOf(job),
+        ]),
+        empty: `No ${state} jobs${onThisPage(pageToken, nextPageToken)}${isFiltered ? ' match the filter' : ''}.`,
+        ...(state === 'dead' && { select }),
+      },
+      state === 'dead' && isFiltered && links(...changesOf(' all', { role, error })),
+      nextPage('jobs list', input, nextPageToken),
+      { kind: 'form', call: link('Open a job', 'jobs show'), ask: ['id'], isFolded: true },
+    ];
+  },
+});
+
+const show = action({
+  name: 'jobs show',
+  title: 'Job',
+  summary: 'Shows the attempts and the outcome of one job.',
+  role: 'viewer',
+  isLive: true,
+  operand: 'id',
+  parameters: { id: parameter.required(parameter.text('the job ID')) },
+  async run(desk, { id }, actor) {
+    if (!isJobId(id)) throw refused('id', id, 'a job ID, which is a positive integer');
+    const found = await (await openJobs(desk)).views.show(id);
+    if (found === undefined) throw notFound(`job ${id}. ${RETENTION}`);
+    const { payload, ...job } = found;
+    // Both stores keep the outcome of a discarded job and delete its payload.
+    const isDiscarded = job.state === 'dead' && payload === undefined;
+    const isShown = payload !== undefined && seesData(actor);
+    return { job: { ...job, ...(isShown && { payload: displayablePayload(payload) }) }, isDiscarded };
+  },
+  view({ job, isDiscarded }) {
+    const { id, state, role, attempts, maxAttempts } = job;
+    const tone = TONES[state];
+    return [
+      {
+        kind: 'facts',
+        title: `Job ${id}: ${job.kind}`,
+        facts: [
+          ['State', isDiscarded ? 'discarded' : tone ? { text: state, tone } : state],
+          ['Role', link(role, 'jobs list', { state, role })],
+          ['Attempts', maxAttempts === undefined ? attempts : `${attempts} of ${maxAttempts}`],
+          ['Worker crashes', job.crashes || undefined],
+          ['Priority', job.priority],
+          ['Lease expires', job.lease?.until],
+        ],
+      },
+      state === 'dead' && !isDiscarded && links(...changesOf('', { ids: [id] })),
+      jobTimeline(job),
+      job.payload !== undefined && { kind: 'data', title: 'Payload', text: jsonPreview(job.payload) },
+      {
+        kind: 'text',
+        text: `A job stores only its last error, and no times for retried attempts. A relaunch resets the attempts and the error. ${RETENTION}.`,
+      },
+    ];
+  },
+});
+
+export const JOB_PAGES: readonly Action[] = [list, show];

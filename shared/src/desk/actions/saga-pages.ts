@@ -1,0 +1,205 @@
+/** The list of saga instances by state, and the page of one instance. */
+import { refused } from '../../core/errors.ts';
+import { SAGA_TIMES } from '../../sagas/saga-store.ts';
+import { type SagaStepView, type SagaView, stepNote } from '../../sagas/view.ts';
+import { type Action, action, seesData } from '../core/action.ts';
+import { CONSUMER, otherConsumerLinks } from '../core/consumers.ts';
+import { type Desk, functionOf, notFound } from '../core/desk.ts';
+import * as parameter from '../core/parameters.ts';
+import { type Block, type Cell, link, links, nextPage, onThisPage } from '../core/view.ts';
+import { jsonPreview } from './json-preview.ts';
+import { sagaTimeline } from './saga-timeline.ts';
+import { findOrchestrators, nameOf, partsOf, possibleOrchestrators, sagasOf } from './sagas.ts';
+
+const STATES = ['all', 'parked', 'running', 'compensating', 'completed', 'compensated'] as const;
+type State = (typeof STATES)[number];
+
+const TONES = {
+  parked: 'error',
+  compensating: 'warning',
+  completed: 'good',
+  compensated: 'warning',
+} as const;
+
+function stateCell(state: SagaView['state'], isParked: boolean): Cell {
+  const text = isParked ? 'parked' : state;
+  return text === 'running' ? text : { text, tone: TONES[text] };
+}
+
+/** Each instance is listed under one state: a parked instance is not also listed as running. */
+function queryOf(state: State) {
+  if (state === 'all') return {};
+  return state === 'parked' ? { parked: true } : { state, parked: false };
+}
+
+const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
+
+const NO_ORCHESTRATOR =
+  'No sagas yet. A saga appears here if a saga function runs it, or after your app has started its first instance.';
+
+async function selectOrchestrator(desk: Desk, consumer: string | undefined) {
+  const found = await findOrchestrators(desk);
+  const possible = possibleOrchestrators(desk);
+  const described = consumer === undefined ? (found[0] ?? possible[0]) : functionOf(possible, consumer);
+  const otherConsumers = found.filter((one) => one !== described).map((one) => one.consumer);
+  return { described, otherConsumers, hasSagas: found.length > 0 };
+}
+
+const list = action({
+  name: 'sagas list',
+  title: 'Sagas',
+  summary: 'Lists saga instances by state, oldest first. A parked instance needs your attention.',
+  role: 'viewer',
+  isInMenu: true,
+  parameters: {
+    state: parameter.withDefault(parameter.choice('only instances in this state', STATES), 'parked'),
+    consumer: CONSUMER,
+    saga: parameter.text('only instances of this saga'),
+    ...parameter.PAGE,
+  },
+  async run(desk, { state, consumer, saga, pageSize, pageToken }) {
+    const { described, ...orchestrators } = await selectOrchestrator(desk, consumer);
+    const query = { ...queryOf(state), pageSize, ...(saga && { saga }), ...(pageToken && { pageToken }) };
+    const page = described && (await sagasOf(desk, described).list(query));
+    const instances = (page?.sagas ?? []).map((one) => ({
+      name: nameOf(one),
+      state: one.state,
+      startedAt: one.startedAt,
+      problems: one.problems,
+      steps: one.steps.map((step) => `${step.name}: ${stepNote(one, step) ?? step.status}`),
+    }));
+    return { consumer: described?.consumer, ...orchestrators, instances, nextPageToken: page?.nextPageToken };
+  },
+  view({ consumer, otherConsumers, hasSagas, instances, nextPageToken }, input) {
+    if (!hasSagas) return [{ kind: 'text', text: NO_ORCHESTRATOR }];
+    const { state, saga, pageToken } = input;
+    const adjective = state === 'all' ? '' : `${state} `;
+    const select = {
+      parameter: 'instances',
+      values: instances.map(({ name }) => name),
+      calls: [
+        link('Retry selected', 'sagas retry', { consumer }),
+        link('Cancel selected', 'sagas cancel', { consumer }),
+        link('Settle a step', 'sagas settle', { consumer }),
+      ],
+    };
+    return [
+      {
+        kind: 'links',
+        links: STATES.map((one) => link(capitalise(one), 'sagas list', { state: one, consumer, saga })),
+        current: capitalise(state),
+      },
+      otherConsumerLinks('sagas list', otherConsumers, { state }),
+      {
+        kind: 'table',
+        title: `${capitalise(state)} instances in ${consumer}`,
+        columns: ['Instance', 'State', 'Started', 'Steps', 'Problems'],
+        rows: instances.map((one) => [
+          link(one.name, 'sagas show', { consumer, instance: one.name }),
+          stateCell(one.state, one.problems.length > 0),
+          one.startedAt,
+          one.steps.join(', '),
+          one.problems.join('; '),
+        ]),
+        empty: `No ${adjective}instances${onThisPage(pageToken, nextPageToken)}.`,
+        ...(state === 'parked' && { select }),
+      },
+      links(state === 'parked' && saga !== undefined && link('Retry all', 'sagas retry', { consumer, saga })),
+      nextPage('sagas list', { ...input, consumer }, nextPageToken),
+      {
+        kind: 'form',
+        call: link('Open an instance', 'sagas show', { consumer }),
+        ask: ['instance'],
+        isFolded: true,
+      },
+    ];
+  },
+});
+
+const RETENTION = `A finished instance is deleted after ${SAGA_TIMES.endedRetentionMs / 86_400_000} days`;
+
+function changeLinks(consumer: string, instance: SagaView): Block | undefined {
+  if (!instance.isParked) return undefined;
+  const input = { consumer, instances: [nameOf(instance)] };
+  const settle = ({ name, status }: SagaStepView) =>
+    link(`Settle step ${name}`, 'sagas settle', {
+      ...input,
+      step: name,
+      outcome: status === 'undoing' ? 'undone' : undefined,
+    });
+  return links(
+    link('Retry', 'sagas retry', input),
+    instance.state === 'running' && link('Cancel', 'sagas cancel', input),
+    ...instance.steps.filter(({ problem }) => problem !== undefined).map(settle),
+  );
+}
+
+const show = action({
+  name: 'sagas show',
+  title: 'Saga',
+  summary: 'Shows the steps and compensations of one saga instance.',
+  role: 'viewer',
+  isLive: true,
+  operand: 'instance',
+  parameters: {
+    instance: parameter.required(parameter.text('the instance, as SAGA/ID')),
+    consumer: CONSUMER,
+  },
+  async run(desk, input, actor) {
+    const [saga, id] = partsOf(input.instance);
+    if (saga === '' || id === '')
+      throw refused('instance', input.instance, 'SAGA/ID, such as place-order/17');
+    const possible = possibleOrchestrators(desk);
+    for (const described of input.consumer === undefined
+      ? possible
+      : [functionOf(possible, input.consumer)]) {
+      const found = await sagasOf(desk, described).inspect(saga, id);
+      if (found === undefined) continue;
+      const instance = seesData(actor) ? found : withoutData(found);
+      return { consumer: described.consumer, isDataHidden: !seesData(actor), instance };
+    }
+    throw notFound(`saga instance ${JSON.stringify(input.instance)}. ${RETENTION}`);
+  },
+  view: ({ consumer, isDataHidden, instance }) => [
+    {
+      kind: 'facts',
+      title: nameOf(instance),
+      facts: [
+        ['State', stateCell(instance.state, instance.isParked)],
+        ['Cause of compensation', instance.reason],
+        ['Orchestrator', link(consumer, 'sagas list', { consumer, state: 'all' })],
+        ['Version', instance.version],
+        ['Deadline', instance.isEnded ? undefined : instance.deadlineAt],
+        ['Next timer', instance.wakeAt],
+      ],
+    },
+    changeLinks(consumer, instance),
+    sagaTimeline(instance),
+    {
+      kind: 'table',
+      title: 'Steps',
+      columns: ['Step', 'Kind', 'Status', 'Attempts', ...(isDataHidden ? [] : ['Reply'])],
+      rows: instance.steps.map((step) => [
+        step.name,
+        step.kind,
+        stepNote(instance, step) ?? step.status,
+        step.attempt,
+        ...(isDataHidden ? [] : [jsonPreview(step.reply, 200)]),
+      ]),
+      empty: 'This saga has no steps.',
+    },
+    !isDataHidden && { kind: 'data', title: 'Data', text: jsonPreview(instance.data), isFolded: true },
+    {
+      kind: 'text',
+      text: `An instance stores its last 100 events, and a send time only for commands that await a reply. ${RETENTION}.`,
+    },
+  ],
+});
+
+const withoutData = (instance: SagaView): SagaView => ({
+  ...instance,
+  data: undefined,
+  steps: instance.steps.map(({ reply: _reply, ...step }) => step),
+});
+
+export const SAGA_PAGES: readonly Action[] = [list, show];

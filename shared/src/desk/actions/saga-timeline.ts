@@ -1,0 +1,113 @@
+/** Turns a saga instance's stored history and open steps into a timeline. */
+import type { HistoryEntry } from '../../sagas/instance.ts';
+import type { SagaStepView, SagaView } from '../../sagas/view.ts';
+import type { Cell, Table } from '../core/view.ts';
+
+type Tone = 'good' | 'warning' | 'error';
+type Event = Readonly<{ text: string; tone?: Tone; detail?: string | undefined }>;
+type Row = readonly Cell[];
+
+/** By a command's action and its reply's outcome. */
+const REPLIES: Readonly<Record<string, readonly [verb: string, tone: Tone]>> = {
+  'do done': ['succeeded', 'good'],
+  'do refused': ['was rejected', 'error'],
+  'do cancelled': ['was already cancelled', 'warning'],
+  'undo undone': ['was undone', 'warning'],
+  'undo refused': ['could not be undone', 'error'],
+  'undo missing': ['could not be undone: its participant has no record of it', 'error'],
+  'withdraw done': ['had already succeeded', 'good'],
+  'withdraw withdrawn': ['was withdrawn', 'warning'],
+};
+
+const RESULTS: Readonly<Record<string, string>> = {
+  tooLate: 'Too late: the saga can no longer be compensated.',
+  asked: 'The pivot step was in progress, so its outcome decides.',
+  notParked: 'Ignored: the saga was not parked.',
+  notOpen: 'Ignored: the step was not waiting for this outcome.',
+};
+
+const FAILED = ' (failed)';
+
+function describeEntry({ event, answer }: HistoryEntry): Event {
+  // The reason of a settlement is free text, and may itself end like a failed event.
+  if (!event.endsWith(FAILED) || (answer ?? 'failed') !== 'failed')
+    return describeEvent(event, RESULTS[answer ?? '']);
+  const { text } = describeEvent(event.slice(0, -FAILED.length));
+  return { text, tone: 'error', detail: 'The orchestrator could not process this event.' };
+}
+
+/** Reads the strings that sagas/decide.ts stores. An unknown string is shown as it is. */
+function describeEvent(event: string, detail?: string): Event {
+  if (event === 'start') return { text: 'Started' };
+  if (event === 'sweep' || /^tick \d+$/.test(event)) return { text: 'Timer fired' };
+  if (event === 'cancel') return { text: 'Cancel requested', tone: 'warning', detail };
+  if (event === 'retry') return { text: 'Retry requested', detail };
+  const [, settled, outcome, reason] = /^settle (\S+) (\w+): (.*)$/s.exec(event) ?? [];
+  if (settled !== undefined)
+    return { text: `Step ${settled} settled as ${outcome}`, tone: 'warning', detail: detail ?? reason };
+  const [step, ...reply] = event.split(' ');
+  const [verb, tone] = REPLIES[reply.join(' ')] ?? [];
+  return tone === undefined ? { text: event } : { text: `Step ${step} ${verb}`, tone };
+}
+
+/** A parked step alternates between a timer and a rejection for hours, so a repeat of the last two events is counted. */
+function pastRows(history: readonly HistoryEntry[]): readonly Row[] {
+  const groups: { event: Event; firstMs: number; lastMs: number; count: number }[] = [];
+  for (const entry of history) {
+    const event = describeEntry(entry);
+    const group = groups
+      .slice(-2)
+      .find(({ event: { text, detail } }) => text === event.text && detail === event.detail);
+    if (group === undefined) groups.push({ event, firstMs: entry.atMs, lastMs: entry.atMs, count: 1 });
+    else Object.assign(group, { lastMs: entry.atMs, count: group.count + 1 });
+  }
+  return groups.map(({ event: { text, tone, detail }, firstMs, lastMs, count }) => {
+    const last = new Date(lastMs).toISOString().slice(0, 19).replace('T', ' ');
+    const repeats = count > 1 ? `${count} times, most recently at ${last} UTC.` : undefined;
+    return [new Date(firstMs), tone ? { text, tone } : text, [detail, repeats].filter(Boolean).join(' ')];
+  });
+}
+
+const WAITING: Readonly<Partial<Record<SagaStepView['status'], string>>> = {
+  doing: 'Waiting for step',
+  undoing: 'Undoing step',
+  withdrawing: 'Withdrawing step',
+};
+
+function openRows({ name, status, attempt, topic, sentAt, problem }: SagaStepView): readonly Row[] {
+  if (WAITING[status] === undefined) return [];
+  const text = `${WAITING[status]} ${name}`;
+  const detail = `Attempt ${attempt}, on the topic ${topic.slice(topic.lastIndexOf('/') + 1)}.`;
+  return [problem ? [sentAt, { text, tone: 'error' }, `${detail} ${problem}`] : [sentAt, text, detail]];
+}
+
+function closingRows({ state, changedAt, reason, problems, steps }: SagaView): readonly Row[] {
+  if (state === 'completed') return [[changedAt, { text: 'Completed', tone: 'good' }, '']];
+  if (state === 'compensated') return [[changedAt, { text: 'Compensated', tone: 'warning' }, reason]];
+  const upcoming = state === 'running' ? steps.filter(({ status }) => status === 'idle') : [];
+  return [
+    ...steps.flatMap(openRows),
+    ...(problems.length > 0
+      ? [['Now', { text: 'Parked', tone: 'error' }, problems.join('; ')] as const]
+      : []),
+    ...upcoming.map(({ name }) => ['Not started', `Step ${name}`, '']),
+  ];
+}
+
+export function sagaTimeline(instance: SagaView): Table {
+  const { history, startedAt } = instance;
+  const isComplete = history[0]?.event.replace(FAILED, '') === 'start';
+  const missing = `Only the last ${history.length} events are stored.`;
+  return {
+    kind: 'table',
+    layout: 'timeline',
+    title: 'Timeline',
+    columns: ['Time', 'Event', 'Details'],
+    rows: [
+      ...(isComplete ? [] : [[startedAt, 'Started', missing]]),
+      ...pastRows(history),
+      ...closingRows(instance),
+    ],
+    empty: '',
+  };
+}
