@@ -1,9 +1,8 @@
 /*
- * Renews the parts of a page that are marked `data-live` every two seconds while the page is looked at. Everything else,
- * every action included, works without this file. A part in which the reader is at work (focus, selected text) stays as
- * it is, and what the reader has opened stays open.
+ * Refreshes the parts of a page marked `data-live` while the page is visible. Everything else works without this file.
+ * A part with the focus or selected text is left alone, and folds keep their state.
  */
-// A part named `slow` asks many services for each look.
+// A part named `slow` calls many services on each refresh.
 const EVERY_MS = document.querySelector('[data-live=slow]') === null ? 2000 : 30_000;
 
 function isInUse(part) {
@@ -12,37 +11,39 @@ function isInUse(part) {
   return selection !== null && !selection.isCollapsed && part.contains(selection.anchorNode);
 }
 
-function renew(part, fresh) {
-  if (part.innerHTML === fresh.innerHTML) return;
-  const open = new Set([...part.querySelectorAll('details[open]')].map((each) => each.id));
-  for (const each of fresh.querySelectorAll('details')) each.open = open.has(each.id);
+const keyOf = (details) => details.id || details.querySelector('summary').textContent;
+
+function replacePart(part, fresh) {
+  const wasOpen = new Map([...part.querySelectorAll('details')].map((each) => [keyOf(each), each.open]));
+  for (const each of fresh.querySelectorAll('details')) each.open = wasOpen.get(keyOf(each)) ?? each.open;
   if (part.innerHTML !== fresh.innerHTML && !isInUse(part)) part.replaceChildren(...fresh.childNodes);
 }
 
-async function look() {
-  if (document.hidden) return;
+async function refresh() {
+  // The menu and the clock refresh only along with live content.
+  if (document.hidden || document.querySelector('main [data-live]') === null) return;
   try {
     const response = await fetch(location.href, { headers: { accept: 'text/html' } });
     const fresh = new DOMParser().parseFromString(await response.text(), 'text/html');
     for (const part of document.querySelectorAll('[data-live]')) {
       const found = fresh.querySelector(`[data-live="${part.dataset.live}"]`);
-      if (found !== null) renew(part, found);
+      if (found !== null) replacePart(part, found);
     }
     document.body.classList.remove('lost');
   } catch {
-    // The stack has ended, or is being started again.
+    // The server has stopped or is restarting.
     document.body.classList.add('lost');
   }
 }
 
-// One look at a time, however slow the answer.
-async function keepLooking() {
-  if (document.querySelector('[data-live]') !== null) await look();
-  setTimeout(() => void keepLooking(), EVERY_MS);
+// One request at a time, however slow the response.
+async function keepRefreshing() {
+  await refresh();
+  setTimeout(() => void keepRefreshing(), EVERY_MS);
 }
 
-setTimeout(() => void keepLooking(), EVERY_MS);
-document.addEventListener('visibilitychange', () => void look());
+setTimeout(() => void keepRefreshing(), EVERY_MS);
+document.addEventListener('visibilitychange', () => void refresh());
 
 // The server does not know the reader's time zone.
 document.addEventListener('pointerover', ({ target }) => {
@@ -50,12 +51,12 @@ document.addEventListener('pointerover', ({ target }) => {
   if (time !== null) time.title = new Date(time.dateTime).toLocaleString([], { timeZoneName: 'short' });
 });
 
-// A move of the clock takes as long as what follows from it: the button says so, and is not pressed twice.
+// A change can take a while. Show progress on its button and prevent a second click.
 document.addEventListener('submit', ({ target, submitter }) => {
   if (target.method !== 'post') return;
   if (target.dataset.sent === 'yes') return;
   target.dataset.sent = 'yes';
-  // After the browser has taken the value of the button that was pressed.
+  // Wait until the browser has read the clicked button's value.
   setTimeout(() => {
     submitter?.setAttribute('aria-busy', 'true');
     for (const button of document.querySelectorAll('form[method=post] button')) button.disabled = true;

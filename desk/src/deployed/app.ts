@@ -8,7 +8,9 @@ import { HTTPException } from 'hono/http-exception';
 import type { JWTVerifyGetKey } from 'jose';
 import type { Clock } from 'pubsub-guarantees/internal';
 import type { Actor, Desk } from 'pubsub-guarantees/desk';
+import { countAttention } from 'pubsub-guarantees/internal/desk';
 import { operatorApp } from '../operator/app.ts';
+import { menuCounts } from '../operator/menu-counts.ts';
 import { site } from '../site.ts';
 import type { Config } from './config.ts';
 import { identify } from './identity.ts';
@@ -17,6 +19,7 @@ import { identify } from './identity.ts';
 const MAX_BODY_BYTES = 16 * 1_048_576;
 /** For each person at each instance. It stops a script in a loop; bulk work is one change, a plan. */
 const CHANGES_A_MINUTE = 30;
+const COUNTS_MAX_AGE_MS = 30_000;
 /** Google routes these names itself, so no other site can point one at this service. */
 const PLATFORM_HOST = /\.(run\.app|appspot\.com)$/;
 
@@ -42,7 +45,11 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
   app.on('GET', ['/', '/desk', '/desk/'], (context) => context.redirect('/desk/overview'));
   const place = `${config.description.project}${config.mode === 'view' ? ', read-only' : ''}`;
   const frame = ({ name, role }: Actor) => ({ brand: `${place} · ${name} (${role})` });
-  app.route('/', site().route('/', operatorApp({ desk: async () => desk, identify: actorOf, frame })));
+  const counts = menuCounts(() => countAttention(desk), COUNTS_MAX_AGE_MS);
+  app.route(
+    '/',
+    site().route('/', operatorApp({ desk: async () => desk, identify: actorOf, frame, counts })),
+  );
   app.onError((error, context) => answerError(desk, error, context));
   return app;
 }
@@ -64,7 +71,9 @@ function changeLimit(clock: Clock): (actor: Actor) => void {
     const at = clock.monotonic();
     recent = recent.filter((change) => at - change.at < 60_000);
     if (recent.filter((change) => change.name === name).length >= CHANGES_A_MINUTE) {
-      throw new HTTPException(429, { message: `accepted: ${CHANGES_A_MINUTE} changes a minute` });
+      throw new HTTPException(429, {
+        message: `The limit is ${CHANGES_A_MINUTE} changes a minute. Wait, or use a plan for bulk changes.`,
+      });
     }
     recent = [...recent, { name, at }];
   };
@@ -73,10 +82,11 @@ function changeLimit(clock: Clock): (actor: Actor) => void {
 function answerError({ log }: Desk, error: Error, context: Context): Response {
   if (!(error instanceof HTTPException)) {
     log.error('a request to the desk failed', { error: error.stack ?? error.message });
-    return context.json({ code: 'INTERNAL', text: 'the desk failed; its log says why' }, 500);
+    return context.json({ code: 'INTERNAL', text: 'Desk failed. See its log for the cause.' }, 500);
   }
   const { status } = error;
-  const text = status === 413 ? `accepted: a body of at most ${MAX_BODY_BYTES} bytes` : error.message;
+  const text =
+    status === 413 ? `The request body is larger than the limit of ${MAX_BODY_BYTES} bytes.` : error.message;
   log.warn('the desk refused a request', { status, reason: text, path: context.req.path });
   return context.json({ code: 'DESK_REFUSED', text }, status);
 }

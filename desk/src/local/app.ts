@@ -1,67 +1,83 @@
 /**
- * The desk of the local stack: pages that look, and forms that act through the ports of the stack. It has no port and no
- * state but the latest notices: requests come from the control server, which has refused those of other web pages.
+ * Desk on the local stack: the operator's pages, plus pages that inspect and control the stack itself. Requests come from
+ * the control server, which has already rejected cross-site requests.
  *
- * A form is answered with a redirect, so that a reload repeats nothing. What is refused is said on the page.
+ * A successful form redirects, so that a reload repeats nothing.
  */
+import type { Context } from 'hono';
 import type { Desk, DeskPorts } from 'pubsub-guarantees-emulator';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
 import { parseJsonDocument } from 'pubsub-guarantees/internal/input';
 import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
-import { type Frame, type Html, type Notice, page } from '../page.ts';
+import { type Html, type Notice, page, pathOf } from '../page.ts';
 import { notices as createNotices } from '../notices.ts';
 import { idOf, lengthOf, utc } from '../show.ts';
 import { site } from '../site.ts';
 import { collectionPage, collectionsPage } from './documents.ts';
+import { examplesFor } from './examples.ts';
 import { faultsPage } from './faults.ts';
 import { logPage } from './log.ts';
-import { localOperator } from './operator.ts';
-import { overview } from './overview.ts';
-import { fieldsOf, publicationOf, publish, publishForm, topicsOf } from './publish.ts';
-import { streamsPage } from './streams.ts';
+import { fetchDescription, localFrame, localOperator } from './operator.ts';
+import { fieldsOf, publicationOf, publish } from './publish.ts';
+import { type Prefill, publishPage } from './publish-page.ts';
 import { dataOf, subscriptionPage, topicsPage } from './topics.ts';
-import { waitingPage } from './waiting.ts';
+import { waitingPage } from './due.ts';
 
-/** Pages that a form may name to be shown next. */
-const BACK = /^\/desk\/[a-z/-]*$/;
-/** Those of them that show a notice. On the others the clock itself shows that it was moved. */
-const WITH_NOTICE = /^\/desk\/(?:waiting|faults)?$/;
+const PUBLISH = '/desk/publish';
+const FAULTS = '/desk/faults';
+/** The addresses that a clock form may return to. */
+const BACK = /^\/desk\/[\w/-]*(?:\.md)?(?:\?[\w%=&+.*()/:~-]*)?$/;
+/** The pages that show the clock's notice. On other pages, the clock bar shows the result. */
+const WITH_NOTICE = /^\/desk\/(?:publish|waiting|faults)\b/;
+
+type Shown = Readonly<{ status?: 400 | 404 | 500; notice?: Notice }>;
 
 export function localDesk(ports: DeskPorts): Desk {
   const app = site();
+  const operator = localOperator(ports);
   const notices = createNotices();
-  const { clock } = ports;
-  const frame = (title: string, path: string, notice: string | undefined): Frame => ({
-    title,
-    path,
-    brand: 'Local stack',
-    stack: { nowMs: clock.now(), isFrozen: clock.isFrozen() },
-    notice: notices.of(notice),
-  });
-  const form = (example?: string): Html => publishForm(topicsOf(ports), example);
+  const show = async (
+    context: Context,
+    title: string,
+    content: Html | readonly Html[],
+    shown: Shown = {},
+  ) => {
+    const url = new URL(context.req.url);
+    const notice = shown.notice ?? notices.of(context.req.query('notice'));
+    url.searchParams.delete('notice');
+    const frame = { ...localFrame(ports), title, address: url.pathname + url.search, notice };
+    return context.html(page({ ...frame, counts: await operator.counts.get() }, content), shown.status);
+  };
+  const notFound = (context: Context) => show(context, 'Page not found', [], { status: 404 });
+  const showPublish = async (context: Context, prefill: Prefill, shown?: Shown) => {
+    // The form is still useful without examples.
+    const examples = await fetchDescription(ports).then(
+      ({ functions }) => examplesFor(functions),
+      () => [],
+    );
+    return show(context, 'Publish', publishPage(ports, examples, prefill), shown);
+  };
   const seeOther = (path: string, notice: Notice): Response =>
     new Response(null, { status: 303, headers: { location: `${path}?notice=${notices.add(notice)}` } });
 
-  app.get('/', (context) => context.redirect('/desk/', 302));
-  app.get('/desk', (context) => context.redirect('/desk/', 302));
+  app.on('GET', ['/', '/desk'], (context) => context.redirect('/desk/', 302));
   app.get('/desk/', (context) => {
-    const { notice, example } = context.req.query();
-    return context.html(page(frame('Start', '/desk/', notice), overview(ports, form(example))));
+    const example = context.req.query('example');
+    if (example === undefined) return operator.app.request(pathOf('overview'));
+    return context.redirect(`${PUBLISH}?example=${encodeURIComponent(example)}`, 302);
   });
-  app.get('/desk/topics', (context) =>
-    context.html(page(frame('Topics', '/desk/topics', undefined), topicsPage(ports))),
-  );
+  app.get('/desk/streams', (context) => context.redirect(pathOf('streams list'), 302));
+  app.get(PUBLISH, (context) => showPublish(context, { example: context.req.query('example') }));
+  app.get('/desk/topics', (context) => show(context, 'Topics', topicsPage(ports)));
   app.get('/desk/subscriptions/:project/:id', (context) => {
     const { project, id } = context.req.param();
     const found = subscriptionPage(ports, `projects/${project}/subscriptions/${id}`);
-    return found === undefined
-      ? context.html(notFound(frame), 404)
-      : context.html(page(frame(`Subscription ${id}`, '/desk/topics', undefined), found));
+    return found === undefined ? notFound(context) : show(context, `Subscription ${id}`, found);
   });
   app.get('/desk/subscriptions/:project/:id/messages/:message', async (context) => {
     const { project, id, message } = context.req.param();
     const data = dataOf(ports, `projects/${project}/subscriptions/${id}`, message);
-    if (data === undefined) return context.html(notFound(frame), 404);
+    if (data === undefined) return notFound(context);
     context.header('content-type', 'application/octet-stream');
     context.header(
       'content-disposition',
@@ -69,98 +85,79 @@ export function localDesk(ports: DeskPorts): Desk {
     );
     return context.body(new Uint8Array(data));
   });
-  app.get('/desk/waiting', (context) =>
-    context.html(
-      page(frame('What is due', '/desk/waiting', context.req.query('notice')), waitingPage(ports)),
-    ),
-  );
-  app.get('/desk/streams', (context) =>
-    context.html(page(frame('What is held', '/desk/streams', undefined), streamsPage(ports))),
-  );
+  app.get('/desk/waiting', (context) => show(context, 'Queued messages', waitingPage(ports)));
   app.get('/desk/documents', (context) => {
     const { database, path, after = '' } = context.req.query();
     return database === undefined || path === undefined
-      ? context.html(page(frame('Documents', '/desk/documents', undefined), collectionsPage(ports)))
-      : context.html(
-          page(
-            frame(`Documents of ${path}`, '/desk/documents', undefined),
-            collectionPage(ports, database, path, after),
-          ),
-        );
+      ? show(context, 'Documents', collectionsPage(ports))
+      : show(context, `Documents in ${path}`, collectionPage(ports, database, path, after));
   });
-  app.get('/desk/faults', (context) =>
-    context.html(page(frame('Faults', '/desk/faults', context.req.query('notice')), faultsPage(ports))),
-  );
+  app.get(FAULTS, (context) => show(context, 'Faults', faultsPage(ports)));
   app.get('/desk/log', (context) => {
     const { source = '', words = '' } = context.req.query();
-    return context.html(page(frame('Log', '/desk/log', undefined), logPage(ports, source, words)));
+    return show(context, 'Log', logPage(ports, source, words));
   });
-  app.post('/desk/publish', async (context) => {
+  app.post(PUBLISH, async (context) => {
     const given = await formOf(context.req.raw);
     try {
       const publication = publicationOf(given);
       await publish(ports, publication);
       const { copies, topic } = publication;
-      const what = copies === 1 ? 'A message was' : `${copies} copies were`;
-      return seeOther('/desk/', { kind: 'done', text: `${what} published to ${idOf(topic)}.` });
+      const text = `Published ${copies === 1 ? '1 message' : `${copies} copies`} to ${idOf(topic)}.`;
+      return seeOther(PUBLISH, { kind: 'done', text });
     } catch (error) {
-      const failed = { ...frame('Start', '/desk/', undefined), notice: failure(error) };
-      return context.html(
-        page(failed, overview(ports, publishForm(topicsOf(ports), undefined, fieldsOf(given)))),
-        400,
-      );
+      return showPublish(context, { typed: fieldsOf(given) }, { status: 400, notice: failure(error) });
     }
   });
   app.post('/desk/clock/:action', async (context) => {
     const given = await formOf(context.req.raw);
     const back = textIn(given, 'back');
-    const next = WITH_NOTICE.test(back) ? back : '/desk/';
+    const noticePage = WITH_NOTICE.exec(back)?.[0];
     try {
       const text = await moveClock(ports, context.req.param('action'), given);
-      if (next !== back && BACK.test(back)) return context.redirect(back, 303);
-      return seeOther(next, { kind: 'done', text });
+      operator.counts.expire();
+      if (noticePage === undefined && BACK.test(back)) return context.redirect(back, 303);
+      return seeOther(noticePage ?? PUBLISH, { kind: 'done', text });
     } catch (error) {
-      return seeOther(next, failure(error));
+      return seeOther(noticePage ?? PUBLISH, failure(error));
     }
   });
-  app.post('/desk/faults', async (context) => {
+  app.post(FAULTS, async (context) => {
     const plan = textIn(await formOf(context.req.raw), 'plan');
     try {
       ports.faults.set(parseJsonDocument(plan, 'plan').value);
-      return seeOther('/desk/faults', {
+      return seeOther(FAULTS, {
         kind: 'done',
-        text: 'The plan is set; calls are counted from here on.',
+        text: 'The fault plan is active. Calls are counted from now.',
       });
     } catch (error) {
-      const failed = { ...frame('Faults', '/desk/faults', undefined), notice: failure(error) };
-      return context.html(page(failed, faultsPage(ports, plan)), 400);
+      return show(context, 'Faults', faultsPage(ports, plan), { status: 400, notice: failure(error) });
     }
   });
   app.post('/desk/faults/clear', () => {
     ports.faults.clear();
-    return seeOther('/desk/faults', { kind: 'done', text: 'No faults are set.' });
+    return seeOther(FAULTS, { kind: 'done', text: 'Cleared the fault plan.' });
   });
   app.post('/desk/reset', async (context) => {
     try {
-      if (textIn(await formOf(context.req.raw), 'sure') !== 'yes') throw new Error('the box was not ticked');
+      if (textIn(await formOf(context.req.raw), 'sure') !== 'yes')
+        throw new Error('Tick the box to confirm the reset.');
       await ports.reset();
-      return seeOther('/desk/', { kind: 'done', text: 'The stack is as it was when it was ready.' });
+      operator.counts.expire();
+      return seeOther(PUBLISH, { kind: 'done', text: 'Reset the stack to its initial state.' });
     } catch (error) {
-      return seeOther('/desk/faults', failure(error));
+      return seeOther(FAULTS, failure(error));
     }
   });
-  app.route('/', localOperator(ports));
-  app.notFound((context) => context.html(notFound(frame), 404));
-  app.onError((error, context) => {
-    const [title, status] =
-      error instanceof FormError ? (['No form', 400] as const) : (['The page failed', 500] as const);
-    return context.html(page({ ...frame(title, '', undefined), notice: failure(error) }, []), status);
-  });
+  app.route('/', operator.app);
+  app.notFound(notFound);
+  app.onError((error, context) =>
+    error instanceof FormError
+      ? show(context, 'Invalid form', [], { status: 400, notice: failure(error) })
+      : show(context, 'The page failed', [], { status: 500, notice: failure(error) }),
+  );
   return async (request) => app.fetch(request);
 }
-
-const notFound = (frame: (title: string, path: string, notice: undefined) => Frame): Promise<string> =>
-  page(frame('There is no such page', '', undefined), []);
 
 class FormError extends Error {}
 
@@ -170,7 +167,7 @@ async function formOf(request: Request): Promise<FormData> {
   try {
     return await request.formData();
   } catch {
-    throw new FormError('the request is no form; programs use the control API beside the desk');
+    throw new FormError('The request is not a form. From a program, use the control API.');
   }
 }
 
@@ -184,7 +181,7 @@ function textIn(form: FormData, name: string): string {
   return typeof value === 'string' ? value : '';
 }
 
-/** Answers what was done, or throws what the clock has refused. */
+/** Returns the text of the notice. Throws if the clock rejects the move. */
 async function moveClock({ clock, post }: DeskPorts, action: string, form: FormData): Promise<string> {
   const before = clock.now();
   switch (action) {
@@ -195,19 +192,20 @@ async function moveClock({ clock, post }: DeskPorts, action: string, form: FormD
     }
     case 'to': {
       const at = Number(textIn(form, 'at'));
-      if (!Number.isSafeInteger(at)) throw new Error('there is no such time');
-      // Another move may have been made since the page was shown: the clock never goes back.
+      if (!Number.isSafeInteger(at))
+        throw new Error('The time must be an integer in milliseconds since the epoch.');
+      // The clock may have passed this time since the page was rendered, and it never goes back.
       await clock.advance(Math.max(at - before, 0));
       break;
     }
     case 'freeze':
       clock.freeze();
-      return `The clock stands at ${utc(before)}.`;
+      return `The clock is frozen at ${utc(before)}.`;
     case 'resume':
       clock.resume();
-      return 'The clock runs.';
+      return 'The clock is running.';
     default:
-      throw new Error(`the clock knows no "${action}"`);
+      throw new Error(`Unknown clock action "${action}".`);
   }
-  return `The clock was moved by ${lengthOf(clock.now() - before)}, to ${utc(clock.now())}.`;
+  return `Moved the clock by ${lengthOf(clock.now() - before)}, to ${utc(clock.now())}.`;
 }

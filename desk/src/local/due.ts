@@ -1,26 +1,53 @@
-/**
- * What waits for its time: delayed messages in the queue, wake-ups of streams, and other tasks, the first due first. What
- * a task carries is read by the library that wrote it; a body of another program is shown as it is.
- */
+/** The tasks in the stack's queues, earliest first: delayed messages, stream wake-ups and other programs' tasks. */
 import { html } from 'hono/html';
 import { decodeDelayed, type Delayed } from 'pubsub-guarantees/tasks';
-import type { DeskPorts, TaskLook } from 'pubsub-guarantees-emulator';
-import { type Html, table } from '../page.ts';
+import type { DeskPorts, Looks, TaskLook } from 'pubsub-guarantees-emulator';
+import { type Html, liveSection, table } from '../page.ts';
 import { idOf, preview, relative, utc } from '../show.ts';
 import { brief } from './message-view.ts';
-import { supersededIn } from './stored.ts';
 
-export type Due = Readonly<{ task: TaskLook; delayed: Delayed | undefined; isSuperseded: boolean }>;
+const MAX_TASKS = 100;
 
-export function dueTasks({ looks }: Pick<DeskPorts, 'looks'>, limit: number): readonly Due[] {
-  const isSuperseded = supersededIn(looks);
-  return (looks.tasks?.tasks(limit) ?? []).map((task) => {
-    const delayed = delayedIn(task);
-    return { task, delayed, isSuperseded: delayed?.entry !== undefined && isSuperseded(delayed.entry) };
-  });
+export function waitingPage(ports: DeskPorts): readonly Html[] {
+  const queues = (ports.looks.tasks?.queues() ?? []).map(({ name, isPaused, stats }) => [
+    html`${idOf(name)}${isPaused && html` <strong class="warning">paused</strong>`}`,
+    stats.pending,
+    stats.succeeded,
+    stats.givenUp,
+  ]);
+  return [
+    html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. To move or cancel a message that has a schedule key, open Schedules.</p>`,
+    liveSection('tasks', 'Tasks', dueTable(ports, MAX_TASKS, '/desk/waiting')),
+    liveSection(
+      'queues',
+      'Queues',
+      table('Queues', ['Queue', 'Waiting', 'Done', 'Given up'], queues, 'No queues.'),
+    ),
+  ];
 }
 
-function delayedIn({ body }: TaskLook): Delayed | undefined {
+/** Each row has a button that moves the clock to the task's due time and returns to `back`. */
+export function dueTable({ looks, clock }: DeskPorts, limit: number, back: string): Html {
+  const nowMs = clock.now();
+  const isSuperseded = detectSuperseded(looks);
+  const rows = (looks.tasks?.tasks(limit) ?? []).map((task) => {
+    const delayed = tryDecode(task);
+    const isObsolete = delayed?.entry !== undefined && isSuperseded(delayed.entry);
+    const atMs = delayed?.dueTimeMs ?? task.dueMs;
+    return [
+      html`<strong>${task.isInFlight ? 'running' : relative(atMs, nowMs)}</strong><br><span class="quiet">${utc(atMs)}</span>`,
+      isObsolete
+        ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
+        : describeTask(task, delayed),
+      delayed === undefined ? html`<code>${task.method} ${task.url}</code>` : idOf(delayed.topic),
+      html`${task.dispatches}${task.lastStatus && html`<br><span class="quiet">last: ${task.lastStatus.message}</span>`}`,
+      atMs > nowMs && !isObsolete ? moveClockButton(atMs, back) : '',
+    ];
+  });
+  return table('Queued tasks', ['Due', 'Message', 'Target', 'Attempts', 'Clock'], rows, 'Nothing is queued.');
+}
+
+function tryDecode({ body }: TaskLook): Delayed | undefined {
   try {
     return decodeDelayed(body);
   } catch {
@@ -28,41 +55,31 @@ function delayedIn({ body }: TaskLook): Delayed | undefined {
   }
 }
 
-export function dueTable(due: readonly Due[], nowMs: number, back: string, empty: string): Html {
-  return table(
-    'What waits for its time',
-    ['Due', 'What', 'Goes to', 'Attempts', 'Clock'],
-    due.map(({ task, delayed, isSuperseded }) => {
-      const atMs = delayed?.dueTimeMs ?? task.dueMs;
-      return [
-        html`<strong>${task.isInFlight ? 'being called' : relative(atMs, nowMs)}</strong><br><span class="quiet">${utc(atMs)}</span>`,
-        isSuperseded
-          ? html`<span class="quiet">an old task that delivers nothing: its schedule was moved, replaced or cancelled</span>`
-          : what(task, delayed),
-        delayed === undefined
-          ? html`<code>${task.method} ${task.url}</code>`
-          : html`topic ${idOf(delayed.topic)}`,
-        html`${task.dispatches}${task.lastStatus === undefined ? '' : html`<br><span class="quiet">last: ${task.lastStatus.message}</span>`}`,
-        atMs > nowMs && !isSuperseded ? moveTo(atMs, back) : '',
-      ];
-    }),
-    empty,
-  );
+/** Reads the schedule documents directly, because a fault plan would count a call through the store. */
+function detectSuperseded({ firestore }: Looks): (entry: NonNullable<Delayed['entry']>) => boolean {
+  const ledgers = firestore?.collections().filter(({ path }) => path.endsWith('-schedules')) ?? [];
+  return ({ id, generation }) => {
+    const stored = ledgers.flatMap(({ database, path }) => firestore?.document(database, path, id) ?? []);
+    return stored.length > 0 && stored.every(({ fields }) => fields['generation'] !== generation);
+  };
 }
 
-function what(task: TaskLook, delayed: Delayed | undefined): Html {
-  if (delayed !== undefined) {
-    const { message, hop, payload } = delayed;
-    return html`${payload === undefined ? brief({ data: message.data, attributes: message.attributes, orderingKey: message.orderingKey ?? '' }) : html`<span class="quiet">a large message, in the payload store</span>`}${
-      delayed.scheduleTimeMs < delayed.dueTimeMs
-        ? html`<br><span class="quiet">hop ${hop + 1}: the queue carries it until ${utc(delayed.scheduleTimeMs)}, then the next one does</span>`
-        : ''
-    }`;
+function describeTask(task: TaskLook, delayed: Delayed | undefined): Html {
+  if (delayed === undefined) {
+    const { text, isCut } = preview(task.body, 120);
+    return html`<span class="quiet">${idOf(task.queue)}</span> <code>${text.replaceAll(/\s+/g, ' ')}${isCut && ' …'}</code>`;
   }
-  const { text, isCut } = preview(task.body, 120);
-  return html`<span class="quiet">task of ${idOf(task.queue)}</span> <code>${text.replaceAll(/\s+/g, ' ')}${isCut ? ' …' : ''}</code>`;
+  const { message, hop, payload, scheduleTimeMs, dueTimeMs } = delayed;
+  const content =
+    payload === undefined
+      ? brief({ ...message, orderingKey: message.orderingKey ?? '' })
+      : html`<span class="quiet">A large message, kept in the payload store</span>`;
+  return html`${content}${
+    scheduleTimeMs < dueTimeMs &&
+    html`<br><span class="quiet">Hop ${hop + 1}: queued again on ${utc(scheduleTimeMs)}</span>`
+  }`;
 }
 
-export const moveTo = (atMs: number, back: string): Html =>
+const moveClockButton = (atMs: number, back: string): Html =>
   html`<form method="post" action="/desk/clock/to"><input type="hidden" name="back" value="${back}">
-<button name="at" value="${Math.ceil(atMs)}">Move the clock there</button></form>`;
+<button name="at" value="${Math.ceil(atMs)}">Move clock here</button></form>`;

@@ -1,57 +1,57 @@
-/** The plan of faults, what it has done, and the state of the stack: reset. */
+/** The fault plan, the faults that it injected, and the form that resets the stack. */
 import { html } from 'hono/html';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import { type Html, live, table } from '../page.ts';
 import { idOf, utc } from '../show.ts';
 
-const MOST = 50;
+const MAX_FAULTS = 50;
 
 const EXAMPLE = {
   seed: 7,
   rules: [{ service: 'pubsub', method: 'Acknowledge', share: 0.1, action: { type: 'drop-ack' } }],
 };
 
-/** `given`: what was refused, to be corrected. */
+/** `given` is a rejected plan, shown again so that it can be corrected. */
 export function faultsPage({ faults }: DeskPorts, given?: string): readonly Html[] {
   const plan = faults.plan();
   const fired = faults.fired();
   const hasRules = plan.rules.length > 0;
   return [
-    html`<section aria-labelledby="plan"><h2 id="plan">Plan</h2>
-<p>${hasRules ? '' : 'No faults are set. '}The first rule that fires decides about a call. What each can do is in <code>emulator/README.md</code>, under Faults.</p>
+    html`<section aria-labelledby="plan"><h2 id="plan">Fault plan</h2>
+<p>${hasRules ? 'A plan is active, so the menu shows no counts.' : 'No plan is active.'} The first rule that fires applies to a call. See Faults in <code>emulator/README.md</code> for the actions.</p>
 <form method="post" action="/desk/faults" class="fields">
 <label class="wide">Plan, as JSON <textarea name="plan" rows="14" spellcheck="false">${given ?? JSON.stringify(hasRules ? plan : EXAMPLE, null, 2)}</textarea></label>
-<p class="submit"><button class="main">Set this plan</button></p>
+<p class="submit"><button class="main">Activate plan</button></p>
 </form>
-${hasRules ? html`<form method="post" action="/desk/faults/clear"><button>Set no faults</button></form>` : ''}</section>`,
-    html`<section aria-labelledby="done"><h2 id="done">What it has done</h2>
+${hasRules ? html`<form method="post" action="/desk/faults/clear"><button>Clear plan</button></form>` : ''}</section>`,
+    html`<section aria-labelledby="done"><h2 id="done">Injected faults</h2>
 ${live(
   'done',
   html`${table(
     'Rules and how often each has fired',
-    ['Rule', 'About', 'Fired'],
+    ['Rule', 'Applies to', 'Fired'],
     plan.rules.map((rule, index) => [rule.action.type, `${rule.service} ${rule.method}`, fired[index] ?? 0]),
-    'There is no rule.',
+    'No rules.',
   )}
 ${table(
   'Faults, the latest first',
-  ['Time', 'What', 'Call', 'Of'],
+  ['Time', 'Fault', 'Call', 'Resource'],
   faults
     .log()
-    .slice(-MOST)
+    .slice(-MAX_FAULTS)
     .toReversed()
     .map(({ timeMs, action, skipped, service, method, n, resource }) => [
       html`<span class="quiet">${utc(timeMs)}</span>`,
-      `${action}${skipped === undefined ? '' : ` (not done: ${skipped})`}`,
+      `${action}${skipped === undefined ? '' : ` (skipped: ${skipped})`}`,
       `${service} ${method}, call ${n}`,
       idOf(resource),
     ]),
-  'No fault was injected.',
+  'No faults injected yet.',
 )}`,
 )}</section>`,
-    html`<section aria-labelledby="reset"><h2 id="reset">Begin anew</h2>
-<p>Everything as it was when the stack was ready: messages, tasks and documents are gone, no faults are set. The clock goes on from where it is.</p>
-<form method="post" action="/desk/reset" class="row"><label><input type="checkbox" name="sure" value="yes" required> I want to lose what is there</label>
-<button>Reset the stack</button></form></section>`,
+    html`<section aria-labelledby="reset"><h2 id="reset">Reset</h2>
+<p>Returns messages, tasks and documents to their initial state, and clears the fault plan. The clock keeps its time.</p>
+<form method="post" action="/desk/reset" class="row"><label><input type="checkbox" name="sure" value="yes" required> Delete the current data</label>
+<button class="danger">Reset the stack</button></form></section>`,
   ];
 }

@@ -1,21 +1,21 @@
-/** The lines of the log, the latest first, as the terminal shows them. */
+/** The stack's log, newest line first. */
 import { html } from 'hono/html';
 import type { DeskPorts, LoggedLine } from 'pubsub-guarantees-emulator';
 import { type Html, live, table } from '../page.ts';
 import { utc } from '../show.ts';
 
-const MOST = 200;
+const MAX_LINES = 200;
 
-export function logList(lines: readonly LoggedLine[], empty: string): Html {
+function logTable(lines: readonly LoggedLine[]): Html {
   return table(
-    'Lines of the log, the latest first',
-    ['Time', 'From', 'What'],
+    'Log lines, newest first',
+    ['Time', 'Source', 'Message'],
     lines.map(({ timeMs, source, severity, text }) => [
       html`<span class="quiet">${utc(timeMs)}</span>`,
       source,
       html`<span class="wrap">${severity === 'info' ? '' : html`<strong class="${severity}">${severity}</strong> `}${text}</span>`,
     ]),
-    empty,
+    'No matching lines.',
   );
 }
 
@@ -28,16 +28,16 @@ export function logPage(ports: DeskPorts, source: string, words: string): readon
   );
   return [
     html`<form method="get" action="/desk/log" class="row">
-<label>From <select name="source"><option value="">all</option>${sources.map(
+<label>Source <select name="source"><option value="">all</option>${sources.map(
       (name) => html`<option${name === source ? html` selected` : ''}>${name}</option>`,
     )}</select></label>
-<label>With the words <input name="words" value="${words}"></label>
-<button>Show</button>
+<label>Contains <input name="words" value="${words}"></label>
+<button>Filter</button>
 </form>`,
     live(
       'log',
-      html`<p>${found.length} of ${all.length} lines${found.length > MOST ? `; the latest ${MOST} are shown` : ''}</p>
-${logList(found.slice(0, MOST), 'No line is of this kind.')}`,
+      html`<section><p class="quiet">${found.length} of ${all.length} lines${found.length > MAX_LINES ? `; the latest ${MAX_LINES} are shown` : ''}</p>
+${logTable(found.slice(0, MAX_LINES))}</section>`,
     ),
   ];
 }

@@ -1,4 +1,4 @@
-/** A message on a page: what it is, in which state, its attributes and its data as text. */
+/** Draws a message as a line in a table, or as a card that opens. */
 import { html } from 'hono/html';
 import type { Html } from '../page.ts';
 import { preview, size } from '../show.ts';
@@ -10,7 +10,7 @@ export type Shown = Readonly<{
   orderingKey: string;
 }>;
 
-/** A line for a list: the beginning of the data, then the attributes. */
+/** The start of the data, then the attributes. */
 export function brief({ data, attributes, orderingKey }: Omit<Shown, 'messageId'>): Html {
   const { text, kind, isCut } = preview(data, 80);
   const short = text.replaceAll(/\s+/g, ' ');
@@ -18,21 +18,21 @@ export function brief({ data, attributes, orderingKey }: Omit<Shown, 'messageId'
 ${tags({ ...attributes, ...(orderingKey !== '' && { 'ordering key': orderingKey }) })}`;
 }
 
-const MOST_TAGS = 6;
-/** What the functions add to every message that they forward: it is among the details. */
+const MAX_TAGS = 6;
+/** The functions add these attributes to every forwarded message, so only the open card shows them. */
 const ADDED = new Set(['originPublishTime', 'deliveredAfter']);
 
 function tags(attributes: Readonly<Record<string, string>>): Html {
   const all = Object.entries(attributes).filter(([name]) => !ADDED.has(name));
   const cut = (text: string): string => (text.length > 60 ? `${text.slice(0, 60)} …` : text);
   return html`<span class="tags">${all
-    .slice(0, MOST_TAGS)
+    .slice(0, MAX_TAGS)
     .map(([name, value]) => html`<span class="tag">${cut(name)}=${cut(value)}</span> `)}${
-    all.length > MOST_TAGS ? html`<span class="tag">and ${all.length - MOST_TAGS} more</span>` : ''
+    all.length > MAX_TAGS ? html`<span class="tag">and ${all.length - MAX_TAGS} more</span>` : ''
   }</span>`;
 }
 
-/** All of it, behind a line that says what it is. `id` keeps it open when the page is renewed. */
+/** `id` keeps the card open when the page refreshes. */
 export function messageCard(message: Shown, state: string, id: string, download: string): Html {
   const { data, attributes, orderingKey, messageId } = message;
   const { kind, text, isCut } = preview(data);
@@ -42,7 +42,7 @@ export function messageCard(message: Shown, state: string, id: string, download:
 <dt>message ID</dt><dd>${messageId}</dd>
 ${orderingKey === '' ? '' : html`<dt>ordering key</dt><dd>${orderingKey}</dd>`}
 ${Object.entries(attributes).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}
-<dt>data</dt><dd>${size(data.length)}${kind === 'empty' ? '' : `, ${kind}`}${isCut ? ', cut here' : ''}
+<dt>data</dt><dd>${size(data.length)}${kind === 'empty' ? '' : `, ${kind}`}${isCut ? ', truncated' : ''}
 <a href="${download}">download</a></dd>
 </dl>
 ${kind === 'empty' ? '' : html`<pre tabindex="0" aria-label="Data of message ${messageId}">${text}</pre>`}

@@ -1,26 +1,48 @@
 /**
- * The operator's desk in the process of the local stack. It talks to the stack's servers through Google's clients, as a
- * deployed desk does, and loads them when the first request needs them.
+ * The operator's pages inside the local stack's process. They reach the stack through Google's clients, as a deployed
+ * Desk does, and load those clients on the first request that needs them.
  */
 import type { Hono } from 'hono';
 import { jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
-import { type Desk, keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees/desk';
+import {
+  type Description,
+  type Desk,
+  keepDeadLetters,
+  parseDescription,
+  sweepPlans,
+} from 'pubsub-guarantees/desk';
+import { countAttention } from 'pubsub-guarantees/internal/desk';
 import { httpEndpoint } from 'pubsub-guarantees/receive';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import { operatorApp } from '../operator/app.ts';
+import { type MenuCounts, menuCounts } from '../operator/menu-counts.ts';
+import type { Frame } from '../page.ts';
 
-export function localOperator(ports: DeskPorts): Hono {
+const COUNTS_MAX_AGE_MS = 1_000;
+
+export const localFrame = ({ clock }: DeskPorts): Pick<Frame, 'brand' | 'stack'> => ({
+  brand: 'Local stack',
+  stack: { nowMs: clock.now(), isFrozen: clock.isFrozen() },
+});
+
+export function localOperator(ports: DeskPorts): Readonly<{ app: Hono; counts: MenuCounts }> {
   let opened: Promise<Desk> | undefined;
   const desk = (): Promise<Desk> => (opened ??= open(ports));
-  const { clock } = ports;
+  // The menu never loads the clients, and never makes a call that a fault plan would count.
+  const counts = menuCounts(
+    async () =>
+      opened === undefined || ports.faults.plan().rules.length > 0 ? {} : countAttention(await opened),
+    COUNTS_MAX_AGE_MS,
+  );
   const app = operatorApp({
     desk,
     identify: () => ({ name: `local:${process.env['USER'] ?? 'user'}`, how: 'local stack', role: 'editor' }),
-    frame: () => ({ brand: 'Local stack', stack: { nowMs: clock.now(), isFrozen: clock.isFrozen() } }),
+    frame: () => localFrame(ports),
+    counts,
   });
-  // The push endpoint that a deployment has in its function `dead-letters`.
-  return app.post('/desk/dead-letters', async ({ req: request }) => {
+  // In a deployment, the `dead-letters` function serves this push endpoint.
+  app.post('/desk/dead-letters', async ({ req: request }) => {
     const ready = await desk();
     const options = {
       consumer: request.query('consumer') || 'unknown',
@@ -36,17 +58,22 @@ export function localOperator(ports: DeskPorts): Hono {
     const { status, body } = await httpEndpoint(keepDeadLetters(ready), options)(push);
     return new Response(body || null, { status });
   });
+  return { app, counts };
+}
+
+export async function fetchDescription(ports: DeskPorts): Promise<Description> {
+  const response = await fetch(`${ports.environment()['LOCAL_STACK_CONTROL']}/guarantees.json`, {
+    signal: AbortSignal.timeout(30_000),
+  });
+  return parseDescription(await response.text());
 }
 
 async function open(ports: DeskPorts): Promise<Desk> {
-  const environment = ports.environment();
-  const described = await fetch(`${environment['LOCAL_STACK_CONTROL']}/guarantees.json`, {
-    signal: AbortSignal.timeout(30_000),
-  });
+  const description = await fetchDescription(ports);
   const { openDesk } = await import('pubsub-guarantees/desk/firestore');
-  const desk = openDesk(parseDescription(await described.text()), {
-    environment,
-    // Timers run in real time, as those of the functions do.
+  const desk = openDesk(description, {
+    environment: ports.environment(),
+    // Timers run in real time, like the functions' timers.
     clock: { ...systemClock(), now: ports.clock.now },
     log: jsonLog((line) => ports.write(`[desk] ${line}`)),
   });
@@ -57,7 +84,7 @@ async function open(ports: DeskPorts): Promise<Desk> {
 
 const SWEEP_EVERY_MS = 2_000;
 
-/** A sweep drives its plans to their end, and the next one begins beside it. Answers what ends them all. */
+/** Sweeps may overlap, because each runs its plans to the end. Returns a function that stops them all. */
 function startSweeping(desk: Desk): () => Promise<void> {
   const stop = new AbortController();
   const running = new Set<Promise<unknown>>();

@@ -1,4 +1,4 @@
-/** How a subscription and its deliveries are written, wherever they occur. */
+/** Subscription links and delivery tables that several pages share. */
 import { html } from 'hono/html';
 import type { Ended, SubscriptionLook } from 'pubsub-guarantees-emulator';
 import { type Html, table } from '../page.ts';
@@ -10,22 +10,21 @@ export const subscriptionPath = (name: string): string => {
   return `/desk/subscriptions/${encodeURIComponent(project)}/${encodeURIComponent(id)}`;
 };
 
-export const NOT_OURS = html`<p class="empty">Pub/Sub is not this stack's own server: what it holds cannot be seen here.</p>`;
+export const EXTERNAL_PUBSUB = html`<p class="empty">This stack uses an external Pub/Sub server, so Desk cannot show its contents.</p>`;
 
 export function deliveries(ended: readonly Ended[], nowMs: number): Html {
   return table(
-    'Deliveries that ended last',
-    ['When', 'Subscription', 'How', 'Message'],
+    'Recent deliveries',
+    ['When', 'Subscription', 'Outcome', 'Message'],
     ended.map(({ subscription, message, endedMs, how, by, failures }) => [
       relative(endedMs, nowMs),
       html`<a href="${subscriptionPath(subscription)}">${idOf(subscription)}</a>`,
       `${how}${by === 'push' ? ' by its endpoint' : ''}${failures > 0 ? `, after ${failures} failed deliver${failures === 1 ? 'y' : 'ies'}` : ''}`,
       brief(message),
     ]),
-    'No delivery has ended yet.',
+    'No deliveries yet.',
   );
 }
 
-/** How much a subscription holds, in words. */
-export const holds = ({ waiting, inFlight }: SubscriptionLook): string =>
+export const describeBacklog = ({ waiting, inFlight }: SubscriptionLook): string =>
   waiting + inFlight === 0 ? 'empty' : `${waiting} waiting, ${inFlight} in flight`;

@@ -1,17 +1,17 @@
-/** Topics with their subscriptions, and one subscription with what it holds and what it has delivered lately. */
+/** The list of topics, and one subscription's backlog and recent deliveries. */
 import { html } from 'hono/html';
 import type { DeskPorts, SubscriptionLook, Waiting } from 'pubsub-guarantees-emulator';
-import { type Html, live, table } from '../page.ts';
+import { type Html, liveSection, table } from '../page.ts';
 import { idOf, relative, utc } from '../show.ts';
 import { messageCard } from './message-view.ts';
-import { deliveries, holds, NOT_OURS, subscriptionPath } from './subscription.ts';
+import { deliveries, describeBacklog, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
 
-const MOST = 50;
-const MOST_ENDED = 20;
+const MAX_MESSAGES = 50;
+const MAX_DELIVERIES = 20;
 
 export function topicsPage({ looks }: DeskPorts): Html {
   const { pubsub } = looks;
-  if (pubsub === undefined) return NOT_OURS;
+  if (pubsub === undefined) return EXTERNAL_PUBSUB;
   const byName = new Map(pubsub.subscriptions().map((each) => [each.config.name, each]));
   const topics = pubsub.topics();
   const known = new Set(topics.flatMap(({ subscriptions }) => subscriptions));
@@ -19,68 +19,62 @@ export function topicsPage({ looks }: DeskPorts): Html {
     ...topics.flatMap(({ config, subscriptions }) => {
       const found = subscriptions.flatMap((name) => byName.get(name) ?? []);
       return found.length === 0
-        ? [
-            [
-              idOf(config.name),
-              html`<span class="quiet">none: what is published is kept nowhere</span>`,
-              '',
-              '',
-            ],
-          ]
+        ? [[idOf(config.name), html`<span class="quiet">none, so messages are dropped</span>`, '', '']]
         : found.map((each) => [idOf(config.name), ...subscriptionCells(each)]);
     }),
     ...[...byName.values()]
       .filter(({ config }) => !known.has(config.name))
       .map((each) => [html`<span class="quiet">deleted or detached</span>`, ...subscriptionCells(each)]),
   ];
-  return live(
+  return liveSection(
     'topics',
+    'Topics and subscriptions',
     table(
       'Topics and their subscriptions',
-      ['Topic', 'Subscription', 'Holds', 'Delivers'],
+      ['Topic', 'Subscription', 'Backlog', 'Delivery'],
       rows,
-      'There is no topic.',
+      'No topics.',
     ),
   );
 }
 
 const subscriptionCells = (each: SubscriptionLook): readonly unknown[] => [
   html`<a href="${subscriptionPath(each.config.name)}">${idOf(each.config.name)}</a>`,
-  holds(each),
+  describeBacklog(each),
   each.config.pushConfig === null
-    ? 'when it is pulled'
-    : html`to <code>${each.config.pushConfig.pushEndpoint}</code>`,
+    ? 'pull'
+    : html`push to <code>${each.config.pushConfig.pushEndpoint}</code>`,
 ];
 
-/** Undefined where there is no such subscription. */
+/** Returns undefined if the subscription does not exist. */
 export function subscriptionPage({ looks, clock }: DeskPorts, name: string): readonly Html[] | undefined {
   const { pubsub } = looks;
   const found = pubsub?.subscriptions().find(({ config }) => config.name === name);
   if (pubsub === undefined || found === undefined) return undefined;
   const { config } = found;
   const nowMs = clock.now();
-  const waiting = pubsub.waiting(name, MOST);
+  const waiting = pubsub.waiting(name, MAX_MESSAGES);
   const total = found.waiting + found.inFlight;
   const ended = pubsub
     .ended()
     .filter(({ subscription }) => subscription === name)
-    .slice(0, MOST_ENDED);
+    .slice(0, MAX_DELIVERIES);
   return [
-    html`<dl>
-<dt>topic</dt><dd>${idOf(config.topic)}</dd>
-<dt>delivers</dt><dd>${config.pushConfig === null ? 'when it is pulled' : html`to <code>${config.pushConfig.pushEndpoint}</code>`}</dd>
-<dt>ack deadline</dt><dd>${config.ackDeadlineSeconds} s</dd>
-<dt>ordering keys</dt><dd>${config.enableMessageOrdering ? 'in order' : 'not in order'}</dd>
-${config.filter === '' ? '' : html`<dt>filter</dt><dd><code>${config.filter}</code></dd>`}
-${config.deadLetterPolicy === null ? '' : html`<dt>dead letters</dt><dd>to ${idOf(config.deadLetterPolicy.deadLetterTopic)} after ${config.deadLetterPolicy.maxDeliveryAttempts} deliveries</dd>`}
-</dl>`,
-    html`<section aria-labelledby="holds"><h2 id="holds">Holds</h2>${live(
-      'holds',
-      html`<p>${holds(found)}${total > waiting.length ? `; the first ${waiting.length} are shown` : ''}</p>
+    html`<section><dl>
+<dt>Topic</dt><dd>${idOf(config.topic)}</dd>
+<dt>Delivery</dt><dd>${config.pushConfig === null ? 'pull' : html`push to <code>${config.pushConfig.pushEndpoint}</code>`}</dd>
+<dt>Ack deadline</dt><dd>${config.ackDeadlineSeconds} s</dd>
+<dt>Message ordering</dt><dd>${config.enableMessageOrdering ? 'on' : 'off'}</dd>
+${config.filter === '' ? '' : html`<dt>Filter</dt><dd><code>${config.filter}</code></dd>`}
+${config.deadLetterPolicy === null ? '' : html`<dt>Dead letters</dt><dd>to ${idOf(config.deadLetterPolicy.deadLetterTopic)} after ${config.deadLetterPolicy.maxDeliveryAttempts} deliveries</dd>`}
+</dl></section>`,
+    liveSection(
+      'backlog',
+      'Backlog',
+      html`<p>${describeBacklog(found)}${total > waiting.length ? `; the first ${waiting.length} are shown` : ''}</p>
 ${waiting.map((each) => messageCard(each.message, stateOf(each, nowMs), `message-${each.message.messageId}`, `${subscriptionPath(name)}/messages/${each.message.messageId}`))}`,
-    )}</section>`,
-    html`<section aria-labelledby="ended"><h2 id="ended">Delivered lately</h2>
-${live('ended', deliveries(ended, nowMs))}</section>`,
+    ),
+    liveSection('ended', 'Recent deliveries', deliveries(ended, nowMs)),
   ];
 }
 
@@ -90,7 +84,7 @@ function stateOf({ state, untilMs, failures, publishTimeMs }: Waiting, nowMs: nu
   return `${state}${until}${failed}, published ${relative(publishTimeMs, nowMs)}`;
 }
 
-/** The data of a message that the subscription holds. */
+/** Returns the data of a message in the subscription's backlog. */
 export function dataOf({ looks }: DeskPorts, name: string, messageId: string): Uint8Array | undefined {
   return looks.pubsub?.waiting(name, Infinity).find(({ message }) => message.messageId === messageId)?.message
     .data;

@@ -1,8 +1,8 @@
 /**
- * The operator's pages and HTTP API: two routes for each action of the desk, and no rule of their own.
+ * The operator's pages and HTTP API: two routes for each action.
  *
- * A GET never changes anything: for an action that does, it shows the form. The app trusts what is in front of it to
- * refuse the requests of other web pages.
+ * A GET never changes anything. For an action that makes a change, it shows the form. The app that mounts this one must
+ * reject cross-site requests.
  */
 import { type Context, Hono } from 'hono';
 import { html } from 'hono/html';
@@ -23,12 +23,14 @@ import { readIncident } from '../incidents.ts';
 import { type Frame, type Html, live, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
 import { actionOf, addressOf, formOf, inputOf, labelOf, type Reader, valuesOf } from './forms.ts';
+import type { MenuCounts } from './menu-counts.ts';
 
 export type OperatorPorts = Readonly<{
   desk(): Promise<Desk>;
-  /** Called before anything else. What it throws goes to the `onError` of the app that mounts this one. */
+  /** Called first. Its errors go to the `onError` of the app that mounts this one. */
   identify(request: Request): Actor | Promise<Actor>;
   frame(actor: Actor): Pick<Frame, 'brand' | 'stack'>;
+  counts: MenuCounts;
 }>;
 
 export function operatorApp(ports: OperatorPorts): Hono {
@@ -44,12 +46,11 @@ export function operatorApp(ports: OperatorPorts): Hono {
     const actor = await ports.identify(context.req.raw);
     const incident = await readIncident(context.req.param('name'));
     if (incident === undefined) return context.notFound();
-    return context.html(
-      page({ ...ports.frame(actor), title: incident.title, path: pathOf('doctor') }, incident.content),
-    );
+    const frame = { ...ports.frame(actor), address: context.req.path, counts: await ports.counts.get() };
+    return context.html(page({ ...frame, title: incident.title }, incident.content));
   });
   app.all(`${API}/*`, (context) => {
-    const text = `there is no such action; accepted: ${ACTIONS.map(({ name }) => pathOf(name, API)).join(', ')}`;
+    const text = `Unknown action. Use one of: ${ACTIONS.map(({ name }) => pathOf(name, API)).join(', ')}`;
     return context.json({ code: 'DESK_NOT_FOUND', text }, 404);
   });
   return app;
@@ -62,13 +63,14 @@ async function answerApi(ports: OperatorPorts, action: Action, context: Context)
   const actor = await ports.identify(request.raw);
   const allow = action.outcome === undefined ? 'GET' : 'POST';
   if (request.method !== allow) {
-    const text = `the method is ${request.method}; accepted: ${allow}`;
+    const text = `This action needs ${allow}, not ${request.method}.`;
     return context.json({ code: 'INVALID_OPTION', text }, 405, { allow });
   }
   const desk = await ports.desk();
   try {
     const input = allow === 'GET' ? valuesOf(new URL(request.url).searchParams) : await jsonOf(context);
     const { result, download } = await perform(desk, actor, action.name, input);
+    if (allow === 'POST') ports.counts.expire();
     return download === undefined ? context.json(result) : attachment(download);
   } catch (error) {
     const { status, ...failure } = failureOf(error, desk);
@@ -78,13 +80,13 @@ async function answerApi(ports: OperatorPorts, action: Action, context: Context)
 
 async function jsonOf({ req: request }: Context): Promise<unknown> {
   const isJson = /^application\/json\s*(;|$)/i.test(request.header('content-type') ?? '');
-  let problem = 'the body is no JSON';
+  let problem = 'The body is not JSON';
   try {
     if (isJson) return decodeJson(await request.bytes(), 'the body');
   } catch (error) {
     problem = (error as Error).message;
   }
-  throw new ConfigError('INVALID_OPTION', `${problem}; accepted: an object, as application/json`);
+  throw new ConfigError('INVALID_OPTION', `${problem}. Send an object as application/json.`);
 }
 
 async function answerPage(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
@@ -97,8 +99,12 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
   const query = isPost ? await request.text() : new URL(request.url).search;
   if (hasTooManyFields(query)) return context.text(TOO_MANY_FIELDS, 413);
   const typed = valuesOf(new URLSearchParams(query));
-  const framed = (content: readonly Html[], notice?: Notice): Promise<string> =>
-    page({ ...ports.frame(actor), title: action.title, path: menuPathOf(action), notice }, [
+  const address = request.path + (isPost ? '' : query);
+  const frame = { ...ports.frame(actor), title: action.title, address };
+  // Started here so that it runs beside the action.
+  const counts = ports.counts.get();
+  const framed = async (content: readonly Html[], notice?: Notice): Promise<string> =>
+    page({ ...frame, counts: await counts, notice }, [
       html`<p class="summary">${action.summary}</p>`,
       ...content,
     ]);
@@ -107,28 +113,28 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
   if (isChange && !isPost) return context.html(framed(openForm));
   try {
     const { view, next, download } = await perform(desk, actor, action.name, inputOf(action, typed));
+    if (isPost) ports.counts.expire();
     if (download !== undefined) return attachment(download);
     if (next !== undefined) return context.redirect(addressOf(next), 303);
     const blocks = view.map((block) => blockHtml(block, reader));
+    // Reads cost nothing on the local stack, so its overview refreshes at the fast rate.
+    const isFast = action.isLive === true || (action.name === 'overview' && frame.stack !== undefined);
+    const content = action.isLive ? [live(isFast ? 'view' : 'slow', blocks)] : blocks;
+    if (action.name === 'lookup') return context.html(framed([...openForm, ...content]));
     const filter =
       form && !isChange && action.operand === undefined
         ? html`<details class="filter"><summary>Filter ${filterTags(typed)}</summary>${form}</details>`
         : html``;
-    return context.html(
-      framed([
-        filter,
-        ...(action.isLive ? [live(action.isLive === true ? 'view' : 'slow', blocks)] : blocks),
-      ]),
-    );
+    return context.html(framed([filter, ...content]));
   } catch (error) {
     const { status, text } = failureOf(error, desk);
-    // A page that needs input and was opened without any is no mistake yet.
+    // Opening a page that needs input is not an error until the form is submitted.
     if (status === 400 && !isPost && Object.keys(typed).length === 0) return context.html(framed(openForm));
     return context.html(framed(status === 403 ? [] : openForm, { kind: 'failed', text }), status);
   }
 }
 
-/** A closed filter still says what it lets through. */
+/** Shows the active filters while the form is folded. */
 const filterTags = (typed: Values): readonly Html[] =>
   Object.entries(typed)
     .filter(([name, value]) => name !== 'pageToken' && value !== '')
@@ -144,8 +150,9 @@ function wholeForm(action: Action, typed: Values, reader: Reader): Html | undefi
 }
 
 function buttonOf(action: Action): string {
-  if (action.outcome !== undefined) return action.isDraft ? 'Make the dry run' : action.title;
-  // An entry of the navigation is a page, also where it can answer with a file.
+  if (action.outcome !== undefined) return action.isDraft ? 'Preview' : action.title;
+  if (action.name === 'lookup') return 'Look up';
+  // A page in the menu shows a view by default, even if it can also return a file.
   return 'download' in action && !action.isInMenu ? 'Download' : 'Show';
 }
 
@@ -153,18 +160,6 @@ const readerOf = ({ role }: Actor, { description }: Desk): Reader => ({
   may: ({ action }) => ROLES.indexOf(role) >= ROLES.indexOf(actionOf(action)?.role ?? 'editor'),
   consumers: [...description.functions, ...description.orchestrators].map(({ consumer }) => consumer),
 });
-
-/** Where the navigation has no entry that begins with an action's first word. */
-const AREAS: Readonly<Record<string, string>> = { replay: 'plans', counters: 'outbox' };
-
-/** The entry of the navigation whose name begins with the same word. */
-function menuPathOf(action: Action): string {
-  const areaOf = ({ name }: Action): string => {
-    const [word = ''] = name.split(' ');
-    return AREAS[word] ?? word;
-  };
-  return pathOf((ACTIONS.find((one) => one.isInMenu && areaOf(one) === areaOf(action)) ?? action).name);
-}
 
 const attachment = ({ name, bytes }: NonNullable<Performed['download']>): Response =>
   new Response(new Uint8Array(bytes), {
@@ -185,8 +180,8 @@ function failureOf(error: unknown, { log }: Desk) {
     const status = STATUS[error.code] ?? (error instanceof PermanentError ? 409 : 503);
     return { status, code: error.code, text: error.message } as const;
   }
-  log.error('an action of the desk failed', {
+  log.error('a Desk action failed', {
     error: error instanceof Error ? `${error.stack}` : String(error),
   });
-  return { status: 500, code: 'INTERNAL', text: 'the desk failed; its log says why' } as const;
+  return { status: 500, code: 'INTERNAL', text: 'Desk failed. See its log for the cause.' } as const;
 }

@@ -1,0 +1,37 @@
+/** The local stack's clock and the buttons that move it, shown above every page. */
+import { html } from 'hono/html';
+import type { Html } from './page.ts';
+import { lengthOf, utc } from './show.ts';
+
+export type StackTime = Readonly<{ nowMs: number; isFrozen: boolean }>;
+
+const STEPS = [
+  ['1m', '+1 min'],
+  ['1h', '+1 hour'],
+  ['1d', '+1 day'],
+] as const;
+
+/** Each form returns the reader to `address`. */
+export function clockBar({ nowMs, isFrozen }: StackTime, address: string): Html {
+  const aheadMs = nowMs - Date.now();
+  const offset =
+    Math.abs(aheadMs) < 2_000 ? 'real time' : `${lengthOf(aheadMs)} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
+  const form = (action: string, content: Html | readonly Html[]): Html =>
+    html`<form method="post" action="/desk/clock/${action}" class="row"><input type="hidden" name="back" value="${address}">${content}</form>`;
+  return html`<section class="clock" aria-label="Stack clock">
+<p data-live="time"><time datetime="${new Date(nowMs).toISOString()}">${utc(nowMs)}</time>
+<span class="quiet">${isFrozen && 'frozen, '}${offset}</span></p>
+<button class="opener" popovertarget="clock">Move clock</button>
+<div id="clock" popover>
+${form(
+  'advance',
+  STEPS.map(([by, label]) => html`<button name="by" value="${by}">${label}</button>`),
+)}
+${form(
+  'advance',
+  html`<input name="by" aria-label="Advance the clock by" size="4" placeholder="45d" required pattern="[0-9]+(ms|s|m|h|d)" title="An integer followed by ms, s, m, h or d"><button>Advance</button>`,
+)}
+${isFrozen ? form('resume', html`<button>Unfreeze</button>`) : form('freeze', html`<button>Freeze</button>`)}
+</div>
+</section>`;
+}

@@ -1,0 +1,83 @@
+/** The publish form, followed by the places where a published message shows up. */
+import { html } from 'hono/html';
+import type { DeskPorts } from 'pubsub-guarantees-emulator';
+import { type Html, liveSection, table } from '../page.ts';
+import { idOf, relative } from '../show.ts';
+import { dueTable } from './due.ts';
+import type { Example } from './examples.ts';
+import { brief } from './message-view.ts';
+import { type Fields, MAX_COPIES } from './publish.ts';
+import { deliveries, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
+
+/** The form starts with an example's fields, or with the fields of a rejected form. */
+export type Prefill = Readonly<{ example?: string | undefined; typed?: Fields }>;
+
+const MAX_ROWS = 10;
+const EMPTY: Fields = { topic: '', data: '', attributes: '', orderingKey: '', copies: '1' };
+
+export function publishPage(
+  ports: DeskPorts,
+  examples: readonly Example[],
+  prefill: Prefill,
+): readonly Html[] {
+  const nowMs = ports.clock.now();
+  const chosen = examples.find(({ key }) => key === prefill.example);
+  const fields = { ...EMPTY, topic: examples[0]?.fields.topic ?? '', ...chosen?.fields, ...prefill.typed };
+  const links = examples.map(
+    ({ key, name, outcome }) =>
+      html`<li><a href="/desk/publish?example=${key}"${key === chosen?.key && html` aria-current="true"`}><strong>${name}</strong> <span class="quiet">${outcome}</span></a></li>`,
+  );
+  return [
+    html`<p class="summary">Send a test message${links.length > 0 && ', or start from an example'}.</p>`,
+    html`<section>${links.length > 0 && html`<ul class="examples" aria-label="Examples">${links}</ul>`}${form(ports, fields)}</section>`,
+    liveSection('due', 'Queued for later', dueTable(ports, MAX_ROWS, '/desk/publish')),
+    liveSection('arrived', 'Waiting for a subscriber', unpulled(ports, nowMs)),
+    liveSection(
+      'delivered',
+      'Recent deliveries',
+      deliveries(ports.looks.pubsub?.ended().slice(0, MAX_ROWS) ?? [], nowMs),
+    ),
+  ];
+}
+
+const isInternal = (topic: string): boolean => /[-/]dead-letters$|-return$/.test(topic);
+
+function form({ looks }: DeskPorts, fields: Fields): Html {
+  // Dead-letter and return topics come last, so that they are not preselected.
+  const options = (looks.pubsub?.topics() ?? [])
+    .map(({ config }) => config.name)
+    .toSorted()
+    .toSorted((a, b) => Number(isInternal(a)) - Number(isInternal(b)))
+    .map(
+      (name) =>
+        html`<option value="${name}"${[name, idOf(name)].includes(fields.topic) && html` selected`}>${idOf(name)}</option>`,
+    );
+  return html`<form method="post" action="/desk/publish" class="fields">
+<label>Topic <select name="topic" required>${options}</select></label>
+<label>Data <textarea name="data" rows="3">${fields.data}</textarea></label>
+<label>Attributes, one <code>name=value</code> per line <textarea name="attributes" rows="3">${fields.attributes}</textarea></label>
+<label>Ordering key <input name="orderingKey" value="${fields.orderingKey}"></label>
+<label>Copies <input name="copies" type="number" min="1" max="${MAX_COPIES}" value="${fields.copies}"></label>
+<p><button class="main">Publish</button></p>
+</form>`;
+}
+
+function unpulled({ looks: { pubsub } }: DeskPorts, nowMs: number): Html {
+  if (pubsub === undefined) return EXTERNAL_PUBSUB;
+  const rows = pubsub
+    .subscriptions()
+    .filter(({ config, waiting, inFlight }) => config.pushConfig === null && waiting + inFlight > 0)
+    .flatMap(({ config: { name } }) => pubsub.waiting(name, MAX_ROWS).map((waiting) => ({ name, waiting })))
+    .toSorted((a, b) => b.waiting.publishTimeMs - a.waiting.publishTimeMs)
+    .slice(0, MAX_ROWS);
+  return table(
+    'Messages in pull subscriptions',
+    ['Published', 'Subscription', 'Message'],
+    rows.map(({ name, waiting }) => [
+      relative(waiting.publishTimeMs, nowMs),
+      html`<a href="${subscriptionPath(name)}">${idOf(name)}</a>`,
+      brief(waiting.message),
+    ]),
+    'No messages are waiting.',
+  );
+}

@@ -1,0 +1,24 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Attention } from 'pubsub-guarantees/internal/desk';
+import { menuCounts } from './menu-counts.ts';
+
+test('pages share one read until the counts expire', async () => {
+  let reads = 0;
+  const counts = menuCounts(async () => ({ deadLetters: String(++reads) }), Infinity);
+  await Promise.all([counts.get(), counts.get()]);
+  assert.deepEqual(await counts.get(), { deadLetters: '1' });
+  counts.expire();
+  assert.deepEqual(await counts.get(), { deadLetters: '2' });
+});
+
+test('a read that hangs leaves the previous counts and is not repeated, and a failed read clears them', async () => {
+  const hanging = Promise.withResolvers<Attention>();
+  let reads = 0;
+  const counts = menuCounts(async () => (++reads === 1 ? { runs: '4' } : hanging.promise), 0);
+  for (let page = 0; page < 3; page += 1) assert.deepEqual(await counts.get(), { runs: '4' });
+  assert.equal(reads, 2);
+  hanging.reject(new Error('unavailable'));
+  await new Promise(setImmediate);
+  assert.deepEqual(await counts.get(), {});
+});

@@ -1,0 +1,35 @@
+/** The counts in Desk's menu. A viewer may see all of them. */
+import type { Desk } from './core/desk.ts';
+import { countOpen } from './dead-letters/lists.ts';
+
+/** Each count is a label such as `3` or `99+`. It is undefined if it is zero or could not be read. */
+export type Attention = Readonly<Partial<Record<'deadLetters' | 'streams' | 'runs', string | undefined>>>;
+
+type Count = number | `${number}+`;
+
+const MAX_SHOWN = 99;
+
+/** Counts open dead letters, blocked or waiting streams, and parked sagas plus dead jobs. */
+export async function countAttention(desk: Desk): Promise<Attention> {
+  const ordered = desk.description.functions.filter(({ streams }) => streams !== undefined);
+  const [deadLetters, streams] = await Promise.all([
+    toLabel([countOpen(desk.records)]),
+    toLabel(
+      ordered.flatMap((described) =>
+        (['blocked', 'waiting'] as const).map(async (state) =>
+          desk.storesOf(described).streams.count(described.consumer, state),
+        ),
+      ),
+    ),
+  ]);
+  return { deadLetters, streams };
+}
+
+/** A part that is capped or fails makes the sum a lower bound. */
+async function toLabel(reads: readonly Promise<Count>[]): Promise<string | undefined> {
+  const parts = await Promise.all(reads.map((read) => read.catch((): Count => '0+')));
+  const sum = parts.reduce<number>((total, part) => total + Number.parseInt(String(part), 10), 0);
+  if (sum === 0) return undefined;
+  const isExact = sum <= MAX_SHOWN && parts.every((part) => typeof part === 'number');
+  return isExact ? String(sum) : `${Math.min(sum, MAX_SHOWN)}+`;
+}
