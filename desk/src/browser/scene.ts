@@ -61,6 +61,9 @@ export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, st
     'dead-letters show': `?id=${deadLetter}`,
     'plans show': `?id=${plan}`,
     'streams show': '?consumer=fifo&key=customer-7',
+    // These two exist after `addTroubles`.
+    'sagas show': '?instance=shipment/order-11',
+    'jobs show': '?id=1',
     'schedules show': '?consumer=delay&key=call-7',
   };
   return new Map([

@@ -75,6 +75,8 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
     'streams show': { consumer: 'fifo', key: hostile('sequenceKey') },
     'schedules list': ofDelay,
     'schedules show': { ...ofDelay, key: hostile('scheduleKey') },
+    'sagas show': { instance: `shipment/${hostile('saga-id')}` },
+    'jobs show': { id: '1' },
     'plans show': edit,
     lookup: { sequenceKey: hostile('sequenceKey'), number: 1 },
   };
@@ -236,7 +238,9 @@ test('hostile text reaches pages, commands and the log, and is harmless there', 
   const planted = await plant(opened, firestore, opened.log);
   const desk = { ...opened, jobs: async () => planted.ofJobs };
   const calls = await readingCalls(desk);
-  const local = await pagesOf((path) => fetch(control + path), calls, STACK_PAGES);
+  // This stack has no job database.
+  const localCalls = new Map([...calls].filter(([place]) => place !== 'jobs show'));
+  const local = await pagesOf((path) => fetch(control + path), localCalls, STACK_PAGES);
   const ofDeployed = await pagesOf(deployed(desk), calls);
   const commands = await commandsOf(desk, calls, planted);
   const logs: Outputs = new Map([
@@ -259,7 +263,6 @@ test('hostile text reaches pages, commands and the log, and is harmless there', 
       `${Object.keys(PAYLOADS).length} payloads × ${reached} ${what}; ${withoutText.length} more show no such text`,
     );
   };
-  // This stack has no database of jobs.
   count('local pages', local, ['jobs list', 'traffic', 'windows', '/topics', '/documents', '/faults']);
   count('deployed pages', ofDeployed, ['traffic', 'windows']);
   const ofFigures = ['jobs health', 'desk traffic', 'desk windows'];

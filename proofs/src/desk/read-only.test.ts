@@ -46,8 +46,7 @@ const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;
 const isDenied = (error: unknown): boolean => /PERMISSION_DENIED/.test(inspect(error, { depth: 5 }));
 
 test('no page of the navigation tries to write', async () => {
-  // This deployment has neither jobs nor sagas.
-  const pages = ACTIONS.filter(({ isInMenu, name }) => isInMenu && !/^(jobs|sagas) /.test(name));
+  const pages = ACTIONS.filter(({ isInMenu }) => isInMenu);
   for (const { name } of pages)
     await perform(desk, EDITOR, name, name === 'lookup' ? { scheduleKey: 'k' } : {});
   assert.deepEqual(stack.faults.log(), []);

@@ -1,4 +1,6 @@
 /** The counts in Desk's menu. A viewer may see all of them. */
+import { countDeadJobs } from './actions/jobs.ts';
+import { countParkedSagas } from './actions/sagas.ts';
 import type { Desk } from './core/desk.ts';
 import { countOpen } from './dead-letters/lists.ts';
 
@@ -8,11 +10,15 @@ export type Attention = Readonly<Partial<Record<'deadLetters' | 'streams' | 'run
 type Count = number | `${number}+`;
 
 const MAX_SHOWN = 99;
+/** Counting sagas and jobs reads whole records, so it stops early. */
+const MAX_RUNS = 10;
+
+const markCapped = (count: number): Count => (count < MAX_RUNS ? count : `${count}+`);
 
 /** Counts open dead letters, blocked or waiting streams, and parked sagas plus dead jobs. */
 export async function countAttention(desk: Desk): Promise<Attention> {
   const ordered = desk.description.functions.filter(({ streams }) => streams !== undefined);
-  const [deadLetters, streams] = await Promise.all([
+  const [deadLetters, streams, runs] = await Promise.all([
     toLabel([countOpen(desk.records)]),
     toLabel(
       ordered.flatMap((described) =>
@@ -21,8 +27,9 @@ export async function countAttention(desk: Desk): Promise<Attention> {
         ),
       ),
     ),
+    toLabel([countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_RUNS).then(markCapped))),
   ]);
-  return { deadLetters, streams };
+  return { deadLetters, streams, runs };
 }
 
 /** A part that is capped or fails makes the sum a lower bound. */

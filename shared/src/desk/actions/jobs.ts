@@ -12,8 +12,7 @@ import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type R
 import type { Item } from '../plans/plan.ts';
 import { link } from '../core/view.ts';
 
-export const NO_DATABASE =
-  'job database. To see jobs, set DATABASE_URL for Desk and do not set JOBS_SCHEMA to none';
+export const NO_DATABASE = 'job database: Desk has no DATABASE_URL, or JOBS_SCHEMA is none';
 
 export async function openJobs({ jobs }: Desk) {
   if (jobs === undefined) throw notFound(NO_DATABASE);

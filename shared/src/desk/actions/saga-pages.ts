@@ -1,5 +1,6 @@
 /** The list of saga instances by state, and the page of one instance. */
 import { refused } from '../../core/errors.ts';
+import { openAction } from '../../sagas/instance.ts';
 import { SAGA_TIMES } from '../../sagas/saga-store.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../../sagas/view.ts';
 import { type Action, action, seesData } from '../core/action.ts';
@@ -30,6 +31,14 @@ function stateCell(state: SagaView['state'], isParked: boolean): Cell {
 function queryOf(state: State) {
   if (state === 'all') return {};
   return state === 'parked' ? { parked: true } : { state, parked: false };
+}
+
+function describeProgress({ state, steps, reason }: SagaView): string {
+  if (state === 'compensated') return reason ?? '';
+  const open = steps.filter((step) => openAction(step) !== undefined).map(({ name }) => name);
+  if (state === 'compensating') return `Undoing ${open.join(', ')}`;
+  const passed = steps.filter(({ status }) => status === 'done' || status === 'skipped').length;
+  return `${passed} of ${steps.length} steps${open.length > 0 ? `, waiting for ${open.join(', ')}` : ''}`;
 }
 
 const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
@@ -66,6 +75,7 @@ const list = action({
       state: one.state,
       startedAt: one.startedAt,
       problems: one.problems,
+      progress: describeProgress(one),
       steps: one.steps.map((step) => `${step.name}: ${stepNote(one, step) ?? step.status}`),
     }));
     return { consumer: described?.consumer, ...orchestrators, instances, nextPageToken: page?.nextPageToken };
@@ -92,13 +102,13 @@ const list = action({
       otherConsumerLinks('sagas list', otherConsumers, { state }),
       {
         kind: 'table',
-        title: `${capitalise(state)} instances in ${consumer}`,
-        columns: ['Instance', 'State', 'Started', 'Steps', 'Problems'],
+        title: `${capitalise(state)} instances (orchestrator: ${consumer})`,
+        columns: ['Instance', 'State', 'Started', 'Progress', 'Problems'],
         rows: instances.map((one) => [
           link(one.name, 'sagas show', { consumer, instance: one.name }),
           stateCell(one.state, one.problems.length > 0),
           one.startedAt,
-          one.steps.join(', '),
+          one.progress,
           one.problems.join('; '),
         ]),
         empty: `No ${adjective}instances${onThisPage(pageToken, nextPageToken)}.`,
@@ -121,6 +131,9 @@ const RETENTION = `A finished instance is deleted after ${SAGA_TIMES.endedRetent
 function changeLinks(consumer: string, instance: SagaView): Block | undefined {
   if (!instance.isParked) return undefined;
   const input = { consumer, instances: [nameOf(instance)] };
+  const isPastPivot = instance.steps.some(({ kind, status }) =>
+    kind === 'pivot' ? status === 'done' : kind === 'retriable' && (status === 'doing' || status === 'done'),
+  );
   const settle = ({ name, status }: SagaStepView) =>
     link(`Settle step ${name}`, 'sagas settle', {
       ...input,
@@ -129,7 +142,7 @@ function changeLinks(consumer: string, instance: SagaView): Block | undefined {
     });
   return links(
     link('Retry', 'sagas retry', input),
-    instance.state === 'running' && link('Cancel', 'sagas cancel', input),
+    instance.state === 'running' && !isPastPivot && link('Cancel', 'sagas cancel', input),
     ...instance.steps.filter(({ problem }) => problem !== undefined).map(settle),
   );
 }

@@ -26,6 +26,8 @@ const RESULTS: Readonly<Record<string, string>> = {
   notOpen: 'Ignored: the step was not waiting for this outcome.',
 };
 
+const formatTime = (time: Date): string => `${time.toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+
 const FAILED = ' (failed)';
 
 function describeEntry({ event, answer }: HistoryEntry): Event {
@@ -62,8 +64,8 @@ function pastRows(history: readonly HistoryEntry[]): readonly Row[] {
     else Object.assign(group, { lastMs: entry.atMs, count: group.count + 1 });
   }
   return groups.map(({ event: { text, tone, detail }, firstMs, lastMs, count }) => {
-    const last = new Date(lastMs).toISOString().slice(0, 19).replace('T', ' ');
-    const repeats = count > 1 ? `${count} times, most recently at ${last} UTC.` : undefined;
+    const repeats =
+      count > 1 ? `${count} times, most recently at ${formatTime(new Date(lastMs))}.` : undefined;
     return [new Date(firstMs), tone ? { text, tone } : text, [detail, repeats].filter(Boolean).join(' ')];
   });
 }
@@ -74,11 +76,11 @@ const WAITING: Readonly<Partial<Record<SagaStepView['status'], string>>> = {
   withdrawing: 'Withdrawing step',
 };
 
-function openRows({ name, status, attempt, topic, sentAt, problem }: SagaStepView): readonly Row[] {
+function openRows({ name, status, attempt, topic, sentAt }: SagaStepView): readonly Row[] {
   if (WAITING[status] === undefined) return [];
-  const text = `${WAITING[status]} ${name}`;
-  const detail = `Attempt ${attempt}, on the topic ${topic.slice(topic.lastIndexOf('/') + 1)}.`;
-  return [problem ? [sentAt, { text, tone: 'error' }, `${detail} ${problem}`] : [sentAt, text, detail]];
+  const sent = sentAt === undefined ? '' : `, at ${formatTime(sentAt)}`;
+  const topicId = topic.slice(topic.lastIndexOf('/') + 1);
+  return [['Now', `${WAITING[status]} ${name}`, `Attempt ${attempt} on the topic ${topicId}${sent}.`]];
 }
 
 function closingRows({ state, changedAt, reason, problems, steps }: SagaView): readonly Row[] {

@@ -6,6 +6,7 @@ import { timelineOf } from '../../fixtures/desk-timeline.ts';
 import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { memoryGround } from '../../fixtures/saga-ground.ts';
 import { stage } from '../../fixtures/saga-stage.ts';
+import { countAttention } from '../attention.ts';
 import { perform } from '../perform.ts';
 import { progressOf } from '../plans/plan.ts';
 
@@ -151,6 +152,7 @@ test('each instance is listed under one state, and has a timeline', async () => 
     await Promise.all(['completed', 'compensated', 'parked', 'running', 'compensating'].map(namesIn)),
     [['order/a'], ['order/b'], ['order/c/1'], ['order/d'], []],
   );
+  assert.equal((await countAttention(desk)).runs, '1');
   assert.equal((await namesIn('all')).length, 4);
   assert.deepEqual(await timeline('order/b'), [
     'Started',
@@ -165,6 +167,14 @@ test('each instance is listed under one state, and has a timeline', async () => 
     'Parked',
     'Step mail',
   ]);
+  const { view } = await perform(desk, EDITOR, 'sagas show', { instance: 'order/c/1' });
+  // The pivot has succeeded, so Cancel is not offered.
+  const offered = view.flatMap((block) => (block.kind === 'links' ? block.links : []));
+  assert.deepEqual(
+    offered.map(({ text }) => text),
+    ['Retry', 'Settle step ship'],
+  );
+  assert.equal(progressOf(await ask(offered[0]!.action, offered[0]!.input)), '1 pending');
   await assert.rejects(timeline('order/e'), { code: 'DESK_NOT_FOUND' });
   await assert.rejects(timeline('order'), /SAGA\/ID/);
 });
