@@ -49,30 +49,74 @@ export function addressOf({ action, input }: Call): string {
 export const hiddenFields = (input: Values): readonly Html[] =>
   pairsOf(input).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`);
 
+/** For the parameters whose names do not read well as labels. */
+const LABELS: ReadonlyMap<string, string> = new Map([
+  ['ids', 'IDs'],
+  ['id', 'ID'],
+  ['csv', 'CSV'],
+  ['q', 'Message ID or key'],
+  ['set', 'Set attributes'],
+  ['unset', 'Remove attributes'],
+  ['newDedupIds', 'New dedup IDs'],
+  ['rate', 'Items per second'],
+  ['wait', 'Result timeout'],
+  ['maxLiveAge', 'Backlog age limit'],
+  ['maxLateness', 'Lateness limit'],
+  ['unordered', 'Send out of order'],
+  ['force', 'Send anyway'],
+]);
+
 export const labelOf = (name: string): string =>
-  name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+  LABELS.get(name) ??
+  name
+    .replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
+    .replace(/ id$/, ' ID')
+    .replace(/^./, (letter) => letter.toUpperCase());
 
 /** A form with a field for each parameter of `ask`. The rest of the call's input is fixed. */
 export function formOf({ action: name, input, text }: Link, ask: readonly string[], reader: Reader): Html {
   const { parameters = {}, outcome } = actionOf(name) ?? {};
   const fixed = Object.fromEntries(Object.entries(input).filter(([field]) => !ask.includes(field)));
+  const start = html`method="${outcome === undefined ? 'get' : 'post'}" action="${pathOf(name)}"`;
+  if (ask.length === 0)
+    return html`<form ${start} class="action">${hiddenFields(fixed)}<button>${text}</button></form>`;
   const fields = Object.entries(parameters)
     .filter(([field]) => ask.includes(field))
-    .map(([field, parameter]) => {
-      const control = controlOf(field, parameter, [input[field] ?? []].flat().join('\n'));
-      return html`<label><span><strong>${labelOf(field)}</strong>${parameter.isRequired && ' (required)'}</span> ${control}
-<span class="quiet">${parameter.help}${parameter.kind === 'list' ? '; one on each line' : ''}</span></label>`;
-    });
-  return html`<form method="${outcome === undefined ? 'get' : 'post'}" action="${pathOf(name)}" class="parameters">
-${hiddenFields(fixed)}${fields}<p class="submit"><button class="main">${text}</button></p>
+    .map(([field, parameter]): Field => ({ name: field, parameter, value: textOf(input[field]) }));
+  const advanced = fields.filter(({ parameter }) => parameter.isAdvanced);
+  // The fold is open if it holds a value, so that a link cannot hide one in a change.
+  const fold =
+    advanced.length > 0 &&
+    html`<details class="advanced" id="advanced"${advanced.some(isSet) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
+  return html`<form ${start} class="parameters">
+${hiddenFields(fixed)}${fields.filter(({ parameter }) => !parameter.isAdvanced).map(fieldHtml)}${fold}<p class="submit"><button class="main">${text}</button></p>
 ${ask.includes('consumer') && html`<datalist id="consumers">${reader.consumers.map((one) => html`<option value="${one}"></option>`)}</datalist>`}</form>`;
 }
 
-function controlOf(name: string, { kind, choices, isRequired }: Parameter, value: string): Html {
+type Field = Readonly<{ name: string; parameter: Parameter; value: string }>;
+
+/** The entries of a list come from a view, or from a query, where they are quoted already. */
+const textOf = (value: Values[string] = ''): string =>
+  typeof value === 'object' ? value.map((one) => fieldText(unquoted(one))).join('\n') : String(value);
+
+const isSet = ({ name, parameter, value }: Field): boolean =>
+  value !== '' && value !== textOf(parameter.parse(name, undefined) as Values[string]);
+
+function fieldHtml(field: Field): Html {
+  const { kind, help, isRequired } = field.parameter;
+  return html`<label><span><strong>${labelOf(field.name)}</strong>${isRequired && ' (required)'}</span> ${controlOf(field)}
+<span class="quiet">${help}${kind === 'list' && '; one per line'}</span></label>`;
+}
+
+function controlOf({ name, parameter: { kind, choices, isRequired }, value }: Field): Html {
   const common = html`name="${name}"${isRequired && ' required'}`;
   if (kind === 'flag')
     return html`<input type="checkbox" ${common} value="true"${value === 'true' && ' checked'}>`;
-  if (kind !== 'text') return html`<textarea ${common} rows="2">${value}</textarea>`;
+  if (kind !== 'text') {
+    const rows = Math.min(Math.max(value.split('\n').length, Math.ceil(value.length / 50)) + 1, 16);
+    // HTML drops the first line break of a textarea.
+    return html`<textarea ${common} rows="${rows}" spellcheck="false">${value.startsWith('\n') && '\n'}${value}</textarea>`;
+  }
   if (choices === undefined)
     return html`<input ${common} value="${value}"${name === 'consumer' && html` list="consumers"`}>`;
   const options = ['', ...choices].map((one) => html`<option${one === value && ' selected'}>${one}</option>`);

@@ -118,7 +118,9 @@ export function commandOf({ action: command, input }: Call): string {
   const operands: string[] = [];
   const options: string[] = [];
   for (const [name, parameter] of Object.entries(parameters)) {
-    const value = input[name] ?? (parameter.isRequired ? name.toUpperCase() : parameter.placeholder);
+    // A form is filled in with the bytes themselves, but a command takes the name of a file.
+    const given = parameter.kind === 'bytes' ? undefined : input[name];
+    const value = given ?? (parameter.isRequired ? name.toUpperCase() : parameter.placeholder);
     if (value === undefined || (!parameter.isRequired && value === parameter.parse(name, undefined)))
       continue;
     const texts = [value].flat().map(String);

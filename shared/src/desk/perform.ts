@@ -4,6 +4,7 @@ import * as is from '../core/options.ts';
 import { type Action, type Actor, type Download, hasRole, ROLES, seesData } from './core/action.ts';
 import { audit, audited } from './core/audit.ts';
 import { DEAD_LETTER_LISTS } from './dead-letters/lists.ts';
+import { DEAD_LETTER_STEPS } from './actions/dead-letter.ts';
 import { type Desk, notFound } from './core/desk.ts';
 import { doctor, traffic, windows } from './actions/diagnosis.ts';
 import { lookup } from './actions/lookup.ts';
@@ -26,6 +27,7 @@ export const ACTIONS: readonly Action[] = [
   ...SCHEDULE_LISTS,
   ...SAGA_PAGES,
   ...JOB_PAGES,
+  ...DEAD_LETTER_STEPS,
   ...DRAFTS,
   ...PLAN_ACTIONS,
   lookup,

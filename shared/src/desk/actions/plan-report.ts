@@ -1,4 +1,4 @@
-/** A plan as an operator reads it: what it is, what its dry run found, and a page of its items. */
+/** The report of a plan: its state, its dry run and one page of its items. */
 import { type Actor, seesData } from '../core/action.ts';
 import { inputText } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
@@ -6,7 +6,16 @@ import { parseInput } from '../core/parameters.ts';
 import { type Block, type Cell, link, links, nextPage, type View } from '../core/view.ts';
 import { isInCanary } from '../plans/decide.ts';
 import { kindOf } from './plan-engine.ts';
-import { CHUNK, DRAFT_MS, type Item, type Plan, progressOf, readChunk, type Status } from '../plans/plan.ts';
+import {
+  CHUNK,
+  DRAFT_MS,
+  type Item,
+  type Plan,
+  progressOf,
+  readChunk,
+  type Status,
+  statusText,
+} from '../plans/plan.ts';
 
 export function summaryOf(plan: Plan, nowMs: number) {
   const { id, action, draftedBy, draftedAtMs, applied, counts, note } = plan;
@@ -70,7 +79,7 @@ async function itemsOf({ records }: Desk, plan: Plan, { status, pageSize, pageTo
 export function stateCell(plan: ReturnType<typeof summaryOf>): Cell {
   const { state, counts } = plan;
   if (state === 'stopped') return { text: state, tone: 'error' };
-  if (state === 'done') return { text: state, tone: counts.failed + counts.unknown > 0 ? 'warning' : 'good' };
+  if (state === 'done') return { text: state, tone: counts.failed > 0 ? 'warning' : 'good' };
   return state === 'running' && isInCanary(plan) ? 'running its canary' : state;
 }
 
@@ -101,7 +110,7 @@ export function reportView(report: Report, { status, pageSize }: Partial<Page> =
     {
       kind: 'table',
       title: 'Dry run',
-      columns: ['Class', 'Count', 'In the plan', 'Meaning'],
+      columns: ['Class', 'Count', 'In the plan', 'Prediction'],
       rows: report.classes.map(({ name, count, isIncluded, meaning }) => [
         name,
         count,
@@ -126,10 +135,10 @@ export function reportView(report: Report, { status, pageSize }: Partial<Page> =
       rows: report.items.map((item) => [
         item.page === undefined ? item.id : { ...item.page, text: item.id },
         item.class,
-        item.status === 'failed' ? { text: 'failed', tone: 'error' } : item.status,
+        item.status === 'failed' ? { text: 'failed', tone: 'error' } : statusText(item.status, state),
         item.note,
       ]),
-      empty: 'There is no such item.',
+      empty: 'No item has this status.',
     },
     nextPage('plans show', { id, status, pageSize }, report.nextPageToken),
     report.nextPageToken !== undefined && links(only('failed'), only('changed'), only('excluded')),

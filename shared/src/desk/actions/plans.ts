@@ -1,4 +1,4 @@
-/** The actions of plans: one that drafts each kind, and those that list, show, apply, pause, resume and stop a plan. */
+/** The actions that draft, list, show, apply, pause, resume and stop plans. */
 import { PermanentError } from '../../core/errors.ts';
 import { type Action, action, type Actor, hasRole } from '../core/action.ts';
 import { type Desk, notPossible } from '../core/desk.ts';
@@ -50,7 +50,7 @@ export const DRAFTS: readonly Action[] = KINDS.map((kind) => {
 const list = action({
   name: 'plans list',
   title: 'Plans',
-  summary: 'Lists the changes of the last 90 days with their progress, the latest first.',
+  summary: 'Lists the plans of the last 90 days and their progress, newest first.',
   role: 'viewer',
   isInMenu: true,
   parameters: parameter.PAGE,
@@ -77,7 +77,7 @@ const list = action({
         plan.applied?.by ?? plan.draftedBy,
         plan.applied?.reason,
       ]),
-      empty: 'There is no plan. The lists of dead letters, streams, schedules, sagas and jobs draft one.',
+      empty: 'There are no plans yet. Changing dead letters, streams, schedules, sagas or jobs creates one.',
     },
     nextPage('plans list', input, nextPageToken),
     links(link('Replay a period', 'replay')),
@@ -87,7 +87,7 @@ const list = action({
 const show = action({
   name: 'plans show',
   title: 'Plan',
-  summary: 'Shows what a plan would do, or how far it has come. A draft changes nothing until it is applied.',
+  summary: 'Shows a plan’s dry run or progress. A draft changes nothing until you apply it.',
   role: 'viewer',
   isLive: true,
   operand: 'id',
@@ -95,24 +95,25 @@ const show = action({
     id: ID,
     status: parameter.choice('only the items with this status', STATUSES),
     pageSize: parameter.PAGE.pageSize,
-    pageToken: parameter.whole('nextPageToken of the page before', 0),
+    pageToken: parameter.whole('nextPageToken of the previous page', 0),
   },
   run: async (desk, input, actor) =>
     reportOf(desk, (await readPlan(desk.records, input.id)).value, actor, input),
   view: reportView,
 });
 
-/** Moves a plan from one of the states `from` to the state of `to`. A plan that is there already stays as it is. */
+/** Moves a plan from one of the states `from` to the state of `to`, unless it has that state already. */
 async function transition(
   desk: Desk,
   actor: Actor,
   id: string,
   from: readonly Plan['state'][],
   to: Pick<Plan, 'state' | 'applied' | 'note'>,
+  isLimited = true,
 ): Promise<Report> {
   const { records, clock } = desk;
   const isStart = to.state === 'running';
-  const isFull = isStart && (await records.count('plans', ACTIVE, MOST_ACTIVE)) === MOST_ACTIVE;
+  const isFull = isStart && isLimited && (await records.count('plans', ACTIVE, MOST_ACTIVE)) === MOST_ACTIVE;
   const { plan } = await changePlan(records, id, (before) => {
     if (before.state === to.state) return { plan: before };
     if (!from.includes(before.state))
@@ -135,6 +136,17 @@ async function transition(
   return reportOf(desk, (isStart && (await tryToDrive(desk, plan, until))) || plan, actor);
 }
 
+/** Applies a draft of one item. Such a plan is no load, so the limit on running plans does not hold it back. */
+export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string): Promise<Report> =>
+  transition(
+    desk,
+    actor,
+    id,
+    ['draft'],
+    { state: 'running', applied: { by: actor.name, how: actor.how, reason } },
+    false,
+  );
+
 const CONTROL = { role: 'operator', operand: 'id', parameters: { id: ID }, ...CHANGES_A_PLAN } as const;
 
 export const PLAN_ACTIONS: readonly Action[] = [
@@ -144,10 +156,10 @@ export const PLAN_ACTIONS: readonly Action[] = [
     ...CONTROL,
     name: 'plans apply',
     title: 'Apply the plan',
-    summary: 'Carries a draft out: one item, ten, a hundred, then the rest at its rate.',
+    summary: 'Runs a draft: first one item, then ten, then a hundred, then the rest at its rate.',
     parameters: {
       id: ID,
-      reason: parameter.required(parameter.text('why you make this change, for the audit')),
+      reason: parameter.required(parameter.text('why you make this change, for the audit log')),
     },
     run: (desk, { id, reason }, actor) =>
       transition(desk, actor, id, ['draft'], {
@@ -160,21 +172,21 @@ export const PLAN_ACTIONS: readonly Action[] = [
     ...CONTROL,
     name: 'plans pause',
     title: 'Pause the plan',
-    summary: 'Starts no further item until the plan is resumed.',
+    summary: 'Starts no more items until you resume the plan.',
     run: (desk, { id }, actor) => transition(desk, actor, id, ['running'], { state: 'paused' }),
   }),
   action({
     ...CONTROL,
     name: 'plans resume',
     title: 'Resume the plan',
-    summary: 'Goes on with a paused plan.',
+    summary: 'Continues a paused plan.',
     run: (desk, { id }, actor) => transition(desk, actor, id, ['paused'], { state: 'running' }),
   }),
   action({
     ...CONTROL,
     name: 'plans stop',
     title: 'Stop the plan',
-    summary: 'Starts no further item, for good. What is done stays done.',
+    summary: 'Ends the plan permanently. Finished items are not undone.',
     run: (desk, { id }, actor) =>
       transition(desk, actor, id, ['running', 'paused'], {
         state: 'stopped',

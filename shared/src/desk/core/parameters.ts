@@ -15,6 +15,8 @@ export type Parameter<Value = unknown> = Readonly<{
   help: string;
   choices?: readonly string[];
   isRequired?: true;
+  /** A form folds the field away while it has its default value. */
+  isAdvanced?: true;
   /** Stands for the value in a printed command, where the parameter is optional and yet needed as a rule. */
   placeholder?: string;
   /** `given` is undefined where the caller left it out. Throws ConfigError `INVALID_OPTION`. */
@@ -61,6 +63,11 @@ export const required = <Value>(parameter: Parameter<Value | undefined>): Parame
     if (value === undefined) throw refused(name, given, parameter.help);
     return value;
   },
+});
+
+export const advanced = <Value>(parameter: Parameter<Value>): Parameter<Value> => ({
+  ...parameter,
+  isAdvanced: true,
 });
 
 export const withDefault = <Value extends string | number>(
@@ -141,8 +148,8 @@ export const bytes = (help: string, most: number): Parameter<Buffer | undefined>
 });
 
 export const PAGE = {
-  pageSize: withDefault(whole(`rows of a page, 1 to ${LARGEST_PAGE}`, 1, LARGEST_PAGE), 50),
-  pageToken: text('nextPageToken of the page before'),
+  pageSize: advanced(withDefault(whole(`rows per page, 1 to ${LARGEST_PAGE}`, 1, LARGEST_PAGE), 50)),
+  pageToken: text('nextPageToken of the previous page'),
 } as const;
 
 /** The attributes of a list of `NAME=VALUE`. */

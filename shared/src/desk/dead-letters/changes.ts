@@ -57,12 +57,12 @@ export const discard = kind({
   ...OF_DEAD_LETTERS,
   name: 'dead-letters discard',
   title: 'Discard dead letters',
-  summary: 'Plans to give dead letters up. It moves no stream.',
+  summary: 'Drafts a plan that discards dead letters. It does not advance any stream.',
   parameters: {
     ...SELECTION,
     state: parameter.withDefault(parameter.choice('their state', ['open', 'relaunched']), 'open'),
   },
-  classes: { discarded: 'It leaves the open ones, and can be restored for 90 days.', ...LEFT_OUT },
+  classes: { discarded: 'Will be discarded. You can restore it for 90 days.', ...LEFT_OUT },
   candidates: ({ desk, input }) =>
     candidatesOf(desk.records, [input.state], input, async () => ({ class: 'discarded', isIncluded: true })),
   act: (run, item) => change(run, item, () => ({ state: 'discarded' })),
@@ -72,7 +72,7 @@ export const restore = kind({
   ...OF_DEAD_LETTERS,
   name: 'dead-letters restore',
   title: 'Restore dead letters',
-  summary: 'Plans to open dead letters again that were discarded or relaunched.',
+  summary: 'Drafts a plan that reopens discarded or retried dead letters.',
   parameters: {
     ...SELECTION,
     state: parameter.withDefault(
@@ -80,7 +80,7 @@ export const restore = kind({
       'discarded',
     ),
   },
-  classes: { restored: 'It is open again.', ...LEFT_OUT },
+  classes: { restored: 'Will be reopened.', ...LEFT_OUT },
   candidates: ({ desk, input }) =>
     candidatesOf(desk.records, [input.state], input, async () => ({ class: 'restored', isIncluded: true })),
   act: (run, item) => change(run, item, () => ({ state: 'open' })),
@@ -93,7 +93,7 @@ export const edit = kind({
   ...OF_DEAD_LETTERS,
   name: 'dead-letters edit',
   title: 'Edit dead letters',
-  summary: 'Plans to set or remove attributes for the next relaunch. The original stays.',
+  summary: 'Drafts a plan that sets or removes attributes for the next retry. The original is kept.',
   parameters: {
     set: { ...parameter.list('attributes to set, as NAME=VALUE'), placeholder: 'NAME=VALUE' },
     unset: parameter.list('names of attributes to remove'),
@@ -101,8 +101,8 @@ export const edit = kind({
     ...SELECTION,
   },
   classes: {
-    edited: 'The edited message fits the wire contract. A relaunch publishes it.',
-    invalid: 'The edited message would be refused; the note says why.',
+    edited: 'The edited message is valid. The next retry sends it.',
+    invalid: 'The edited message would be rejected. The note gives the reason.',
     unchanged: 'It has these attributes already.',
     'no-conflict': 'Its dedupId is not done with other data, so under a new one it might run twice.',
     ...LEFT_OUT,
@@ -135,12 +135,12 @@ export const edit = kind({
       const own = input.newDedupIds ? withNewDedupId(asked, await messageOf(desk.records, letter)) : asked;
       return { edits: [...letter.edits, { plan, ...own }] };
     }),
-  afterwards: (input) => link('Relaunch them', 'dead-letters relaunch', selectionOf(input)),
+  afterwards: (input) => link('Retry them', 'dead-letters relaunch', selectionOf(input)),
 });
 
 type Asked = Readonly<{ set: readonly string[]; unset: readonly string[]; newDedupIds: boolean }>;
 
-function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
+export function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
   if (set.length + unset.length === 0 && !newDedupIds)
     throw refusedAs('the edit', 'empty', 'some of set, unset and newDedupIds');
   const attributes = parameter.parseAttributes('set', set);

@@ -25,7 +25,7 @@ export type DeadLetter = Readonly<{
   reason: string;
   error: string;
   group: string;
-  /** Its `sequenceKey`, `scheduleKey` or `dedupId`, whichever it has first. */
+  /** Its newest-wins key, `sequenceKey`, `scheduleKey` or `dedupId`, whichever it has first. */
   key: string | undefined;
   dataBytes: number;
   firstSeenMs: number;
@@ -126,3 +126,6 @@ export const originalOf = (records: Records, { id, parts }: DeadLetter): Promise
 
 export const messageOf = async (records: Records, letter: DeadLetter): Promise<Message> =>
   letter.edits.reduce(applyEdit, await originalOf(records, letter));
+
+export const summaryOf = ({ edits: _edits, parts: _parts, copies: _copies, ...summary }: DeadLetter) =>
+  summary;

@@ -16,6 +16,7 @@ import { decodeMessage } from '../../core/stored-message.ts';
 import { parseTimestamp } from '../../core/timestamp.ts';
 import type { Desk } from '../core/desk.ts';
 import { keepReceipt, probeKeyOf } from './probe-message.ts';
+import { selectedBy } from './policies.ts';
 import { asRepeatable } from './resend.ts';
 import { storeParts } from '../core/stored-messages.ts';
 import {
@@ -57,14 +58,16 @@ export function keepDeadLetters(desk: Desk): Handler {
     const cause = causeOf(desk, delivered.attributes, context.consumer);
     const probe = probeKeyOf(message);
     if (probe !== undefined) return keepReceipt(desk, probe, cause).then(() => ack());
+    const receiver = desk.description.functions.find(({ consumer }) => consumer === cause.consumer);
+    const latestKey = selectedBy(receiver, 'LATEST_KEY', message);
     const arrival = { ...cause, group: groupOf(cause), state: 'open', lastSeenMs: nowMs } as const;
     const isByPolicy = `${OF_PUBSUB}TopicPublishTime` in delivered.attributes;
     const isUnnamed = isByPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copy}`;
     const named = isUnnamed ? nameByContent(cause.consumer, message) : message;
-    let { id, known } = await createOrFind(records, named, arrival, copy);
+    let { id, known } = await createOrFind(records, named, arrival, copy, latestKey);
     // An equal message has that name. This may be a second one, so it keeps the name of its copy.
     if (isUnnamed && known?.value.copies.includes(copy) === false)
-      ({ id, known } = await createOrFind(records, message, arrival, copy));
+      ({ id, known } = await createOrFind(records, message, arrival, copy, latestKey));
     if (known !== undefined) {
       const { attempts, copies } = known.value;
       if (copies.includes(copy)) return ack('duplicate');
@@ -89,12 +92,18 @@ type Arrival = Pick<
 >;
 
 /** `known` is undefined where this call created the record. */
-async function createOrFind(records: Desk['records'], message: Message, arrival: Arrival, copy: string) {
+async function createOrFind(
+  records: Desk['records'],
+  message: Message,
+  arrival: Arrival,
+  copy: string,
+  latestKey: string | undefined,
+) {
   const { consumer, lastSeenMs: nowMs } = arrival;
   const id = deadLetterId(consumer, message);
   const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + ENDED_KEPT_MS } as const;
   const { bytes, parts } = await storeParts(records, owner, message);
-  const content = { id, key: keyOf(message), dataBytes: message.data.length, parts, edits: [] };
+  const content = { id, key: latestKey ?? keyOf(message), dataBytes: message.data.length, parts, edits: [] };
   const fresh: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copy] };
   const [own, ...ofParts] = deadLetterWrites(fresh, 'absent', nowMs);
   if (await records.commit([{ ...own, bytes }, ...ofParts])) return { id, known: undefined };

@@ -1,12 +1,10 @@
-/** Looking at dead letters: their groups, a list, one of them, and their content as files. */
-import { type Action, action, seesData } from '../core/action.ts';
+/** The read-only actions for dead letters: groups, lists and downloads. */
+import { type Action, action } from '../core/action.ts';
 import { notPossible } from '../core/desk.ts';
-import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
 import { rangeOf, type Records } from '../core/records.ts';
 import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
 import {
-  applyEdit,
   type DeadLetter,
   groupPrefixOf,
   messageOf,
@@ -14,14 +12,14 @@ import {
   patternOf,
   readDeadLetter,
   STATES,
+  summaryOf,
 } from './dead-letter.ts';
 import { findGroups } from './find-groups.ts';
 import { redactor } from './redact.ts';
-import { CLASSES, dryRun } from './relaunch.ts';
-import { FILTER, pageOf, select, SELECTION } from './selection.ts';
+import { FILTER, ID, pageOf, select, SELECTION } from './selection.ts';
+import { show } from './show.ts';
 
 const STATE = parameter.withDefault(parameter.choice('their state', STATES), 'open');
-const ID = parameter.required(parameter.text('the ID of the dead letter'));
 
 /** Firestore bills a read for each 1,000 that it counts, so the count of a group costs at most 10 reads. */
 const MOST_COUNTED = 10_000;
@@ -40,7 +38,7 @@ export async function countOpen(records: Records, consumer?: string): Promise<nu
 const groups = action({
   name: 'dead-letters groups',
   title: 'Dead letters',
-  summary: 'Lists the dead letters by cause: one group for each consumer, reason and kind of error.',
+  summary: 'Lists messages that failed permanently, grouped by consumer and error.',
   role: 'viewer',
   isInMenu: true,
   parameters: { consumer: FILTER.consumer, state: STATE, pageToken: parameter.PAGE.pageToken },
@@ -58,25 +56,25 @@ const groups = action({
     {
       kind: 'table',
       title: `Groups of ${input.state} dead letters`,
-      columns: ['Group', 'Count', 'Consumer', 'Reason', 'Oldest', 'Newest', 'Growing', 'Error'],
+      columns: ['Reason', 'Latest error', 'Count', 'Consumer', 'Oldest', 'Newest', 'Growing', 'Group'],
       rows: found.map((one) => [
-        link(one.group, 'dead-letters list', { group: one.group, state: input.state }),
+        link(one.reason, 'dead-letters list', { group: one.group, state: input.state }),
+        one.latestError,
         one.count === MOST_COUNTED ? '10,000+' : one.count.toLocaleString('en'),
         one.consumer,
-        one.reason,
         new Date(one.oldestMs),
         new Date(one.newestMs),
         one.isGrowing ? { text: 'yes', tone: 'warning' } : 'no',
-        one.error,
+        one.group,
       ]),
-      empty: `There is no ${input.state} dead letter.`,
+      empty: `There are no ${input.state} dead letters.`,
     },
     nextPage('dead-letters groups', input, nextPageToken),
     links(
       found[0] &&
-        link('The largest group', 'dead-letters list', { group: found[0].group, state: input.state }),
+        link('Open the largest group', 'dead-letters list', { group: found[0].group, state: input.state }),
       ...STATES.map(
-        (state) => state !== input.state && link(`The ${state} ones`, 'dead-letters groups', { state }),
+        (state) => state !== input.state && link(`Show ${state}`, 'dead-letters groups', { state }),
       ),
     ),
   ],
@@ -97,6 +95,7 @@ async function groupFrom(records: Records, first: DeadLetter, nowMs: number) {
     source,
     reason,
     error: patternOf(first.error),
+    latestError: (items[0]?.value ?? first).error,
     count,
     oldestMs,
     newestMs,
@@ -104,12 +103,10 @@ async function groupFrom(records: Records, first: DeadLetter, nowMs: number) {
   };
 }
 
-const summaryOf = ({ edits: _edits, parts: _parts, copies: _copies, ...summary }: DeadLetter) => summary;
-
 const changesOf = (state: DeadLetter['state'], what: string, input: Values) =>
   state === 'open'
     ? [
-        link(`Relaunch ${what}`, 'dead-letters relaunch', input),
+        link(`Retry ${what}`, 'dead-letters relaunch', input),
         link(`Edit ${what}`, 'dead-letters edit', input),
         link(`Discard ${what}`, 'dead-letters discard', input),
       ]
@@ -122,8 +119,8 @@ const changesOf = (state: DeadLetter['state'], what: string, input: Values) =>
 
 const list = action({
   name: 'dead-letters list',
-  title: 'List of dead letters',
-  summary: 'Lists dead letters, the latest first; those of a consumer come group by group.',
+  title: 'Dead letter list',
+  summary: 'Lists dead letters, newest first. With a consumer filter, they are listed group by group.',
   role: 'viewer',
   parameters: { ...FILTER, state: STATE, ...parameter.PAGE },
   async run({ records }, input) {
@@ -142,8 +139,8 @@ const list = action({
         ),
       {
         kind: 'table',
-        title: `The ${state} ones`,
-        columns: ['ID', 'Last seen', 'Consumer', 'Key', 'Attempts', 'Why'],
+        title: `State: ${state}`,
+        columns: ['ID', 'Last seen', 'Consumer', 'Key', 'Attempts', 'Error'],
         rows: deadLetters.map(({ id, lastSeenMs, consumer, source, key, attempts, reason, error }) => [
           link(id, 'dead-letters show', { id }),
           new Date(lastSeenMs),
@@ -153,7 +150,7 @@ const list = action({
           attempts,
           `${reason}: ${error}`,
         ]),
-        empty: `No ${state} dead letter${onThisPage(input.pageToken, nextPageToken)} fits the filter.`,
+        empty: `No ${state} dead letter${onThisPage(input.pageToken, nextPageToken)} matches the filter.`,
         select: {
           parameter: 'ids',
           values: deadLetters.map(({ id }) => id),
@@ -165,73 +162,10 @@ const list = action({
   },
 });
 
-const show = action({
-  name: 'dead-letters show',
-  title: 'Dead letter',
-  summary: 'Shows a dead letter, why it died, and what a relaunch would do now.',
-  role: 'viewer',
-  operand: 'id',
-  parameters: { id: ID },
-  async run(desk, { id }, actor) {
-    const { value: letter } = await readDeadLetter(desk.records, id);
-    let message = await originalOf(desk.records, letter);
-    const edits = [];
-    for (const edit of letter.edits) {
-      const before = new Map(Object.entries(message.attributes));
-      const changes = [...edit.unset.map((name) => [name, undefined] as const), ...Object.entries(edit.set)];
-      edits.push(
-        ...changes.map(([name, after]) => ({ plan: edit.plan, name, before: before.get(name), after })),
-      );
-      message = applyEdit(message, edit);
-    }
-    const { class: name, note } = await dryRun(desk, letter, message);
-    const content = seesData(actor) ? { content: contentOf(message), edits } : {};
-    return { ...summaryOf(letter), relaunch: { class: name, note }, ...content };
-  },
-  view: ({ id, state, group, key, plan, relaunch, content, edits = [], ...letter }) => [
-    {
-      kind: 'facts',
-      title: `Dead letter ${id}`,
-      facts: [
-        ['state', state],
-        ['reason', letter.reason],
-        ['error', letter.error],
-        ['consumer', letter.consumer],
-        ['source', letter.source],
-        ['group', link(group, 'dead-letters list', { group, state })],
-        ['key', key && link(key, 'dead-letters list', { key, state })],
-        ['attempts', letter.attempts],
-        ['first seen', new Date(letter.firstSeenMs)],
-        ['last seen', new Date(letter.lastSeenMs)],
-        ['last plan', plan && link(plan, 'plans show', { id: plan })],
-        ['a relaunch now', `${relaunch.class}: ${CLASSES[relaunch.class]}`],
-        ['because', relaunch.note],
-      ],
-    },
-    links(
-      ...changesOf(state, 'it', { ids: id }),
-      content && link('Download its data', 'dead-letters data', { id }),
-    ),
-    ...contentView(content),
-    edits.length > 0 && {
-      kind: 'table',
-      title: 'Edits',
-      columns: ['Edited by plan', 'Attribute', 'Before', 'After'],
-      rows: edits.map((one) => [
-        link(one.plan, 'plans show', { id: one.plan }),
-        one.name,
-        one.before ?? '(absent)',
-        one.after ?? '(absent)',
-      ]),
-      empty: '',
-    },
-  ],
-});
-
 const data = action({
   name: 'dead-letters data',
-  title: 'Data of a dead letter',
-  summary: 'Answers the data of a dead letter as a file, byte for byte.',
+  title: 'Dead letter data',
+  summary: 'Downloads the data of a dead letter, byte for byte.',
   role: 'reader',
   operand: 'id',
   parameters: { id: ID },
@@ -249,7 +183,7 @@ const EXPORT_BYTES = 30_000_000;
 const exportAll = action({
   name: 'dead-letters export',
   title: 'Export dead letters',
-  summary: 'Answers a selection as JSON lines, each with its message in the REST form of Pub/Sub.',
+  summary: 'Downloads dead letters as JSON lines, with each message in Pub/Sub’s REST format.',
   role: 'reader',
   operand: 'ids',
   parameters: {

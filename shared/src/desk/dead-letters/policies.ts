@@ -2,6 +2,10 @@
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
+import { latestRecordId } from '../../policies/latest/store.ts';
+import { parseVersion } from '../../policies/latest/version.ts';
+import { parseSelector, readSelector } from '../../policies/selector.ts';
+import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
 import type { DescribedFunction } from '../core/description.ts';
@@ -37,6 +41,37 @@ export function withSelected(
     if (error instanceof PermanentError) return { message, failure: error.message };
     throw error;
   }
+}
+
+/** Returns undefined if the consumer has no such selector, or if the message has no such value. */
+export function selectedBy(
+  receiver: Receiver,
+  variable: 'LATEST_KEY' | 'LATEST_VERSION',
+  message: Message,
+): string | undefined {
+  const text = receiver?.environment[variable];
+  if (!text) return undefined;
+  try {
+    return readSelector(parseSelector(variable, /^["[]/.test(text) ? JSON.parse(text) : text), message);
+  } catch {
+    // A dead letter must be stored and shown even if the description has a wrong selector.
+    return undefined;
+  }
+}
+
+/** The version for which a consumer with newest wins would drop the message. */
+export async function newerVersionOf(
+  desk: Desk,
+  receiver: DescribedFunction,
+  message: Message,
+): Promise<string | undefined> {
+  const key = selectedBy(receiver, 'LATEST_KEY', message);
+  const own = parseVersion(selectedBy(receiver, 'LATEST_VERSION', message) ?? '');
+  if (key === undefined || own === undefined) return undefined;
+  const found = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
+  if (found === undefined || found.ageMs >= found.record.retentionMs) return undefined;
+  const newest = parseVersion(found.record.version);
+  return newest?.kind === own.kind && newest.value > own.value ? newest.text : undefined;
 }
 
 /** False if the consumer may have a debounce key, or a delay selector that is only in its code. */

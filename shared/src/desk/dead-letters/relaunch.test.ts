@@ -150,7 +150,7 @@ for (const [delay, sent] of [
     const plan = await world.run('dead-letters relaunch', { ...ALL, delay });
     const { attributes } = world.returned()[0]!;
     assert.deepEqual([attributes['delay'], attributes['deliverAt']], sent);
-    assert.equal(progressOf(plan), delay === 'drop' ? '1 done' : '1 unknown');
+    assert.equal(progressOf(plan), delay === 'drop' ? '1 done' : '1 sent (unconfirmed)');
   });
 }
 
@@ -194,7 +194,7 @@ test('does not say "runs" where a claim or a cancel may have expired', async () 
 test('a relaunch of which nothing is known keeps its dead letter until it is discarded', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
-  assert.equal(progressOf(await world.run('dead-letters relaunch', ALL)), '1 unknown');
+  assert.equal(progressOf(await world.run('dead-letters relaunch', ALL)), '1 sent (unconfirmed)');
   await world.clock.advance(400 * 86_400_000);
   assert.equal(
     progressOf(await world.run('dead-letters discard', { ...ALL, state: 'relaunched' })),

@@ -28,34 +28,46 @@ import { type DeadLetter, findDeadLetter, messageOf, readDeadLetter } from './de
 import { asFirstArrival, knowsTiming, withSelected } from './policies.ts';
 import { candidatesOf, LEFT_OUT, SELECTION, selectionOf } from './selection.ts';
 
-const OPTIONS = {
-  delay: parameter.choice('count a delay from the first publish, from now, or drop it', [
-    'original',
-    'restart',
-    'drop',
-  ]),
-  unordered: parameter.flag('send what is late in its stream without its sequence'),
-  force: parameter.flag('also send what is expected to fail again, or is older than the records'),
-  topic: parameter.text('publish to this topic, and so to all its subscribers, in place of the return topic'),
+export const OPTIONS = {
+  delay: parameter.advanced(
+    parameter.choice('count a delay from the first publish, restart it, or drop it', [
+      'original',
+      'restart',
+      'drop',
+    ]),
+  ),
+  unordered: parameter.advanced(parameter.flag('send late messages without their sequence number')),
+  force: parameter.advanced(parameter.flag('also send messages that may fail again or run twice')),
+  topic: parameter.advanced(
+    parameter.text(
+      'publish to every subscriber of this topic (default: only the consumer that failed gets the message)',
+    ),
+  ),
 } as const;
-type Options = Partial<parameter.InputOf<typeof OPTIONS>>;
+export type Options = Partial<parameter.InputOf<typeof OPTIONS>>;
 
-export const CLASSES = {
+/** What a retry would do with one dead letter. */
+export const PREDICTIONS = {
   ...FORECASTS,
-  'fails-again':
-    'It would be a dead letter again. Edit it first, or use "force" if you have changed the function.',
-  'dedup-conflict': `${FORECASTS['dedup-conflict']} Edit it with "newDedupIds" first.`,
-  invalid: 'It breaks the wire contract or a limit of Pub/Sub. Edit it first.',
-  late: `${FORECASTS.late} "unordered" sends it without its number.`,
-  'beyond-records': `${FORECASTS['beyond-records']} "force" sends it.`,
-  tied: `${FORECASTS.tied} With "force" this one wins.`,
-  unordered: 'It runs without its number, outside the order of its stream.',
-  'delayed-again': 'Its delay would count from the relaunch. Choose "delay": original, restart or drop.',
-  damaged: 'The dead letter does not hold the message: its publisher must send it again.',
-  'no-topic': 'The description has no return topic for its consumer. Name a "topic".',
+  unordered: 'Will be delivered without its sequence number, out of order.',
+  'delayed-again': 'Has a delay, which would start again.',
+  damaged: 'Cannot be retried: the message is lost, so its publisher must send it again.',
+  'no-topic': 'Cannot be sent to its consumer only, because that consumer has no return topic.',
   ...LEFT_OUT,
 } as const;
-type Judged = Readonly<{ class: keyof typeof CLASSES; note?: string | undefined; mayHaveRun?: true }>;
+
+const CLASSES = {
+  ...PREDICTIONS,
+  'fails-again': `${FORECASTS['fails-again']} Edit it first, or use "force" if you have changed the consumer.`,
+  'dedup-conflict': `${FORECASTS['dedup-conflict']} Edit it with "newDedupIds" first.`,
+  invalid: `${FORECASTS.invalid} Edit it first.`,
+  late: `${FORECASTS.late} "unordered" sends it without its number.`,
+  'beyond-records': `${FORECASTS['beyond-records']} "force" sends it.`,
+  tied: `${FORECASTS.tied} With "force", this message wins.`,
+  'delayed-again': `${PREDICTIONS['delayed-again']} Set "delay" to original, restart or drop.`,
+  'no-topic': `${PREDICTIONS['no-topic']} Name a "topic".`,
+} as const;
+export type Judged = Readonly<{ class: keyof typeof CLASSES; note?: string | undefined; mayHaveRun?: true }>;
 
 /**
  * What a reason says where message, description and stores say nothing. `fails-again`: the cause is in the message, so it
@@ -81,9 +93,9 @@ const BY_REASON: ReadonlyMap<string, 'damaged' | 'fails-again'> = new Map<
   ['TASK_TOO_LARGE', 'fails-again'],
 ]);
 
-const FORCED: readonly Judged['class'][] = ['fails-again', 'dedup-conflict', 'beyond-records', 'tied'];
+export const FORCED: readonly Judged['class'][] = ['fails-again', 'dedup-conflict', 'beyond-records', 'tied'];
 
-const isIncluded = ({ class: name }: Judged, { force }: Options): boolean =>
+export const isIncluded = ({ class: name }: Judged, { force }: Options): boolean =>
   name === 'runs' || name === 'unordered' || name === 'unknown' || (FORCED.includes(name) && force === true);
 
 /** `receiver`: the described function that gets what is published to `topic`, if it is the dead letter's own. */
@@ -177,8 +189,8 @@ const PARAMETERS = { ...SELECTION, ...OPTIONS };
 export const relaunch = kind<typeof PARAMETERS, Receipt>({
   ...OF_DEAD_LETTERS,
   name: 'dead-letters relaunch',
-  title: 'Relaunch dead letters',
-  summary: 'Plans to give dead letters back to their function. The dry run says what each would do.',
+  title: 'Retry dead letters',
+  summary: 'Drafts a plan that sends dead letters to their consumer again. The dry run predicts each result.',
   parameters: PARAMETERS,
   classes: CLASSES,
   instead(input, classes) {

@@ -17,23 +17,22 @@ import { originMsOf, originOf } from '../../publish/origin.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
 import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
-import { withFreshAge } from './policies.ts';
+import { newerVersionOf, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
-import { type Candidate, DONE, failed, type Outcome } from '../plans/kind.ts';
+import { type Candidate, DONE, failed, type Outcome, type Sent } from '../plans/kind.ts';
 
 export const FORECASTS = {
-  runs: 'The function has no record of it, and runs it.',
-  duplicate: 'The function has it already, and would acknowledge it without a run.',
-  'fails-again': 'It would become a dead letter.',
-  'dedup-conflict': 'Its dedupId is done with other data, so it would become a dead letter.',
-  invalid: 'It breaks the wire contract or a limit of Pub/Sub.',
-  late: 'Its stream has passed its number, or has another message there.',
-  replaced: 'Its scheduleKey has a newer schedule or was cancelled since.',
-  tied: 'Its scheduleKey has another message of the same millisecond. Check the schedule: either may be the newer one.',
-  'beyond-records': 'It is older than the function keeps its records, so it may have run or been cancelled.',
-  unknown:
-    'No store tells whether it has run. It counts as passed if it is no dead letter by the end of the wait.',
+  runs: 'Will be delivered: the consumer has not processed it yet.',
+  duplicate: 'Will be dropped as a duplicate: the consumer already has it.',
+  'fails-again': 'Will fail again.',
+  'dedup-conflict': 'Will fail again: its dedupId was already processed with different data.',
+  invalid: 'Will fail again: an attribute is invalid, or the message exceeds a Pub/Sub limit.',
+  late: 'Is too late: its stream has passed its sequence number, or has another message there.',
+  replaced: 'Is outdated: its key has a newer schedule or version, or was cancelled.',
+  tied: 'May be outdated: its scheduleKey has another message from the same millisecond. Check the schedule.',
+  'beyond-records': "May run twice: it is older than the consumer's records.",
+  unknown: 'Will be sent. No store can confirm the result, so it may run twice.',
 } as const;
 
 type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string; mayHaveRun?: true }>;
@@ -128,6 +127,8 @@ export async function forecast(
   if (receiver === undefined) return { class: 'unknown' };
   if (message.attributes[ATTRIBUTE.scheduleKey] !== undefined && (receiver.delays?.ledger ?? 'off') === 'off')
     return { class: 'fails-again', note: `${receiver.consumer} keeps no schedules: unset scheduleKey` };
+  const newer = await newerVersionOf(desk, receiver, message);
+  if (newer !== undefined) return { class: 'replaced', note: `version ${newer} has started` };
   const trace = traceOf(receiver, message);
   if (trace === undefined) return { class: 'unknown' };
   const found = await look(desk, receiver, trace);
@@ -273,7 +274,7 @@ export async function send(
 
 export async function verdictOn(
   desk: Desk,
-  { receipt, isOverdue }: Readonly<{ receipt: Receipt; isOverdue: boolean }>,
+  { receipt, mayEndUnconfirmed }: Omit<Sent<Receipt>, 'isOverdue'>,
 ): Promise<Outcome | undefined> {
   const back = (await findDeadLetter(desk.records, receipt.deadLetter))?.value;
   if (back !== undefined && back.attempts > receipt.attempts)
@@ -283,7 +284,7 @@ export async function verdictOn(
     receiver && receipt.trace ? await look(desk, receiver, receipt.trace) : { class: 'unknown' };
   if (found.blocks !== undefined) return failed(`it blocks its stream: ${found.blocks}`);
   if (found.class === 'unknown')
-    return isOverdue ? { status: 'unknown', note: 'no dead letter came back' } : undefined;
+    return mayEndUnconfirmed ? { status: 'unknown', note: 'no store records the result' } : undefined;
   const isOpen = found.isOpen ?? (found.class !== 'duplicate' && found.class !== 'replaced');
   return isOpen ? undefined : DONE;
 }

@@ -7,18 +7,24 @@ import { type Candidate, pagesOf } from '../plans/kind.ts';
 import { type Query, rangeOf, type Records, type Stored } from '../core/records.ts';
 import { type DeadLetter, groupPrefixOf, readDeadLetter } from './dead-letter.ts';
 
+export const ID = parameter.required(parameter.text('the ID of the dead letter'));
+
 export const FILTER = {
   group: parameter.text('only this group'),
-  consumer: parameter.text('only those of this consumer'),
-  key: parameter.text('only this sequenceKey or scheduleKey; of other messages the dedupId'),
-  error: parameter.text('only those whose reason or error contains this text'),
+  consumer: parameter.text('only this function or subscriber'),
+  key: parameter.text('only this key: the newest-wins key, sequenceKey, scheduleKey or dedupId'),
+  error: parameter.text('only if the reason or error contains this text'),
   from: parameter.time('last seen at or after this time'),
   to: parameter.time('last seen before this time'),
 } as const;
 
 export const SELECTION = {
-  ids: parameter.list('IDs of dead letters, in place of a filter'),
+  ids: parameter.list('dead letter IDs, instead of a filter'),
   ...FILTER,
+  key: parameter.advanced(FILTER.key),
+  error: parameter.advanced(FILTER.error),
+  from: parameter.advanced(FILTER.from),
+  to: parameter.advanced(FILTER.to),
 } as const;
 
 type Filter = parameter.InputOf<typeof FILTER>;
@@ -91,7 +97,7 @@ export async function* select(
 }
 
 export const LEFT_OUT = {
-  'other-state': 'This action is not for a dead letter in its state.',
+  'other-state': 'This action does not apply to a dead letter in this state.',
   unreadable: 'Its stored message is incomplete.',
 } as const;
 

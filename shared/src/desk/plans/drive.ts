@@ -17,7 +17,16 @@ import { parseInput } from '../core/parameters.ts';
 import type { Write } from '../core/records.ts';
 import { advance } from './decide.ts';
 import { noteOf } from './draft.ts';
-import { failed, type Kind, type Outcome, RATE, type Unfinished, WAITS } from './kind.ts';
+import {
+  DEFAULT_WAIT,
+  failed,
+  type Kind,
+  type Outcome,
+  RATE,
+  UNCONFIRMED_WAIT,
+  type Unfinished,
+  WAITS,
+} from './kind.ts';
 import { liveGuard } from './live-traffic.ts';
 import { changePlan, isActive, type Item, itemWrites, type Plan, progressOf, readItems } from './plan.ts';
 
@@ -99,7 +108,8 @@ const INTERRUPTED: Outcome = {
 function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
   const { clock } = desk;
   const run = { desk, plan: plan.id, input: parseInput(kind.parameters, plan.input) };
-  const wait = WAITS.wait.parse('wait', plan.input['wait']);
+  const chosenWait = WAITS.wait.parse('wait', plan.input['wait']);
+  const wait = chosenWait ?? DEFAULT_WAIT;
   /** Items on which an earlier call may have taken effect. */
   const tried = new Set(found.filter(({ status }) => status === 'started').map(({ id }) => id));
   const lookAt = new Map<string, number>();
@@ -128,7 +138,8 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
     if (!isOverdue && clock.monotonic() < (lookAt.get(item.id) ?? 0)) return item;
     // Each look is a read that is paid for, so the pauses grow with the wait.
     lookAt.set(item.id, clock.monotonic() + ageMs / 2);
-    const verdict = await kind.confirm?.(run, item, { receipt, isOverdue });
+    const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? UNCONFIRMED_WAIT);
+    const verdict = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (verdict !== undefined) return end(item, verdict);
     return isOverdue
       ? giveUp(item, failed(`the function gave no verdict within ${wait}; it may still run`))

@@ -56,7 +56,7 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
     confirm?(
       run: Run<parameter.InputOf<Declared>>,
       item: Item,
-      sent: Readonly<{ receipt: Receipt; isOverdue: boolean }>,
+      sent: Sent<Receipt>,
     ): Promise<Outcome | Unfinished | undefined>;
     /** Cleans up after an item that the plan gives up without a verdict. */
     abandon?(run: Run<parameter.InputOf<Declared>>, item: Item): Promise<void>;
@@ -75,24 +75,39 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
   }>;
 
 export const RATE = {
-  rate: parameter.withDefault(parameter.whole('items a second after the canary, 1 to 500', 1, 500), 20),
+  rate: parameter.advanced(
+    parameter.withDefault(parameter.whole('items per second after the canary, 1 to 500', 1, 500), 20),
+  ),
 } as const;
 
-/** For the kinds that give a function work. Three minutes are two ack deadlines, and three sweeps. */
+/** Two ack deadlines, and three sweeps. */
+export const DEFAULT_WAIT = '3m';
+/** If no store can confirm an item, only a new dead letter could change its result. The canary gives that a moment. */
+export const UNCONFIRMED_WAIT = '2s';
+
+/** For the kinds that send work to a consumer. */
 export const WAITS = {
-  wait: parameter.withDefault(
-    parameter.duration('how long the function has for its verdict on an item'),
-    '3m',
+  wait: parameter.advanced(
+    parameter.duration(
+      `how long to wait for each result (default: ${DEFAULT_WAIT}, or ${UNCONFIRMED_WAIT} if no store can confirm it)`,
+    ),
   ),
-  maxLiveAge: parameter.withDefault(
-    parameter.duration('the plan waits while the oldest live message of the function is older'),
-    '60s',
+  maxLiveAge: parameter.advanced(
+    parameter.withDefault(
+      parameter.duration("pause while the consumer's oldest live message is older"),
+      '60s',
+    ),
   ),
-  maxLateness: parameter.withDefault(
-    parameter.duration('the plan waits while delayed messages of the function are later (p95)'),
-    '5s',
+  maxLateness: parameter.advanced(
+    parameter.withDefault(
+      parameter.duration("pause while the consumer's delayed messages are later (p95)"),
+      '5s',
+    ),
   ),
 } as const;
+
+/** `isOverdue`: the wait is over. `mayEndUnconfirmed`: an item that no store can confirm has waited long enough. */
+export type Sent<Receipt> = Readonly<{ receipt: Receipt; isOverdue: boolean; mayEndUnconfirmed: boolean }>;
 
 export const kind = <Declared extends parameter.Parameters, Receipt>(
   declared: Readonly<{ parameters: Declared }> & Kind<NoInfer<Declared>, Receipt>,

@@ -85,10 +85,14 @@ export function countsOf(items: readonly Item[]): Plan['counts'] {
   return counts;
 }
 
+/** In a plan that was not stopped, `unknown` has one cause: the message was sent, and no store records its result. */
+export const statusText = (status: Status, state: string): string =>
+  status === 'unknown' && state !== 'stopped' ? 'sent (unconfirmed)' : status;
+
 /** `12 done, 1 failed`, of the items that the dry run included. */
-export const progressOf = ({ counts }: Pick<Plan, 'counts'>): string =>
+export const progressOf = ({ counts, state }: Readonly<{ counts: Plan['counts']; state: string }>): string =>
   STATUSES.filter((status) => status !== 'excluded' && counts[status] > 0)
-    .map((status) => `${counts[status]} ${status}`)
+    .map((status) => `${counts[status]} ${statusText(status, state)}`)
     .join(', ') || 'nothing to do';
 
 export const planWrite = (plan: Plan, over: string): Write => ({

@@ -1,0 +1,146 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ack } from '../../core/outcome.ts';
+import { type DeskWorld, deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
+import { latest as newestWins } from '../../policies/latest.ts';
+import { memoryLatest } from '../../policies/latest/memory.ts';
+import type { RetryResult } from '../dead-letters/last-retry.ts';
+import { perform } from '../perform.ts';
+import { progressOf } from '../plans/plan.ts';
+
+type Shown = Readonly<{
+  id: string;
+  version: string;
+  state: string;
+  lastRetry?: RetryResult;
+  editable?: { data?: string };
+}>;
+
+const show = (world: DeskWorld, id: string, actor = EDITOR) =>
+  world.ask<Shown>('dead-letters show', { id }, actor);
+
+async function withDeadLetter(topic: string, data: string | Buffer, attributes = {}) {
+  const world = deskWorld();
+  await world.publish(topic, data, attributes);
+  const { id, version } = await show(world, (await world.list())[0]!.id);
+  return { world, id, version };
+}
+
+test('a form that is submitted twice at once, and again later, sends one message', async () => {
+  const { world, id, version } = await withDeadLetter('dead', 'a');
+  const retry = () => perform(world.desk, EDITOR, 'dead-letters resolve', { id, version });
+  await world.clock.until(Promise.allSettled([retry(), retry()]));
+  await world.clock.until(retry());
+  await world.sweep();
+  assert.equal(world.returned().length, 1);
+  assert.partialDeepStrictEqual(await show(world, id), {
+    state: 'settled',
+    lastRetry: { status: 'succeeded' },
+  });
+  const { records } = await world.ask<{ records: { outcome: string }[] }>('audit', { target: id });
+  assert.equal(records.filter(({ outcome }) => outcome.endsWith(': 1 done')).length, 1);
+});
+
+test('a message that fails again shows its error, and the old form does not send it again', async () => {
+  const { world, id, version } = await withDeadLetter('dead', 'a');
+  world.state.refuse = () => 'BUG';
+  await world.ask('dead-letters resolve', { id, version });
+  assert.match((await show(world, id)).lastRetry?.note ?? '', /BUG/);
+  await assert.rejects(world.ask('dead-letters resolve', { id, version }), /has changed since/);
+  assert.equal(world.returned().length, 1);
+});
+
+test('the page shows a result that arrives after the request, without a sweep', async () => {
+  const { world, id } = await withDeadLetter('dead', 'a');
+  const subscriber = world.subscribers.get('projects/p/topics/shop-return')!;
+  world.subscribers.delete('projects/p/topics/shop-return');
+  await world.ask('dead-letters resolve', { id });
+  assert.equal((await show(world, id)).lastRetry?.status, 'waiting');
+  world.subscribers.set('projects/p/topics/shop-return', subscriber);
+  await world.publish('shop-return', 'a', world.returned()[0]!.attributes);
+  assert.equal((await show(world, id)).lastRetry?.status, 'succeeded');
+});
+
+test('a retry that no store can confirm ends within a second', async () => {
+  const { world, id } = await withDeadLetter('dead', 'a', { deadLetterConsumer: 'plain' });
+  const startedAt = world.clock.now();
+  assert.partialDeepStrictEqual(await world.ask('dead-letters resolve', { id }), { plan: { state: 'done' } });
+  assert.ok(world.clock.now() - startedAt < 1_000);
+  assert.equal((await show(world, id)).lastRetry?.status, 'sent');
+});
+
+for (const [wait, expected] of [
+  [undefined, '12 sent (unconfirmed)'],
+  ['3m', '11 pending, 1 sent'],
+] as const) {
+  test(`a bulk plan that no store can confirm, with wait ${wait}, has "${expected}" after one sweep`, async () => {
+    const world = deskWorld();
+    for (let count = 0; count < 12; count += 1)
+      await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
+    const { id } = await world.ask('dead-letters relaunch', { consumer: 'plain', wait });
+    await world.ask('plans apply', { id, reason: 'fixed' });
+    await world.sweep();
+    assert.equal(progressOf(await world.ask('plans show', { id })), expected);
+  });
+}
+
+test('an edit needs an editor who sees data, and an invalid one stores nothing', async () => {
+  const { world, id, version } = await withDeadLetter('shop', 'a', { delay: 'soon' });
+  for (const actor of [
+    { ...EDITOR, role: 'operator' },
+    { ...EDITOR, hidesData: true },
+  ] as const) {
+    await assert.rejects(world.ask('dead-letters fix', { id, attributes: ['delay=0'] }, actor), {
+      code: 'DESK_FORBIDDEN',
+    });
+    assert.equal((await show(world, id, actor)).editable, undefined);
+  }
+  await assert.rejects(world.ask('dead-letters resolve', { id }), /Will fail again: .*delay/);
+  await assert.rejects(
+    world.ask('dead-letters fix', { id, attributes: ['delay=later'] }),
+    /Will fail again: .*later/,
+  );
+  assert.equal((await show(world, id)).version, version);
+  assert.deepEqual(world.returned(), []);
+});
+
+test('an edit removes omitted attributes, but keeps the identity of the message', async () => {
+  const { world, id } = await withDeadLetter('shop', 'a', { delay: 'soon', dedupId: 'd', 'a=b': 'c' });
+  await world.ask('dead-letters fix', { id, attributes: ['a=b=c', 'region=eu'] });
+  const { originPublishTime, ...others } = world.returned()[0]!.attributes;
+  assert.ok(originPublishTime);
+  assert.deepEqual([others, world.effects], [{ dedupId: 'd', 'a=b': 'c', region: 'eu' }, ['a']]);
+});
+
+test('new data is sent as a copy, and the original is kept as discarded', async () => {
+  const { world, id, version } = await withDeadLetter('dead', 'wrong');
+  const input = { id, version, data: btoa('right') };
+  const copy = await world.ask('dead-letters fix', input);
+  await world.ask('dead-letters fix', input);
+  assert.deepEqual(world.effects, ['right']);
+  assert.partialDeepStrictEqual(await show(world, id), { state: 'discarded', editable: { data: 'wrong' } });
+  assert.equal((await show(world, copy.id)).lastRetry?.status, 'succeeded');
+});
+
+test('data that a form would change is not offered for editing', async () => {
+  for (const data of ['a\r\nb', Buffer.from([0xff]), 'x'.repeat(65_537)]) {
+    const { world, id } = await withDeadLetter('dead', data);
+    assert.equal((await show(world, id)).editable!.data, undefined);
+  }
+});
+
+test('with newest wins, a dead letter has its entity as its key, and an older version is outdated', async () => {
+  const world = deskWorld({}, { LATEST_KEY: 'body:/id', LATEST_VERSION: 'body:/v' });
+  const latest = memoryLatest({ clock: world.clock });
+  const stores = world.desk.storesOf(world.desk.description.functions[0]!);
+  Object.assign(world.desk, { storesOf: () => ({ ...stores, latest }) });
+  const stage = newestWins(latest, { key: 'body:/id', version: 'body:/v', clock: world.clock });
+  world.subscribers.set('projects/p/topics/shop', ['shop', stage(async () => ack())]);
+  await world.publish('shop', '{"id":"p3","v":2}');
+  for (const v of [1, 3]) await world.publish('dead', JSON.stringify({ id: 'p3', v }));
+  const { items } = await world.ask('dead-letters relaunch', { key: 'p3' });
+  assert.deepEqual(
+    items.map((item) => item.class),
+    ['runs', 'replaced'],
+  );
+});

@@ -1,0 +1,221 @@
+/** The page of one dead letter: its error, the predicted or actual result of a retry, and the actions that apply. */
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import type { Message } from '../../core/message.ts';
+import { action, hasRole, seesData } from '../core/action.ts';
+import type { Desk } from '../core/desk.ts';
+import { contentOf, contentView } from '../core/message-view.ts';
+import { type Block, link, links, type Values, type View } from '../core/view.ts';
+import { applyEdit, type DeadLetter, originalOf, readDeadLetter, summaryOf } from './dead-letter.ts';
+import { lastRetryOf, type RetryResult } from './last-retry.ts';
+import { dryRun, FORCED, isIncluded, type Judged, PREDICTIONS } from './relaunch.ts';
+import { ID } from './selection.ts';
+
+export const MAX_EDITABLE_BYTES = 65_536;
+
+/** The data as text, if a form would return it byte for byte. A form changes CR and other control characters. */
+export function editableText(data: Buffer): string | undefined {
+  if (data.length > MAX_EDITABLE_BYTES) return undefined;
+  const text = data.toString();
+  const isPlain = !/(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u.test(text);
+  return isPlain && Buffer.from(text).equals(data) ? text : undefined;
+}
+
+/** The attributes that a user may edit, as `NAME=VALUE`. */
+export const attributeLines = ({ attributes }: Pick<Message, 'attributes'>): readonly string[] =>
+  Object.entries(without(attributes, [ATTRIBUTE.originPublishTime])).map(
+    ([name, value]) => `${name}=${value}`,
+  );
+
+export const predictionText = ({ class: name, note }: Judged): string =>
+  name === 'invalid' || name === 'fails-again'
+    ? `Will fail again: ${note}`
+    : PREDICTIONS[name] + (note === undefined ? '' : ` (${note})`);
+
+async function readHistory({ records }: Desk, letter: DeadLetter) {
+  let message = await originalOf(records, letter);
+  const edits = [];
+  for (const edit of letter.edits) {
+    const before = new Map(Object.entries(message.attributes));
+    const changes = [...edit.unset.map((name) => [name, undefined] as const), ...Object.entries(edit.set)];
+    edits.push(
+      ...changes.map(([name, after]) => ({ plan: edit.plan, name, before: before.get(name), after })),
+    );
+    message = applyEdit(message, edit);
+  }
+  return { message, edits };
+}
+
+export const show = action({
+  name: 'dead-letters show',
+  title: 'Dead letter',
+  summary: 'Shows why a message failed, and what a retry would do now.',
+  role: 'viewer',
+  isLive: true,
+  operand: 'id',
+  parameters: { id: ID },
+  async run(desk, { id }, actor) {
+    const { value: letter, version } = await readDeadLetter(desk.records, id);
+    const { message, edits } = await readHistory(desk, letter);
+    const [{ class: name, note }, lastRetry] = await Promise.all([
+      dryRun(desk, letter, message),
+      lastRetryOf(desk, letter, message),
+    ]);
+    const mayEdit = seesData(actor) && hasRole(actor, 'editor');
+    const own = desk.description.functions.find(({ consumer }) => consumer === letter.consumer);
+    return {
+      ...summaryOf(letter),
+      version,
+      relaunch: { class: name, note },
+      lastRetry,
+      ...(seesData(actor) && { content: contentOf(message), edits }),
+      ...(mayEdit && {
+        editable: {
+          data: editableText(message.data),
+          topic: name === 'no-topic' ? own?.sourceTopic : undefined,
+        },
+      }),
+    };
+  },
+  view({
+    id,
+    version,
+    state,
+    group,
+    key,
+    plan,
+    relaunch,
+    lastRetry,
+    content,
+    editable,
+    edits = [],
+    ...letter
+  }) {
+    const button = (text: string, input: Values): Block => ({
+      kind: 'form',
+      call: link(text, 'dead-letters resolve', { id, version, ...input }),
+      ask: [],
+    });
+    const isOpen = state === 'open';
+    const mayRetry = isIncluded(relaunch, {}) || relaunch.class === 'delayed-again';
+    const prediction = relaunch.class === 'delayed-again' ? KEEPS_DUE_TIME : predictionText(relaunch);
+    return [
+      {
+        kind: 'facts',
+        title: `${letter.reason} in ${letter.consumer}`,
+        facts: [
+          ['State', STATE_TEXTS[state]],
+          ['Last retry', lastRetry && resultCell(lastRetry)],
+          ['Details', lastRetry?.note],
+          [
+            'Now',
+            lastRetry?.deadLetter &&
+              link('Open the new dead letter', 'dead-letters show', { id: lastRetry.deadLetter }),
+          ],
+          ['Error', letter.error],
+          [
+            'If you retry',
+            isOpen ? (mayRetry ? prediction : { text: prediction, tone: 'warning' }) : undefined,
+          ],
+        ],
+      },
+      ...(isOpen ? retriesFor(relaunch, editable?.topic) : []).map(([text, options]) =>
+        button(text, { by: 'retry', ...options }),
+      ),
+      isOpen && button('Discard', { by: 'discard' }),
+      state === 'discarded' && button('Undo the discard', { by: 'restore' }),
+      isOpen &&
+        relaunch.class !== 'damaged' &&
+        content &&
+        editable && {
+          kind: 'form',
+          isFolded: true,
+          call: link('Edit and retry', 'dead-letters fix', {
+            id,
+            version,
+            attributes: attributeLines(content),
+            ...editable,
+          }),
+          ask: [
+            'attributes',
+            ...(editable.data === undefined ? [] : ['data']),
+            'delay',
+            'unordered',
+            'force',
+            'topic',
+          ],
+        },
+      ...contentView(content),
+      isOpen && editable !== undefined && editable.data === undefined && { kind: 'text', text: NOT_EDITABLE },
+      ...editsView(edits),
+      {
+        kind: 'facts',
+        title: `Dead letter ${id}`,
+        facts: [
+          ['Source', letter.source],
+          ['Group', link(group, 'dead-letters list', { group, state })],
+          ['Key', key && link(key, 'dead-letters list', { key, state })],
+          ['Attempts', letter.attempts],
+          ['First seen', new Date(letter.firstSeenMs)],
+          ['Last seen', new Date(letter.lastSeenMs)],
+          ['Last plan', plan && link(plan, 'plans show', { id: plan })],
+        ],
+      },
+      links(
+        link('Open dead letters', 'dead-letters list'),
+        content && link('Download the data', 'dead-letters data', { id }),
+        (state === 'relaunched' || state === 'settled') &&
+          link('Reopen', 'dead-letters restore', { ids: id, state }),
+        state === 'relaunched' && link('Discard', 'dead-letters discard', { ids: id, state }),
+      ),
+    ];
+  },
+});
+
+const KEEPS_DUE_TIME = 'Will be delivered at its original due time, or at once if that time has passed.';
+const NOT_EDITABLE =
+  'Only the attributes can be edited: the data is larger than 64 KiB, is binary, or has control characters.';
+
+const STATE_TEXTS = {
+  open: 'open',
+  relaunched: 'relaunched: sent again, and kept because no result is recorded',
+  settled: 'settled: sent again, and deleted after 90 days',
+  discarded: 'discarded: deleted after 90 days',
+} as const;
+
+const RESULTS = {
+  succeeded: { text: 'Succeeded', tone: 'good' },
+  sent: { text: 'Sent', tone: 'good' },
+  waiting: { text: 'Waiting for the result', tone: 'warning' },
+  failed: { text: 'Failed', tone: 'error' },
+} as const;
+
+const resultCell = ({ status }: RetryResult) => RESULTS[status];
+
+/** The buttons that would send the message, with their options. */
+function retriesFor(judged: Judged, sourceTopic: string | undefined): readonly (readonly [string, Values])[] {
+  if (isIncluded(judged, {})) return [['Retry', {}]];
+  if (FORCED.includes(judged.class)) return [['Retry anyway', { force: true }]];
+  if (judged.class === 'late') return [['Retry out of order', { unordered: true }]];
+  if (judged.class === 'delayed-again')
+    return [
+      ['Retry', {}],
+      ['Retry without the delay', { delay: 'drop' }],
+    ];
+  if (sourceTopic === undefined) return [];
+  return [[`Retry for all subscribers of ${sourceTopic.split('/').at(-1)}`, { topic: sourceTopic }]];
+}
+
+const editsView = (edits: Awaited<ReturnType<typeof readHistory>>['edits']): View => [
+  edits.length > 0 && {
+    kind: 'table',
+    title: 'Edits',
+    columns: ['Attribute', 'Before', 'After', 'Plan'],
+    rows: edits.map((one) => [
+      one.name,
+      one.before ?? '(absent)',
+      one.after ?? '(absent)',
+      link(one.plan, 'plans show', { id: one.plan }),
+    ]),
+    empty: '',
+  },
+];
