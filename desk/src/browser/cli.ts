@@ -1,7 +1,7 @@
 /**
- * `npm run screens [NAME…]`: opens every screen of the desk on each display, checks its accessibility, and writes one image
- * with all four displays to `docs/desk`. Of the forms, which differ only in their fields, one is kept. Ends 1 on a problem.
- * `--png FOLDER` also keeps each display at its full size. It needs Chromium, and Postgres for the jobs.
+ * `npm run screens [NAME…]` opens every Desk page in both colour schemes and at both widths, checks its accessibility, and
+ * updates the manual's images in `docs/desk`. `--png FOLDER` also saves full-page screenshots of every page. Exits with 1
+ * if it finds a problem. Needs Chromium and Postgres.
  */
 import { writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
@@ -13,27 +13,20 @@ import { chromiumPath, openChromium } from './chromium.ts';
 import { setScene } from './scene.ts';
 import { addTroubles } from './troubles.ts';
 
-/** A wide and a narrow display in each of two rows, at 75 % of their size. */
-async function sheetOf(blank: Page, shots: readonly Buffer[]): Promise<Buffer> {
-  const base64: string = await blank.evaluate(`(async (shots) => {
-    const canvas = Object.assign(document.createElement('canvas'), { width: 1245, height: 1365 });
-    const context = Object.assign(canvas.getContext('2d'), { imageSmoothingQuality: 'high' });
-    context.fillStyle = 'gray';
-    context.fillRect(0, 0, canvas.width, canvas.height);
-    context.scale(0.75, 0.75);
-    for (const [index, shot] of shots.entries()) {
-      const image = Object.assign(new Image(), { src: 'data:image/png;base64,' + shot });
-      await image.decode();
-      context.drawImage(image, (index % 2) * 1300, index < 2 ? 0 : 920);
-    }
-    return canvas.toDataURL('image/webp', 0.3).split(',')[1];
-  })(${JSON.stringify(shots.map((shot) => shot.toString('base64')))})`);
-  return Buffer.from(base64, 'base64');
+const IN_MANUAL = new Set(['overview', 'dead-letters-show', 'lookup', 'sagas-show', 'stack-publish']);
+
+/** Playwright cannot write WebP, but Chromium can. */
+async function saveForManual(page: Page, name: string): Promise<void> {
+  await useDisplay(page, DISPLAYS[0]);
+  const session = await page.context().newCDPSession(page);
+  const { data } = await session.send('Page.captureScreenshot', { format: 'webp', quality: 80 });
+  await session.detach();
+  await writeFile(new URL(`../../../docs/desk/${name}.webp`, import.meta.url), data, 'base64');
 }
 
 const executable = chromiumPath();
 if (executable === undefined) {
-  console.error('error: no Chromium is on this machine');
+  console.error('error: Chromium is not installed');
   process.exit(1);
 }
 const {
@@ -52,9 +45,9 @@ try {
   const screens = [...(await setScene(toolkit))].filter(
     ([name]) => wanted.length === 0 || wanted.includes(name),
   );
-  const [blank, page] = [await browser.newPage(), await browser.newPage()];
+  const page = await browser.newPage();
   page.setDefaultTimeout(600_000);
-  // A page that renews itself would change under the checks.
+  // A page that refreshes itself would change under the checks.
   await page.route('**/desk.js', (route) => route.abort());
   let problems = 0;
   let troubles: Promise<void> | undefined;
@@ -62,22 +55,16 @@ try {
     // The stack's own pages come first, and show what a new user sees.
     if (!name.startsWith('stack-')) await (troubles ??= addTroubles(toolkit));
     await page.goto(toolkit.addresses.control + path);
-    const isKept = !name.startsWith('form-') || name === 'form-dead-letters-relaunch';
-    const shots: Buffer[] = [];
+    if (IN_MANUAL.has(name)) await saveForManual(page, name);
     for (const display of DISPLAYS) {
       await useDisplay(page, display);
       const file = `${png}/${name}-${display.colorScheme}-${display.width}.png`;
-      if (isKept) shots.push(await page.screenshot(png === undefined ? {} : { path: file }));
+      if (png !== undefined) await page.screenshot({ path: file, fullPage: true });
       for (const problem of await problemsOf(page)) {
         console.log(`${name}, ${display.colorScheme} at ${display.width}: ${problem}`);
         problems += 1;
       }
     }
-    if (isKept)
-      await writeFile(
-        new URL(`../../../docs/desk/${name}.webp`, import.meta.url),
-        await sheetOf(blank, shots),
-      );
   }
   console.log(`${screens.length} screens on ${DISPLAYS.length} displays: ${problems} problems`);
   process.exitCode = problems === 0 && screens.length > 0 ? 0 : 1;
