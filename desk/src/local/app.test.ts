@@ -106,23 +106,9 @@ function fake(changed: Partial<DeskPorts> = {}) {
         ],
       },
       firestore: {
-        collections: () => [
-          { database: 'projects/p/databases/d', path: HOSTILE, documents: 1 },
-          { database: 'projects/p/databases/d', path: 'o/h/x-order-streams', documents: 1 },
-          { database: 'projects/p/databases/d', path: 'x-schedules', documents: 1 },
-        ],
+        collections: () => [{ database: 'projects/p/databases/d', path: HOSTILE, documents: 1 }],
         document: () => undefined,
-        documents: (_, path) => {
-          const at = { createdMs: NOW, updatedMs: NOW };
-          if (path.endsWith('-held'))
-            return [3, 2, 5].map((number) => ({ id: `h${number}`, fields: { number }, ...at }));
-          const stream = { consumer: 'fifo', source: SUBSCRIPTION, key: HOSTILE, last: 0, held: 3 };
-          const fields =
-            path === 'x-schedules'
-              ? { key: HOSTILE, state: 'scheduled', dueAt: new Date(NOW + 60_000) }
-              : stream;
-          return [{ id: HOSTILE, fields: { ...fields, [HOSTILE]: HOSTILE }, ...at }];
-        },
+        documents: () => [{ id: HOSTILE, fields: { [HOSTILE]: HOSTILE }, createdMs: NOW, updatedMs: NOW }],
       },
     },
     ...changed,
@@ -140,11 +126,10 @@ function fake(changed: Partial<DeskPorts> = {}) {
 }
 
 const PAGES = [
-  '/desk/',
+  '/desk/publish',
   '/desk/topics',
   '/desk/subscriptions/p/s',
   '/desk/waiting',
-  '/desk/streams',
   '/desk/documents',
   `/desk/documents?${new URLSearchParams({ database: 'projects/p/databases/d', path: HOSTILE }).toString()}`,
   '/desk/faults',
@@ -170,7 +155,7 @@ for (const path of PAGES) {
 }
 
 test('the hostile text is there as text', async () => {
-  const text = await (await fake().get('/desk/')).text();
+  const text = await (await fake().get('/desk/publish')).text();
   assert.match(text, /&lt;script&gt;alert\(1\)&lt;\/script&gt;/);
   assert.match(text, /\\u001b\[2J/);
 });
@@ -184,10 +169,13 @@ test('data is downloaded and not shown by the browser', async () => {
   assert.equal((await get('/desk/subscriptions/p/s/messages/13')).status, 404);
 });
 
-test('a stream that lacks its next number says which, and what it holds', async () => {
-  const text = await (await fake().get('/desk/streams')).text();
-  assert.match(text, /waits<\/strong> for number 1/);
-  assert.match(text, /2, 3, 5/);
+test('the addresses of moved pages redirect', async () => {
+  for (const [from, to] of [
+    ['/desk/streams', '/desk/streams/list'],
+    ['/desk/?example=later', '/desk/publish?example=later'],
+  ] as const) {
+    assert.equal((await fake().get(from)).headers.get('location'), to);
+  }
 });
 
 test('publishes what the form says, and leads back to the page', async () => {
@@ -200,7 +188,7 @@ test('publishes what the form says, and leads back to the page', async () => {
     copies: '2',
   };
   const text = await follow(await send('/desk/publish', fields));
-  assert.match(text, /2 copies were published to delay-in\./);
+  assert.match(text, /Published 2 copies to delay-in\./);
   const message = {
     data: Buffer.from('remind\nme').toString('base64'),
     attributes: { delay: '60', note: 'a=b' },
@@ -211,12 +199,12 @@ test('publishes what the form says, and leads back to the page', async () => {
 });
 
 for (const [fields, says] of [
-  [{ topic: 'projects/p/topics/t/../x' }, /there is no topic of that name/],
+  [{ topic: 'projects/p/topics/t/../x' }, /The topic name is invalid/],
   [
     { topic: 'projects/p/topics/t', attributes: 'delay' },
-    /the attribute &quot;delay&quot; is not of the form name=value/,
+    /Write the attribute &quot;delay&quot; as name=value/,
   ],
-  [{ topic: 'projects/p/topics/t', copies: '101' }, /accepted: a whole number from 1 to 100/],
+  [{ topic: 'projects/p/topics/t', copies: '101' }, /an integer from 1 to 100/],
 ] as const) {
   test(`a form that is refused (${JSON.stringify(fields)}) publishes nothing, says why and keeps what was typed`, async () => {
     const { send, posted } = fake();
@@ -246,7 +234,7 @@ test('moves the clock to a time, and never back', async () => {
   const { send, follow, moves } = fake();
   assert.match(
     await follow(await send('/desk/clock/to', { at: String(NOW + 60_000) })),
-    /moved by 1 minute, to 2030-01-31 08:01:00 UTC/,
+    /Moved the clock by 1 minute, to 2030-01-31 08:01:00 UTC/,
   );
   await send('/desk/clock/to', { at: String(NOW) });
   assert.deepEqual(moves, [60_000, 0]);
@@ -270,34 +258,31 @@ for (const [path, fields] of [
 
 test('an action leads to a page of the desk alone, whatever the form names', async () => {
   const { send } = fake();
-  for (const back of ['https://example.org/', '//example.org/', '/desk/../x', '/desk/log?x']) {
+  for (const back of ['https://example.org/', '//example.org/', '/desk/../x', '/desk/log?x\r\ny']) {
     const response = await send('/desk/clock/freeze', { back });
-    assert.match(response.headers.get('location') ?? '', /^\/desk\/\?notice=[0-9a-f-]{36}$/);
+    assert.match(response.headers.get('location') ?? '', /^\/desk\/publish\?notice=[0-9a-f-]{36}$/);
   }
 });
 
 test('the clock leads back to the page that it was moved on, unless it has a refusal to show', async () => {
   const { send, follow } = fake();
-  for (const back of ['/desk/topics', '/desk/schedules/list']) {
+  for (const back of ['/desk/topics', '/desk/schedules/show?consumer=delay&key=a%2Fb']) {
     assert.equal((await send('/desk/clock/freeze', { back })).headers.get('location'), back);
     assert.match(await follow(await send('/desk/clock/to', { back, at: 'soon' })), /Not done/);
   }
 });
 
 test('a notice is shown by its name alone', async () => {
-  const text = await (await fake().get('/desk/?notice=You+were+robbed')).text();
+  const text = await (await fake().get('/desk/publish?notice=You+were+robbed')).text();
   assert.equal(text.includes('robbed'), false);
 });
 
 test('a stack on the emulators of Google says that it cannot see what they hold', async () => {
   const { get } = fake({ looks: {} });
-  for (const path of ['/desk/', '/desk/topics', '/desk/documents']) {
-    assert.match(
-      await (await get(path)).text(),
-      /is not this stack&#39;s own server|is not this stack's own server/,
-    );
+  for (const path of ['/desk/publish', '/desk/topics', '/desk/documents']) {
+    assert.match(await (await get(path)).text(), /uses an external \S+ server/);
   }
-  for (const path of ['/desk/waiting', '/desk/streams']) assert.equal((await get(path)).status, 200);
+  assert.equal((await get('/desk/waiting')).status, 200);
 });
 
 test('the parts that a browser loads are there with their types', async () => {

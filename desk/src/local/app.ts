@@ -14,6 +14,7 @@ import { notices as createNotices } from '../notices.ts';
 import { idOf, lengthOf, utc } from '../show.ts';
 import { site } from '../site.ts';
 import { collectionPage, collectionsPage } from './documents.ts';
+import { waitingPage } from './due.ts';
 import { examplesFor } from './examples.ts';
 import { faultsPage } from './faults.ts';
 import { logPage } from './log.ts';
@@ -21,7 +22,6 @@ import { fetchDescription, localFrame, localOperator } from './operator.ts';
 import { fieldsOf, publicationOf, publish } from './publish.ts';
 import { type Prefill, publishPage } from './publish-page.ts';
 import { dataOf, subscriptionPage, topicsPage } from './topics.ts';
-import { waitingPage } from './due.ts';
 
 const PUBLISH = '/desk/publish';
 const FAULTS = '/desk/faults';
@@ -46,7 +46,8 @@ export function localDesk(ports: DeskPorts): Desk {
     const notice = shown.notice ?? notices.of(context.req.query('notice'));
     url.searchParams.delete('notice');
     const frame = { ...localFrame(ports), title, address: url.pathname + url.search, notice };
-    return context.html(page({ ...frame, counts: await operator.counts.get() }, content), shown.status);
+    await operator.counts.refresh();
+    return context.html(page({ ...frame, counts: operator.counts.latest() }, content), shown.status);
   };
   const notFound = (context: Context) => show(context, 'Page not found', [], { status: 404 });
   const showPublish = async (context: Context, prefill: Prefill, shown?: Shown) => {

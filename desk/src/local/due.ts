@@ -39,7 +39,9 @@ export function dueTable({ looks, clock }: DeskPorts, limit: number, back: strin
       isObsolete
         ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
         : describeTask(task, delayed),
-      delayed === undefined ? html`<code>${task.method} ${task.url}</code>` : idOf(delayed.topic),
+      delayed === undefined
+        ? html`<code>${task.method} ${task.url}</code>`
+        : html`<span class="whole">${idOf(delayed.topic)}</span>`,
       html`${task.dispatches}${task.lastStatus && html`<br><span class="quiet">last: ${task.lastStatus.message}</span>`}`,
       atMs > nowMs && !isObsolete ? moveClockButton(atMs, back) : '',
     ];

@@ -34,7 +34,7 @@ const TEMPLATES: readonly Template[] = [
   {
     key: 'second',
     name: 'Out of order',
-    outcome: 'Number 2 waits for number 1.',
+    outcome: 'Message 2 waits until message 1 arrives.',
     stage: 'streams',
     data: { step: 'second' },
     attributes: { sequenceKey: 'customer-7', sequence: '2' },
@@ -42,7 +42,7 @@ const TEMPLATES: readonly Template[] = [
   {
     key: 'first',
     name: 'Fill the gap',
-    outcome: 'Number 1 releases number 2.',
+    outcome: 'Message 1 releases the held message 2.',
     stage: 'streams',
     data: { step: 'first' },
     attributes: { sequenceKey: 'customer-7', sequence: '1' },

@@ -75,7 +75,7 @@ function unpulled({ looks: { pubsub } }: DeskPorts, nowMs: number): Html {
     ['Published', 'Subscription', 'Message'],
     rows.map(({ name, waiting }) => [
       relative(waiting.publishTimeMs, nowMs),
-      html`<a href="${subscriptionPath(name)}">${idOf(name)}</a>`,
+      html`<a class="whole" href="${subscriptionPath(name)}">${idOf(name)}</a>`,
       brief(waiting.message),
     ]),
     'No messages are waiting.',

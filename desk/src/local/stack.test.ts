@@ -36,14 +36,30 @@ async function shows(path: string, what: RegExp): Promise<string> {
   return text;
 }
 
+// First, because any operator page starts the sweep of plans, whose calls a fault plan would count.
+test('the pages of the stack itself fire no fault and take no message', async () => {
+  await send('/desk/publish', { topic: topic('dedup-out'), data: 'waits here' });
+  await shows('/desk/publish', /waits here/);
+  toolkit.faults.set({
+    seed: 1,
+    rules: [{ service: 'pubsub', method: '*', action: { type: 'fail' } }],
+  });
+  for (const path of ['/publish', '/topics', '/waiting', '/documents', '/faults', '/log']) {
+    assert.equal((await fetch(urlOf(`/desk${path}`))).status, 200);
+  }
+  const page = await read('/desk/subscriptions/demo-project/dedup-out-sub');
+  assert.match(page, /ready, published/);
+  assert.deepEqual(toolkit.faults.log(), []);
+});
+
 test('a delayed message waits, the clock is moved to its time, and it arrives', async () => {
   await send('/desk/publish', { topic: topic('delay-in'), data: 'remind me', attributes: 'delay=3888000' });
-  const waits = await shows('/desk/', /in 4[45] days[\s\S]*remind me/);
+  const waits = await shows('/desk/publish', /in 4[45] days[\s\S]*remind me/);
   const [, at = ''] = /name="at" value="(\d+)"/.exec(waits) ?? [];
   const moved = await send('/desk/clock/to', { at });
-  assert.match(moved, /The clock was moved by 4[45] days/);
+  assert.match(moved, /Moved the clock by 4[45] days/);
   await shows('/desk/subscriptions/demo-project/delay-out-sub', /ready, published[\s\S]*remind me/);
-  await shows('/desk/', /delay-in-sub<\/a>[\s\S]*acknowledged by its endpoint/);
+  await shows('/desk/publish', /delay-in-sub<\/a>[\s\S]*acknowledged by its endpoint/);
   assert.ok(toolkit.clock.now() >= Date.now() + 44 * DAY_MS);
 });
 
@@ -58,9 +74,13 @@ test('a duplicate, a message ahead of its turn and a stale one are lines of the 
   });
   await send('/desk/publish', numbered(2));
   await shows('/desk/log', /ahead of its turn: held/);
-  await shows('/desk/streams', /customer-7[\s\S]*waits<\/strong> for number 1/);
+  await shows('/desk/streams/list?consumer=fifo', /customer-7[\s\S]*Waiting for message 1/);
+  await shows('/desk/log', /Ordered streams <span class="count">1</);
+  toolkit.faults.set({ rules: [{ service: 'pubsub', method: 'Seek', action: { type: 'fail' } }] });
+  await shows('/desk/log', /Ordered streams<\/a>/);
+  toolkit.faults.clear();
   await send('/desk/publish', numbered(1));
-  await shows('/desk/streams', /customer-7[\s\S]*up to date/);
+  await shows('/desk/streams/list?consumer=fifo', /customer-7[\s\S]*Up to date/);
   await send('/desk/publish', numbered(1));
   await shows('/desk/log', /stale: acknowledged without a run/);
   const arrived = await read('/desk/subscriptions/demo-project/dedup-out-sub');
@@ -74,40 +94,21 @@ test('a schedule is listed by its key, and is replaced', async () => {
     attributes: `delay=${seconds}\nscheduleKey=call-7`,
   });
   await send('/desk/publish', call(3_600));
-  await shows('/desk/waiting', /call-7[\s\S]*scheduled/);
+  await shows('/desk/schedules/list?consumer=delay', /call-7/);
   await send('/desk/publish', call(7_200));
-  await shows('/desk/waiting', /in 1 hour [45]\d minutes[\s\S]*call-7[\s\S]*scheduled/);
+  await shows('/desk/waiting', /Obsolete task[\s\S]*in 1 hour [45]\d minutes[\s\S]*the call/);
   await shows('/desk/documents', /pubsub-guarantees-schedules/);
 });
 
-test('looking at every page fires no fault, counts no call and takes no message', async () => {
-  await send('/desk/publish', { topic: topic('dedup-out'), data: 'waits here' });
-  await shows('/desk/', /waits here/);
-  toolkit.faults.set({
-    seed: 1,
-    rules: [{ service: 'pubsub', method: '*', action: { type: 'fail' } }],
-  });
-  for (const path of ['/', '/topics', '/waiting', '/streams', '/documents', '/faults', '/log']) {
-    assert.equal((await fetch(urlOf(`/desk${path}`))).status, 200);
-  }
-  const page = await read('/desk/subscriptions/demo-project/dedup-out-sub');
-  assert.match(page, /ready, published/);
-  assert.deepEqual(toolkit.faults.log(), []);
-});
-
-// Last, because it starts the sweep of plans, whose calls a plan of faults would count.
-test('the first page shows a moved schedule at its new time, and marks its old task', async () => {
+test('the publish page shows a moved schedule at its new time, and marks its old task', async () => {
   await send('/desk/publish', {
     topic: topic('delay-in'),
     data: 'the visit',
     attributes: 'delay=3600\nscheduleKey=visit',
   });
-  await shows('/desk/waiting', /visit[\s\S]*>scheduled/);
-  assert.doesNotMatch(await read('/desk/'), /an old task/);
+  await shows('/desk/api/v1/schedules/show?consumer=delay&key=visit', /"scheduled"/);
+  assert.doesNotMatch(await read('/desk/publish'), /Obsolete task/);
   const draft = await send('/desk/schedules/move', { consumer: 'delay', keys: 'visit', by: '3d' });
   await send('/desk/plans/apply', { id: /name="id" value="(\w+)"/.exec(draft)![1]!, reason: 'a holiday' });
-  await shows(
-    '/desk/',
-    /an old task that delivers nothing[\s\S]*in 3 days(?![\s\S]*an old task)[\s\S]*the visit/,
-  );
+  await shows('/desk/publish', /Obsolete task[\s\S]*in 3 days(?![\s\S]*Obsolete task)[\s\S]*the visit/);
 });

@@ -18,7 +18,7 @@ export function deliveries(ended: readonly Ended[], nowMs: number): Html {
     ['When', 'Subscription', 'Outcome', 'Message'],
     ended.map(({ subscription, message, endedMs, how, by, failures }) => [
       relative(endedMs, nowMs),
-      html`<a href="${subscriptionPath(subscription)}">${idOf(subscription)}</a>`,
+      html`<a class="whole" href="${subscriptionPath(subscription)}">${idOf(subscription)}</a>`,
       `${how}${by === 'push' ? ' by its endpoint' : ''}${failures > 0 ? `, after ${failures} failed deliver${failures === 1 ? 'y' : 'ies'}` : ''}`,
       brief(message),
     ]),

@@ -24,6 +24,7 @@ import { type Frame, type Html, live, type Notice, page, pathOf } from '../page.
 import { blockHtml } from './blocks.ts';
 import { actionOf, addressOf, formOf, inputOf, labelOf, type Reader, valuesOf } from './forms.ts';
 import type { MenuCounts } from './menu-counts.ts';
+import { searchForm } from './search-form.ts';
 
 export type OperatorPorts = Readonly<{
   desk(): Promise<Desk>;
@@ -46,7 +47,7 @@ export function operatorApp(ports: OperatorPorts): Hono {
     const actor = await ports.identify(context.req.raw);
     const incident = await readIncident(context.req.param('name'));
     if (incident === undefined) return context.notFound();
-    const frame = { ...ports.frame(actor), address: context.req.path, counts: await ports.counts.get() };
+    const frame = { ...ports.frame(actor), address: context.req.path, counts: ports.counts.latest() };
     return context.html(page({ ...frame, title: incident.title }, incident.content));
   });
   app.all(`${API}/*`, (context) => {
@@ -102,14 +103,15 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
   const address = request.path + (isPost ? '' : query);
   const frame = { ...ports.frame(actor), title: action.title, address };
   // Started here so that it runs beside the action.
-  const counts = ports.counts.get();
-  const framed = async (content: readonly Html[], notice?: Notice): Promise<string> =>
-    page({ ...frame, counts: await counts, notice }, [
-      html`<p class="summary">${action.summary}</p>`,
-      ...content,
-    ]);
-  const form = wholeForm(action, typed, reader);
-  const openForm = form === undefined ? [] : [html`<section>${form}</section>`];
+  const counting = ports.counts.refresh();
+  const framed = async (content: readonly Html[], notice?: Notice): Promise<string> => {
+    await counting;
+    const summary = html`<p class="summary">${action.summary}</p>`;
+    return page({ ...frame, counts: ports.counts.latest(), notice }, [summary, ...content]);
+  };
+  const isSearch = action.name === 'lookup';
+  const form = (isSearch ? searchForm : wholeForm)(action, typed, reader);
+  const openForm = form === undefined ? [] : [isSearch ? form : html`<section>${form}</section>`];
   if (isChange && !isPost) return context.html(framed(openForm));
   try {
     const { view, next, download } = await perform(desk, actor, action.name, inputOf(action, typed));
@@ -120,7 +122,7 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
     // Reads cost nothing on the local stack, so its overview refreshes at the fast rate.
     const isFast = action.isLive === true || (action.name === 'overview' && frame.stack !== undefined);
     const content = action.isLive ? [live(isFast ? 'view' : 'slow', blocks)] : blocks;
-    if (action.name === 'lookup') return context.html(framed([...openForm, ...content]));
+    if (isSearch) return context.html(framed([...openForm, ...content]));
     const filter =
       form && !isChange && action.operand === undefined
         ? html`<details class="filter"><summary>Filter ${filterTags(typed)}</summary>${form}</details>`
@@ -151,7 +153,6 @@ function wholeForm(action: Action, typed: Values, reader: Reader): Html | undefi
 
 function buttonOf(action: Action): string {
   if (action.outcome !== undefined) return action.isDraft ? 'Preview' : action.title;
-  if (action.name === 'lookup') return 'Look up';
   // A page in the menu shows a view by default, even if it can also return a file.
   return 'download' in action && !action.isInMenu ? 'Download' : 'Show';
 }

@@ -1,24 +1,26 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Attention } from 'pubsub-guarantees/internal/desk';
-import { menuCounts } from './menu-counts.ts';
+import { type MenuCounts, menuCounts } from './menu-counts.ts';
+
+const shown = (counts: MenuCounts): Promise<Attention> => counts.refresh().then(counts.latest);
 
 test('pages share one read until the counts expire', async () => {
   let reads = 0;
   const counts = menuCounts(async () => ({ deadLetters: String(++reads) }), Infinity);
-  await Promise.all([counts.get(), counts.get()]);
-  assert.deepEqual(await counts.get(), { deadLetters: '1' });
+  await Promise.all([shown(counts), shown(counts)]);
+  assert.deepEqual(await shown(counts), { deadLetters: '1' });
   counts.expire();
-  assert.deepEqual(await counts.get(), { deadLetters: '2' });
+  assert.deepEqual(await shown(counts), { deadLetters: '2' });
 });
 
 test('a read that hangs leaves the previous counts and is not repeated, and a failed read clears them', async () => {
   const hanging = Promise.withResolvers<Attention>();
   let reads = 0;
   const counts = menuCounts(async () => (++reads === 1 ? { runs: '4' } : hanging.promise), 0);
-  for (let page = 0; page < 3; page += 1) assert.deepEqual(await counts.get(), { runs: '4' });
+  for (let page = 0; page < 3; page += 1) assert.deepEqual(await shown(counts), { runs: '4' });
   assert.equal(reads, 2);
   hanging.reject(new Error('unavailable'));
   await new Promise(setImmediate);
-  assert.deepEqual(await counts.get(), {});
+  assert.deepEqual(await shown(counts), {});
 });

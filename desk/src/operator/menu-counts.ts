@@ -4,30 +4,33 @@ import type { Attention } from 'pubsub-guarantees/internal/desk';
 
 /** Measured from the start of a read, which runs beside the page's own reads. */
 const MAX_WAIT_MS = 250;
+/** Counts older than this are not shown, even while a new read is late. */
+const MAX_STALE_MS = 60_000;
 
 export type MenuCounts = Readonly<{
-  /** Never rejects. If a read is late, resolves to the previous counts. */
-  get(): Promise<Attention>;
-  /** Makes the next `get` read again. */
+  /** Starts a read if the counts have expired, and waits for it for a short time. Never rejects. */
+  refresh(): Promise<unknown>;
+  latest(): Attention;
+  /** Makes the next `refresh` read again. */
   expire(): void;
 }>;
 
 export function menuCounts(read: () => Promise<Attention>, maxAgeMs: number): MenuCounts {
-  let counts: Attention = {};
+  let last = { counts: {} as Attention, readAt: 0 };
   let freshUntil = 0;
   /** Set while a read is in flight. Settles when the read does, or after `MAX_WAIT_MS`. */
   let waiting: Promise<unknown> | undefined;
-  const refresh = async (): Promise<void> => {
+  const readAgain = async (): Promise<void> => {
     freshUntil = performance.now() + maxAgeMs;
-    counts = await read().catch(() => ({}));
+    last = { counts: await read().catch(() => ({})), readAt: performance.now() };
     waiting = undefined;
   };
   return {
-    async get() {
-      if (performance.now() >= freshUntil) waiting ??= Promise.race([refresh(), sleep(MAX_WAIT_MS)]);
-      await waiting;
-      return counts;
+    async refresh() {
+      if (performance.now() >= freshUntil) waiting ??= Promise.race([readAgain(), sleep(MAX_WAIT_MS)]);
+      return waiting;
     },
+    latest: () => (performance.now() - last.readAt < MAX_STALE_MS ? last.counts : {}),
     expire() {
       freshUntil = 0;
     },

@@ -1,0 +1,15 @@
+/** The form of Look up: one search box, with the action's other parameters folded below it. */
+import { html } from 'hono/html';
+import type { Action, Values } from 'pubsub-guarantees/desk';
+import { type Html, pathOf } from '../page.ts';
+import { formOf, type Reader } from './forms.ts';
+
+export function searchForm({ name, parameters }: Action, typed: Values, reader: Reader): Html {
+  const exact = Object.keys(parameters).filter((field) => field !== 'q');
+  const input = Object.fromEntries(exact.map((field) => [field, typed[field]]));
+  return html`<section class="search"><form action="${pathOf(name)}" role="search">
+<label for="q"><strong>Message ID or key</strong></label>
+<p class="row"><input id="q" name="q" value="${typed['q']}" required aria-describedby="q-help" spellcheck="false"><button class="main">Look up</button></p>
+<p id="q-help" class="quiet">Enter ${parameters['q']?.help}.</p></form>
+<details${exact.some((field) => typed[field]) && ' open'}><summary>Exact fields</summary>${formOf({ action: name, input, text: 'Search' }, exact, reader)}</details></section>`;
+}
