@@ -71,7 +71,7 @@ export type JobListQuery = Readonly<{
   pageToken?: string;
 }>;
 
-export type JobList = Readonly<{
+type JobList = Readonly<{
   jobs: readonly JobView[];
   /** Absent on the last page. */
   nextPageToken?: string;
