@@ -31,3 +31,11 @@ export function parseDuration(duration: unknown): number | undefined {
   // Beyond 2^53 a number of milliseconds is no longer exact.
   return Number.isSafeInteger(milliseconds) ? milliseconds : undefined;
 }
+
+/** Uses the largest unit that gives a whole number: `8d`, not `691200s`. */
+export function formatDuration(milliseconds: number): string {
+  const [unit, length] = Object.entries(UNIT_MS).findLast(
+    ([, size]) => milliseconds >= size && milliseconds % size === 0,
+  ) ?? ['ms', 1];
+  return `${milliseconds / length}${unit}`;
+}

@@ -3,7 +3,7 @@
  * and each looks right by itself. Pure: the caller passes the values that it knows, and what is not known is not judged.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { type Duration, formatDuration, toMilliseconds } from '../core/duration.ts';
 import type { SubscriptionWindows } from '../core/subscription-windows.ts';
 import { type DedupOptions, dedupWindows, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
 import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../core/options.ts';
@@ -83,9 +83,9 @@ export const compareLengths = (
   must: '≥' | '>',
   right: Length,
 ): Omit<Comparison, keyof ConfigurationProblem> => ({
-  left: [left[0], shown(left[1])],
+  left: [left[0], formatDuration(left[1])],
   must,
-  right: [right[0], shown(right[1])],
+  right: [right[0], formatDuration(right[1])],
   holds: must === '>' ? left[1] > right[1] : left[1] >= right[1],
 });
 
@@ -176,7 +176,7 @@ function* retention(
   yield {
     code: 'RETENTION_TOO_SHORT',
     ...compareLengths(['record lifetime', retentionMs], '≥', ['message retention', keptMs]),
-    text: `retention is ${shown(retentionMs)}, but ${whose} for ${shown(keptMs)}: one that comes back later than its record runs again; set retention to more than ${shown(keptMs)}`,
+    text: `retention is ${formatDuration(retentionMs)}, but ${whose} for ${formatDuration(keptMs)}: one that comes back later than its record runs again; set retention to more than ${formatDuration(keptMs)}`,
   };
   const snapshotMs = hasSnapshots ? SNAPSHOT_MS : 0;
   const seekMs = Math.max(topicRetentionMs, snapshotMs);
@@ -187,13 +187,13 @@ function* retention(
     yield {
       code: 'SEEK_OUTLIVES_RECORDS',
       ...compareLengths(['record lifetime', retentionMs], '≥', ['reach of a seek', seekMs]),
-      text: `retention is ${shown(retentionMs)}, but a seek can bring back messages of up to ${shown(seekMs)} (${where}): those whose record has ended run again; set retention to more than ${shown(seekMs)}, or seek no further back than ${shown(retentionMs)}`,
+      text: `retention is ${formatDuration(retentionMs)}, but a seek can bring back messages of up to ${formatDuration(seekMs)} (${where}): those whose record has ended run again; set retention to more than ${formatDuration(seekMs)}, or seek no further back than ${formatDuration(retentionMs)}`,
     };
   }
   yield {
     code: 'LEASE_TOO_LONG',
     ...compareLengths(['record lifetime', retentionMs], '>', ['lease', leaseMs]),
-    text: `lease is ${shown(leaseMs)} and retention ${shown(retentionMs)}: a record would end before the claim that it replaces; set lease below retention`,
+    text: `lease is ${formatDuration(leaseMs)} and retention ${formatDuration(retentionMs)}: a record would end before the claim that it replaces; set lease below retention`,
   };
 }
 
@@ -206,14 +206,14 @@ function* repeats({ retentionMs }: Once, windows: Windows): Generator<Comparison
     yield {
       code: 'REPEAT_OUTLIVES_RECORDS',
       ...compareLengths(record, '≥', ['latest copy', latestMs]),
-      text: `retention is ${shown(retentionMs)}, but a copy may be published ${shown(apartMs)} after the first and then wait in the subscription: it would run again; set retention to at least ${shown(latestMs)}`,
+      text: `retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(apartMs)} after the first and then wait in the subscription: it would run again; set retention to at least ${formatDuration(latestMs)}`,
     };
   }
   if (republisherOutage !== undefined) {
     yield {
       code: 'TASK_OUTLIVES_RECORDS',
       ...compareLengths(record, '≥', ['outage of the republisher', toMilliseconds(republisherOutage)]),
-      text: `retention is ${shown(retentionMs)}, but the republisher may be down for ${republisherOutage}: a task that it published and did not answer would run again afterwards; set retention to at least ${republisherOutage}`,
+      text: `retention is ${formatDuration(retentionMs)}, but the republisher may be down for ${republisherOutage}: a task that it published and did not answer would run again afterwards; set retention to at least ${republisherOutage}`,
     };
   }
 }
@@ -223,7 +223,7 @@ function* starts({ timeoutMs }: Known, { minimumMs, waitMs }: Once): Generator<C
   yield {
     code: 'NOTHING_STARTS',
     ...compareLengths(['handler timeout', timeoutMs], '>', ['least time for a handler', minimumMs]),
-    text: `minimumHandlerTime is ${shown(minimumMs)}, but a delivery may take ${shown(timeoutMs)}: no handler is ever started, every message is refused; set minimumHandlerTime well below the delivery's time`,
+    text: `minimumHandlerTime is ${formatDuration(minimumMs)}, but a delivery may take ${formatDuration(timeoutMs)}: no handler is ever started, every message is refused; set minimumHandlerTime well below the delivery's time`,
   };
   if (waitMs > 0 && minimumMs < timeoutMs) {
     yield {
@@ -232,7 +232,7 @@ function* starts({ timeoutMs }: Known, { minimumMs, waitMs }: Once): Generator<C
         'least time to wait and handle',
         minimumMs + Math.min(waitMs, minimumMs),
       ]),
-      text: `a delivery may take ${shown(timeoutMs)}, of which ${shown(minimumMs)} are kept for the handler: only ${shown(timeoutMs - minimumMs)} of the waitBudget of ${shown(waitMs)} are left, and duplicates in progress are refused early; give a delivery more time`,
+      text: `a delivery may take ${formatDuration(timeoutMs)}, of which ${formatDuration(minimumMs)} are kept for the handler: only ${formatDuration(timeoutMs - minimumMs)} of the waitBudget of ${formatDuration(waitMs)} are left, and duplicates in progress are refused early; give a delivery more time`,
     };
   }
 }
@@ -242,7 +242,7 @@ function* deadlines({ timeoutMs, functionMs, ackMs }: Known): Generator<Comparis
     yield {
       code: 'FUNCTION_TIMEOUT_TOO_SHORT',
       ...compareLengths(['function timeout', functionMs], '>', ['handler timeout', timeoutMs]),
-      text: `the platform ends a request after ${shown(functionMs)}, but a delivery may take ${shown(timeoutMs)}: handlers are cut off and their claims stay until the lease ends; set the function's timeout above the handler's`,
+      text: `the platform ends a request after ${formatDuration(functionMs)}, but a delivery may take ${formatDuration(timeoutMs)}: handlers are cut off and their claims stay until the lease ends; set the function's timeout above the handler's`,
     };
   }
   if (ackMs === undefined) return;
@@ -250,14 +250,14 @@ function* deadlines({ timeoutMs, functionMs, ackMs }: Known): Generator<Comparis
     yield {
       code: 'ACK_DEADLINE_TOO_SHORT',
       ...compareLengths(['ack deadline', ackMs], '≥', ['handler timeout', timeoutMs]),
-      text: `the ack deadline is ${shown(ackMs)}, but a delivery may take ${shown(timeoutMs)}: messages come again while they are handled, and each time counts as an attempt; set the ack deadline to at least ${shown(timeoutMs)} (at most 10 minutes), or the handler's time below it`,
+      text: `the ack deadline is ${formatDuration(ackMs)}, but a delivery may take ${formatDuration(timeoutMs)}: messages come again while they are handled, and each time counts as an attempt; set the ack deadline to at least ${formatDuration(timeoutMs)} (at most 10 minutes), or the handler's time below it`,
     };
   }
   if (timeoutMs === undefined && functionMs !== undefined) {
     yield {
       code: 'ACK_DEADLINE_TOO_SHORT',
       ...compareLengths(['ack deadline', ackMs], '≥', ['function timeout', functionMs]),
-      text: `the ack deadline is ${shown(ackMs)}, but a request may take ${shown(functionMs)}: messages come again while they are handled; set the ack deadline to at least ${shown(functionMs)} (at most 10 minutes)`,
+      text: `the ack deadline is ${formatDuration(ackMs)}, but a request may take ${formatDuration(functionMs)}: messages come again while they are handled; set the ack deadline to at least ${formatDuration(functionMs)} (at most 10 minutes)`,
     };
   }
 }
@@ -281,7 +281,7 @@ function* inProgress(
     must: '>',
     right: ['attempts during one claim', String(used)],
     holds: maxDeliveryAttempts > used,
-    text: `a claim can last ${shown(heldMs)} and a refused delivery comes again after ${shown(roundMs)}: that makes ${used} attempts, and the dead-letter policy takes a message after ${maxDeliveryAttempts}, although it is only being worked on; raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease`,
+    text: `a claim can last ${formatDuration(heldMs)} and a refused delivery comes again after ${formatDuration(roundMs)}: that makes ${used} attempts, and the dead-letter policy takes a message after ${maxDeliveryAttempts}, although it is only being worked on; raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease`,
   };
 }
 
@@ -292,7 +292,7 @@ function* outage(subscription: SubscriptionWindows): Generator<Comparison> {
   yield {
     code: 'DEAD_LETTERED_IN_OUTAGE',
     ...compareLengths(['pauses of all attempts', outageMs], '≥', ['a short outage', OUTAGE_MS]),
-    text: `the pauses of ${maxDeliveryAttempts} attempts make ${shown(outageMs)}: a store or a target that is down for longer sends good messages to the dead-letter policy's topic; set a retry policy (minimum backoff 10s, maximum 600s) or more attempts`,
+    text: `the pauses of ${maxDeliveryAttempts} attempts make ${formatDuration(outageMs)}: a store or a target that is down for longer sends good messages to the dead-letter policy's topic; set a retry policy (minimum backoff 10s, maximum 600s) or more attempts`,
   };
 }
 
@@ -321,19 +321,3 @@ function* eviction(policy: string | undefined): Generator<Comparison> {
 
 const optional = (value: Duration | undefined, name: string): number | undefined =>
   value === undefined ? undefined : toMilliseconds(value, name);
-
-const UNITS = [
-  [86_400_000, 'd'],
-  [3_600_000, 'h'],
-  [60_000, 'm'],
-  [1_000, 's'],
-] as const;
-
-/** In the largest unit that gives a whole number, as durations are written. */
-function shown(milliseconds: number): string {
-  const [length, unit] = UNITS.find(([size]) => milliseconds >= size && milliseconds % size === 0) ?? [
-    1,
-    'ms',
-  ];
-  return `${milliseconds / length}${unit}`;
-}

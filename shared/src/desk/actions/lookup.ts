@@ -1,55 +1,105 @@
+/** Look up: explains what happened to one message, and why it has not arrived. */
 import { action } from '../core/action.ts';
 import * as parameter from '../core/parameters.ts';
-import { type Block, type Cell, link, links } from '../core/view.ts';
-import { lookUp } from '../diagnosis/lookup.ts';
+import { type Block, type Cell, link, links, type View } from '../core/view.ts';
+import type { Answer } from '../diagnosis/lookup.ts';
+import { type Found, isEvidence, search } from '../diagnosis/search.ts';
+import { type Finding, findingsOf, isDeadLettered } from './lookup-findings.ts';
 
-const consumer = parameter.text('only this function');
-const dateOf = (time: string | undefined): Cell => (time === undefined ? undefined : new Date(time));
+const NOT_FOUND = 'Desk found no record of this message.';
 
 export const lookup = action({
   name: 'lookup',
   title: 'Look up',
-  summary: 'Says for each function whether it has processed a message. Give one identifier.',
+  summary: 'Shows whether a message was handled, or is delayed, held, a duplicate or a dead letter.',
   role: 'viewer',
   isInMenu: true,
+  operand: 'q',
   parameters: {
-    dedupId: parameter.text('the dedupId of the message'),
-    messageId: parameter.text('the ID of a message that has no dedupId'),
-    scheduleKey: parameter.text('the key of a schedule or a debounce key'),
-    latestKey: parameter.text('the key of newest wins'),
-    sequenceKey: parameter.text('the key of a stream, together with a number'),
-    number: parameter.whole('the number in that stream', 1),
-    consumer,
+    q: parameter.text('a dedupId, message ID, scheduleKey, latestKey, sequenceKey or sequenceKey#number'),
+    dedupId: parameter.advanced(parameter.text('the dedupId of the message')),
+    messageId: parameter.advanced(parameter.text('the ID of a message that has no dedupId')),
+    scheduleKey: parameter.advanced(parameter.text('a scheduleKey or debounce key')),
+    latestKey: parameter.advanced(parameter.text('a newest-wins key')),
+    sequenceKey: parameter.advanced(parameter.text('the key of a stream; also give the number')),
+    number: parameter.advanced(parameter.whole('the sequence number in that stream', 1)),
+    consumer: parameter.advanced(parameter.text('search only this function or subscriber')),
   },
-  run: lookUp,
-  view: ({ answers }, { sequenceKey, scheduleKey, dedupId }) => [
-    answers.length === 0 && { kind: 'text', text: 'No function that was asked keeps records of this kind.' },
-    ...answers.map(
-      (answer): Block => ({
-        kind: 'facts',
-        title: `${answer.consumer}: ${answer.state}`,
-        facts: [
-          ['Meaning', answer.text],
-          ['Done at', dateOf(answer.doneAt)],
-          ['Due at', dateOf(answer.dueAt)],
-          ['Due at the latest', dateOf(answer.dueBy)],
-          ['Version', answer.version],
-          ['Counts until', dateOf(answer.countsUntil)],
-          ['Message ID', answer.messageId],
-          ['Delivery', answer.owner],
-          ['Fencing token', answer.fencingToken],
-        ],
-      }),
-    ),
-    dedupId !== undefined && {
-      kind: 'text',
-      text: 'A dead letter that has a sequenceKey or a scheduleKey is listed under that key, not under its dedupId.',
-    },
-    links(
-      link('Look among the dead letters', 'dead-letters list', {
-        key: sequenceKey ?? scheduleKey ?? dedupId,
-      }),
-    ),
-  ],
+  async run(desk, input) {
+    const found = await search(desk, input);
+    return { ...found, verdict: findingsOf(found)[0]?.verdict ?? NOT_FOUND };
+  },
+  view(found) {
+    const [main, ...others] = findingsOf(found);
+    return main === undefined ? notFoundView(found) : foundView(found, main, others);
+  },
   exitCode: ({ answers }) => (answers.some(({ state }) => state === 'unknown') ? 1 : 0),
+});
+
+const notFoundView = ({ limits }: Found): View => [
+  { kind: 'text', text: { tone: 'warning', text: NOT_FOUND } },
+  links(
+    link('Check the backlog', 'traffic'),
+    link('Streams with a gap', 'streams list', { state: 'waiting' }),
+    link('Dead letters', 'dead-letters groups'),
+  ),
+  {
+    kind: 'table',
+    title: 'It may still exist',
+    columns: ['Limits of this search'],
+    rows: limits.map((limit) => [limit]),
+    empty: '',
+  },
+];
+
+function foundView({ answers, deadLetters }: Found, main: Finding, others: readonly Finding[]): View {
+  const otherVerdicts = new Set(others.map(({ verdict }) => verdict));
+  otherVerdicts.delete(main.verdict);
+  return [
+    { kind: 'text', text: { tone: main.tone, text: main.verdict } },
+    links(...main.steps),
+    ...[...otherVerdicts].map((verdict): Block => ({ kind: 'text', text: `Also: ${verdict}` })),
+    timelineOf([main, ...others]),
+    ...answers.filter((answer) => isEvidence(answer) && !isDeadLettered(answer, deadLetters)).map(recordOf),
+  ];
+}
+
+const dateOf = (time: string | undefined): Cell => (time === undefined ? undefined : new Date(time));
+
+function timelineOf(findings: readonly Finding[]): Block {
+  // Several consumers may report the same publish.
+  const events = new Map(
+    findings.flatMap((finding) => finding.events).map((event) => [`${event.at} ${event.title}`, event]),
+  );
+  const timeOf = (at: string | undefined): number => (at === undefined ? Number.MAX_VALUE : Date.parse(at));
+  return {
+    kind: 'table',
+    layout: 'timeline',
+    title: 'Timeline',
+    columns: ['Time', 'Event', 'Details', ''],
+    rows: [...events.values()]
+      .toSorted((one, other) => timeOf(one.at) - timeOf(other.at))
+      .map(({ at, title: text, tone, details = [] }) => [
+        dateOf(at),
+        tone ? { text, tone } : text,
+        details[0],
+        details[1],
+      ]),
+    empty: '',
+  };
+}
+
+const recordOf = (answer: Answer): Block => ({
+  kind: 'facts',
+  title: `Record at ${answer.consumer}: ${answer.state}`,
+  isFolded: true,
+  facts: [
+    ...Object.entries(answer.foundBy),
+    ['Message ID', answer.messageId],
+    ['Version', answer.version],
+    ['Due at the latest', dateOf(answer.dueBy)],
+    ['Expires', dateOf(answer.countsUntil)],
+    ['Delivery', answer.owner],
+    ['Fencing token', answer.fencingToken],
+  ],
 });

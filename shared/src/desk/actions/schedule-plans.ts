@@ -30,7 +30,7 @@ import type { Item } from '../plans/plan.ts';
 import { entryAt, FILTER, pageOf, SCHEDULING } from './schedules.ts';
 
 const SELECTION = {
-  keys: parameter.list('the scheduleKey of each, in place of a filter'),
+  keys: parameter.list('the scheduleKey of each message, instead of a filter'),
   ...FILTER,
 } as const;
 type Selected = Run<parameter.InputOf<typeof SELECTION>>;
@@ -46,10 +46,12 @@ const OF_SCHEDULES = {
   }),
 } as const;
 
-const NOT_PENDING = { 'not-pending': 'It is being delivered, has ended, or never was.' } as const;
+const NOT_PENDING = {
+  'not-pending': 'The schedule is being delivered, has ended, or does not exist.',
+} as const;
 const iso = (milliseconds: number): string => new Date(milliseconds).toISOString();
 
-/** Those that are due first come first, so that the fewest fire before the plan reaches them. */
+/** Ranks schedules by due time, so that few of them fire before the plan reaches them. */
 async function* candidatesOf(
   { desk, input }: Selected,
   name: string,
@@ -88,7 +90,7 @@ const OUTCOMES = {
   superseded: changed('it was replaced or cancelled since the dry run'),
 } as const;
 
-/** The plan that gave a schedule this generation; undefined where its publisher did. */
+/** The plan that gave a schedule this generation; undefined if its publisher did. */
 const moverOf = (generation: string): string | undefined => /^plan-([0-9a-f]{12})-/.exec(generation)?.[1];
 
 async function moveTo(
@@ -97,7 +99,7 @@ async function moveTo(
   dueTimeOf: (dueMs: number) => number,
 ): Promise<Outcome> {
   const { ledger, payloads, id } = entryAt(desk, input, item.id);
-  // The same in a repeat, which therefore does not move the schedule a second time.
+  // A retry computes the same generation, so it does not move the schedule twice.
   const generation = `plan-${plan}-${hashOf(id).slice(0, 18)}`;
   const { entry } = await ledger.read(id);
   const old = entry?.generation === item.version ? entry.delayed : undefined;
@@ -111,7 +113,7 @@ async function moveTo(
   return OUTCOMES[answer];
 }
 
-/** A large message is stored anew, because its payload expires by the due time and says that time. */
+/** A large message is stored again, because its payload contains the due time and expires by it. */
 async function retime(
   old: Delayed,
   dueTimeMs: number,
@@ -129,9 +131,9 @@ async function retime(
 }
 
 const TARGET = {
-  by: { ...parameter.duration('later by so long, such as 1d'), placeholder: 'DURATION' },
-  earlierBy: parameter.duration('earlier by so long'),
-  to: parameter.time('to this time'),
+  by: { ...parameter.duration('postpone by this duration, such as 1d'), placeholder: 'DURATION' },
+  earlierBy: parameter.duration('bring forward by this duration'),
+  to: parameter.time('move to this time'),
 } as const;
 
 function targetOf({ desk, input }: Run<parameter.InputOf<typeof TARGET>>): (dueMs: number) => number {
@@ -149,16 +151,17 @@ const move = kind({
   ...OF_SCHEDULES,
   name: 'schedules move',
   title: 'Move schedules',
-  summary: 'Plans to give schedules another due time. Their messages stay as they are.',
+  summary: 'Changes the due time of delayed messages. Their content stays the same.',
   parameters: {
     ...TARGET,
     ...SELECTION,
-    again: parameter.flag('also shift those that a plan has moved before'),
+    again: parameter.flag('also move schedules that an earlier plan has moved'),
   },
   isRepeatable: false,
   classes: {
-    moved: 'It is delivered at the new time; at the next sweep where that is over.',
-    'moved-before': 'An earlier plan has moved it, and this shift would add to that. "again" moves it.',
+    moved: 'It is delivered at the new time, or by the next sweep if that time has passed.',
+    'moved-before':
+      'An earlier plan has moved it, and the two moves would add up. Set "again" to move it anyway.',
     ...NOT_PENDING,
   },
   async *candidates(run, remark) {
@@ -188,12 +191,12 @@ const deliver = kind({
   ...OF_SCHEDULES,
   name: 'schedules deliver',
   title: 'Deliver schedules now',
-  summary: 'Plans to deliver schedules ahead of their time.',
+  summary: 'Delivers delayed messages before they are due.',
   classes: {
-    delivered: 'It is delivered after the next sweep of its function, and not again.',
+    delivered: 'It is delivered after the next sweep, and not again at its due time.',
     ...NOT_PENDING,
   },
-  candidates: (run) => candidatesOf(run, 'delivered', (dueMs) => `in place of ${iso(dueMs)}`),
+  candidates: (run) => candidatesOf(run, 'delivered', (dueMs) => `instead of ${iso(dueMs)}`),
   act: (run, item) => moveTo(run, item, () => Math.floor(run.desk.clock.now())),
 });
 
@@ -201,10 +204,10 @@ const cancel = kind({
   ...OF_SCHEDULES,
   name: 'schedules cancel',
   title: 'Cancel schedules',
-  summary: 'Plans to withdraw schedules.',
+  summary: 'Cancels delayed messages, so that they are never delivered.',
   classes: {
     cancelled:
-      'Its message is deleted, which cannot be undone. A later publish of its key, also a repeated one, schedules it anew.',
+      'Its message is deleted, which cannot be undone. Publishing its key again, even as a duplicate, schedules it again.',
     ...NOT_PENDING,
   },
   candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${iso(dueMs)}`),

@@ -1,5 +1,5 @@
-/** Looking at the schedules that have a key. What an operator can do about them is in schedule-plans.ts. */
-import { entryId } from '../../schedules/entry.ts';
+/** The pages of delayed messages that have a `scheduleKey`. The plans that change them are in schedule-plans.ts. */
+import { type EntryState, entryId } from '../../schedules/entry.ts';
 import { viewOf } from '../../schedules/views.ts';
 import { load } from '../../tasks/claim-check.ts';
 import { type Action, action, seesData } from '../core/action.ts';
@@ -9,14 +9,15 @@ import { type Desk, notFound } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
 import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
+import { scheduleStatus } from '../diagnosis/lookup.ts';
 
 export const SCHEDULING = consumersWith(({ delays }) => delays !== undefined && delays.ledger !== 'off');
 
 export const FILTER = {
   consumer: CONSUMER,
-  prefix: parameter.text('only keys that begin with this'),
-  from: parameter.time('only those due at or after this time'),
-  before: parameter.time('only those due before this time'),
+  prefix: parameter.text('only keys with this prefix'),
+  from: parameter.time('only messages due at or after this time'),
+  before: parameter.time('only messages due before this time'),
 } as const;
 
 export async function pageOf(
@@ -26,7 +27,7 @@ export async function pageOf(
   page: Readonly<{ limit: number; after?: string }>,
 ) {
   const { consumer, source } = described;
-  // With a time and without a prefix the ledger sorts by due time.
+  // Given a time and no prefix, the ledger sorts by due time.
   const beforeMs = before === undefined ? Number.MAX_SAFE_INTEGER : Date.parse(before);
   const { items, next } = await desk
     .storesOf(described)
@@ -44,6 +45,16 @@ export function entryAt(desk: Desk, input: Readonly<{ consumer: string | undefin
   return { ledger, payloads, consumer, id: entryId({ consumer, source, key }) };
 }
 
+const STATE_NAMES: Readonly<Record<EntryState, string>> = {
+  unscheduled: 'being scheduled',
+  scheduled: 'scheduled',
+  firing: 'being delivered',
+  delivered: 'delivered',
+  deadLettered: 'dead-lettered',
+  refused: 'rejected by Cloud Tasks',
+  cancelled: 'cancelled',
+};
+
 const changesOf = (what: string, input: Values) => [
   link(`Move ${what}`, 'schedules move', input),
   link(`Deliver ${what} now`, 'schedules deliver', input),
@@ -53,7 +64,7 @@ const changesOf = (what: string, input: Values) => [
 const list = action({
   name: 'schedules list',
   title: 'Schedules',
-  summary: 'Lists the pending schedules that have a key: by due time, or by key where a prefix is given.',
+  summary: 'Lists pending delayed messages that have a scheduleKey. You can move, deliver or cancel them.',
   role: 'viewer',
   isInMenu: true,
   parameters: { ...FILTER, ...parameter.PAGE },
@@ -73,18 +84,17 @@ const list = action({
   ) => [
     (prefix ?? from ?? before) !== undefined &&
       links(...changesOf('all', { consumer, prefix, from, before })),
-    { kind: 'text', text: `These are the schedules of ${consumer}.` },
     otherConsumerLinks('schedules list', otherConsumers),
     {
       kind: 'table',
-      title: 'Pending',
+      title: `Pending schedules of ${consumer}`,
       columns: ['Key', 'Due', 'State'],
       rows: schedules.map(({ key, deliverAt, state, isLate }) => [
         link(key, 'schedules show', { consumer, key }),
         deliverAt,
-        isLate ? { text: `${state}, late`, tone: 'warning' } : state,
+        isLate ? { text: `${STATE_NAMES[state]}, overdue`, tone: 'warning' } : STATE_NAMES[state],
       ]),
-      empty: `No schedule${onThisPage(pageToken, nextPageToken)} fits the filter.`,
+      empty: `No pending schedule${onThisPage(pageToken, nextPageToken)}${(prefix ?? from ?? before) === undefined ? '' : ' matches the filter'}. Delayed messages without a scheduleKey are not listed here.`,
       select: {
         parameter: 'keys',
         values: schedules.map(({ key }) => key),
@@ -98,10 +108,13 @@ const list = action({
 const show = action({
   name: 'schedules show',
   title: 'Schedule',
-  summary: 'Shows a schedule and the message that it will deliver.',
+  summary: 'Shows when a delayed message is due, and its content.',
   role: 'viewer',
   operand: 'key',
-  parameters: { key: parameter.required(parameter.text('its scheduleKey')), consumer: CONSUMER },
+  parameters: {
+    key: parameter.required(parameter.text('the scheduleKey of the message')),
+    consumer: CONSUMER,
+  },
   async run(desk, input, actor) {
     const { ledger, payloads, consumer, id } = entryAt(desk, input, input.key);
     const { entry } = await ledger.read(id);
@@ -109,19 +122,21 @@ const show = action({
     const { delayed } = entry;
     const content =
       delayed && seesData(actor) ? contentOf((await load(delayed, payloads)).message) : undefined;
-    return { ...viewOf(entry), consumer, topic: delayed?.topic, content };
+    const { text } = scheduleStatus(entry, desk.clock.now());
+    return { ...viewOf(entry), consumer, topic: delayed?.topic, text, content };
   },
-  view: ({ key, consumer, state, deliverAt, topic, content }) => [
+  view: ({ key, consumer, state, deliverAt, topic, text, content }) => [
+    { kind: 'text', text },
+    topic !== undefined && links(...changesOf('it', { consumer, keys: key })),
     {
       kind: 'facts',
       title: `Schedule ${key} of ${consumer}`,
       facts: [
-        ['state', state],
-        ['due', deliverAt],
-        ['topic', topic],
+        ['State', STATE_NAMES[state]],
+        ['Due', deliverAt],
+        ['Delivered to', topic],
       ],
     },
-    topic !== undefined && links(...changesOf('it', { consumer, keys: key })),
     ...contentView(content),
   ],
 });

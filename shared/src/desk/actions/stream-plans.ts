@@ -1,9 +1,9 @@
 /**
- * The plans for streams that cannot go on: resume, skip, repair and fill.
+ * The plans for stopped streams: resume, skip, repair and fill.
  *
- * The version of an item is what holds its stream up, the poison or the gap. Messages that are held behind it since the
- * dry run change nothing; a stream that stands anywhere else is left alone. Only a repair goes on anywhere within its
- * gap, because it moves the stream itself, part by part.
+ * An item's version identifies the failed message or the gap. Messages that are held after the dry run do not change it,
+ * but a stream that has moved is left unchanged. Only a repair continues within its gap, because it advances the stream
+ * in steps.
  */
 import { forEachAtMost } from '../../async/pool.ts';
 import { ATTRIBUTE } from '../../core/attributes.ts';
@@ -17,14 +17,15 @@ import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import { asRepeatable, forecast, type Receipt, send, verdictOn } from '../dead-letters/resend.ts';
-import { operationsOf, ORDERED, rangeText } from './streams.ts';
+import { rangeText } from '../diagnosis/stream-text.ts';
+import { operationsOf, ORDERED } from './streams.ts';
 import { link } from '../core/view.ts';
 
 const SELECTION = {
-  keys: parameter.list('the sequenceKey of each stream, in place of a state'),
+  keys: parameter.list('the sequenceKey of each stream, instead of a state'),
   consumer: CONSUMER,
   state: parameter.choice('all streams in this state', ['blocked', 'waiting']),
-  error: parameter.text('only those whose poison has this text in its code or error'),
+  error: parameter.text('only blocked streams whose error contains this text'),
 } as const;
 type OfConsumer = Run<Readonly<{ consumer: string | undefined }>>;
 
@@ -50,7 +51,7 @@ const versionOf = ({ last, poison, gap }: StreamDetails): string =>
   `${last}/${poison?.at.getTime()}/${gap?.to}`;
 const gapEndOf = ({ version }: Item): number => Number(version.split('/').at(-1));
 const MOVED = changed('the stream has changed since the dry run');
-const NO_STREAM = { 'no-stream': 'No message with this key has come to the function.' } as const;
+const NO_STREAM = { 'no-stream': 'The consumer has received no message with this key.' } as const;
 
 async function* keysOf({
   desk,
@@ -90,7 +91,7 @@ async function* candidatesOf(
 const poisonText = ({ poison }: StreamDetails): string =>
   poison === undefined ? '' : `number ${poison.number}: ${poison.code}: ${poison.text}`;
 
-/** Undefined while the stream may still pass `number`. */
+/** Returns undefined while the stream may still pass `number`. */
 function judgeProgress(stream: StreamDetails | undefined, number: number) {
   if (stream === undefined) return MOVED;
   if (stream.last >= number) return DONE;
@@ -101,10 +102,10 @@ const resume = kind({
   ...OF_STREAMS,
   name: 'streams resume',
   title: 'Resume streams',
-  summary: 'Plans to let blocked streams try their message again, once its cause is removed.',
+  summary: 'Retries the failed message of each blocked stream. Fix the cause first.',
   classes: {
-    blocked: 'The next sweep of the function runs its message again.',
-    'not-blocked': 'There is nothing to resume.',
+    blocked: 'The next sweep retries the failed message.',
+    'not-blocked': 'The stream is not blocked.',
     ...NO_STREAM,
   },
   candidates: (run) =>
@@ -127,12 +128,12 @@ const resume = kind({
 const skip = kind({
   ...OF_STREAMS,
   name: 'streams skip',
-  title: 'Skip poison or gaps',
-  summary: 'Plans to let streams go on without the message that blocks them, or without the missing numbers.',
+  title: 'Skip failed or missing messages',
+  summary: 'Continues each stream without its failed message or its missing numbers.',
   classes: {
-    poison: 'The message becomes a dead letter, and the stream goes on behind it. This cannot be undone.',
-    gap: 'The stream goes on without these numbers; one that still comes is a dead letter. This cannot be undone.',
-    'not-held-up': 'There is nothing to skip.',
+    poison: 'The message becomes a dead letter, and the stream continues after it. This cannot be undone.',
+    gap: 'The stream continues without these numbers. If one arrives later, it becomes a dead letter. This cannot be undone.',
+    'not-held-up': 'The stream has no failed or missing message.',
     ...NO_STREAM,
   },
   candidates: (run) =>
@@ -151,7 +152,7 @@ const skip = kind({
   },
 });
 
-/** As a relay reads them: each row may hold 1 MB. */
+/** The relay's page size. Each row may hold 1 MB. */
 const ROWS_A_PAGE = 25;
 
 /** Whether the outbox has the first of these numbers, and which of them an operator has skipped there. */
@@ -177,11 +178,11 @@ const repair = kind({
   ...OF_STREAMS,
   name: 'streams repair',
   title: 'Repair gaps',
-  summary: 'Plans to publish missing numbers again from the outbox of their publisher.',
+  summary: 'Publishes missing messages again from the outbox.',
   classes: {
     'in-outbox': 'The outbox publishes the numbers again to their topic, so all its subscribers get a copy.',
     'skipped-in-outbox':
-      'The outbox also publishes rows that an operator has skipped, to all subscribers. To keep them back, fill them in first.',
+      'The outbox also publishes rows that an operator has skipped, to all subscribers. To prevent that, fill them in first.',
     'not-in-outbox': 'The outbox does not have the first missing number. Fill it in, or skip it.',
     'no-gap': 'No number is missing.',
     ...NO_STREAM,
@@ -219,7 +220,7 @@ const repair = kind({
         ? failed(`the outbox did not publish number ${next}`)
         : { status: 'sent', receipt };
     } catch (error) {
-      // The engine repeats after this error, but only an operator ends a block.
+      // The engine retries this error, but only an operator can unblock an outbox.
       const ref = codeOf(error) === 'OUTBOX_PENDING' ? await outbox.streamOf(item.id) : undefined;
       const blocked = ref && (await outbox.readStream(ref)).state?.blocked;
       if (blocked === undefined) throw error;
@@ -239,7 +240,7 @@ const FILL = {
   number: parameter.required(parameter.whole('the missing number', 1)),
   // The data is stored in the plan's own record.
   data: { ...parameter.bytes('the data of the message', 262_144), placeholder: 'FILE' },
-  set: parameter.list('further attributes, as NAME=VALUE'),
+  set: parameter.list('more attributes, as NAME=VALUE'),
 } as const;
 
 /** The message to fill in, or why the stream must not get it. */
@@ -268,13 +269,13 @@ const fill = kind<typeof FILL, Receipt>({
   ...OF_STREAMS,
   name: 'streams fill',
   title: 'Fill in a missing number',
-  summary: 'Plans to give a stream a message of yours in the place of one that is lost.',
+  summary: 'Sends a message that you write in place of a lost one.',
   role: 'editor',
   operand: 'key',
   parameters: FILL,
   classes: {
     filled:
-      'The function alone gets your message. If the true one still comes and differs, it is a dead letter.',
+      'Only this consumer receives your message. If the original arrives later and differs, it becomes a dead letter.',
   },
   async *candidates(run) {
     const found = await filling(run);

@@ -1,15 +1,17 @@
-/** Looking at the streams of in-order delivery. What an operator can do about one is in stream-plans.ts. */
+/** The pages of ordered streams. The plans that change a stream are in stream-plans.ts. */
 import { deadLettering } from '../../dead-letter/dead-lettering.ts';
 import type { StreamOperations, StreamView } from '../../order/admin.ts';
 import { loadHeld } from '../../order/failure.ts';
 import { orderedDelivery } from '../../order/in-order.ts';
 import { type Action, action, seesData } from '../core/action.ts';
 import { CONSUMER, consumersWith, otherConsumerLinks } from '../core/consumers.ts';
+import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, notFound, streamRefOf } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Cell, link, links, nextPage, type Values } from '../core/view.ts';
+import { describeStream, messagesText, rangeText } from '../diagnosis/stream-text.ts';
 
 export const ORDERED = consumersWith(({ streams }) => streams !== undefined);
 
@@ -23,34 +25,34 @@ export function operationsOf(desk: Desk, described: DescribedFunction): StreamOp
   });
 }
 
-function statusCell({ status: text, uncountedFailures }: StreamView): Cell {
+function stateCell({ status: text, uncountedFailures }: StreamView): Cell {
   if (text === 'blocked') return { text, tone: 'error' };
-  return text === 'waiting' || uncountedFailures !== undefined ? { text, tone: 'warning' } : text;
+  if (text === 'waiting' || uncountedFailures !== undefined) return { text, tone: 'warning' };
+  return text === 'idle' ? { text, tone: 'good' } : text;
 }
 
-function obstacleOf({ poison, waitingSince, next, uncountedFailures }: StreamView): string | undefined {
-  if (poison !== undefined) return `number ${next} is poison: ${poison.code}: ${poison.text}`;
-  if (uncountedFailures !== undefined)
-    return `number ${next} has ${uncountedFailures} failures that do not count as attempts; the log has the cause`;
-  return waitingSince && `number ${next} is missing`;
-}
-
-const changesOf = (state: string, what: string, input: Values) => [
+const bulkChanges = (state: string, what: string, input: Values) => [
   ...(state === 'waiting' ? [] : [link(`Resume ${what}`, 'streams resume', input)]),
   ...(state === 'blocked' ? [] : [link(`Repair ${what} from the outbox`, 'streams repair', input)]),
-  link(`Skip what holds ${what} up`, 'streams skip', input),
+  link(`Skip ahead in ${what}`, 'streams skip', input),
 ];
+
+const FILTERS = {
+  any: 'All streams',
+  waiting: 'Waiting for a message',
+  blocked: 'Blocked by a failure',
+} as const;
 
 const list = action({
   name: 'streams list',
   title: 'Ordered streams',
-  summary: 'Lists the streams of a function; those that are blocked or wait come with the oldest first.',
+  summary: 'Lists ordered streams. Each sequenceKey is one stream, whose messages are handled in order.',
   role: 'viewer',
   isInMenu: true,
   parameters: {
     consumer: CONSUMER,
     state: parameter.withDefault(
-      parameter.choice('their state', ['any', 'blocked', 'waiting', 'due']),
+      parameter.choice('only streams in this state', ['any', 'blocked', 'waiting', 'due']),
       'any',
     ),
     ...parameter.PAGE,
@@ -76,64 +78,72 @@ const list = action({
     { consumer, otherConsumers, streams, ofOtherSources, unreadable, nextPageToken },
     { state, pageSize },
   ) => [
-    { kind: 'text', text: `These are the streams of ${consumer}.` },
-    otherConsumerLinks('streams list', otherConsumers, { state }),
     links(
-      ...['blocked', 'waiting'].map(
-        (one) => one !== state && link(`Only the ${one} ones`, 'streams list', { consumer, state: one }),
+      ...Object.entries(FILTERS).map(
+        ([filter, label]) => filter !== state && link(label, 'streams list', { consumer, state: filter }),
       ),
-      ...(streams.length > 0 && (state === 'blocked' || state === 'waiting')
-        ? changesOf(state, 'all', { consumer, state })
-        : []),
     ),
+    otherConsumerLinks('streams list', otherConsumers, { state }),
     {
       kind: 'table',
-      title: `In ${state === 'any' ? 'any state' : `the state ${state}`}`,
-      columns: ['Key', 'State', 'Done up to', 'Held', 'Since', 'Why'],
+      title: `Streams of ${consumer}${state === 'any' ? '' : ` that are ${state}`}`,
+      columns: ['Key', 'State', 'Details', 'Done up to', 'Held', 'Since'],
       rows: streams.map((one) => [
         link(one.key, 'streams show', { consumer, key: one.key }),
-        statusCell(one),
+        stateCell(one),
+        describeStream(one),
         one.last,
         one.held,
         one.poison?.at ?? one.waitingSince,
-        obstacleOf(one),
       ]),
-      empty: `${consumer} has no such stream.`,
+      empty:
+        state === 'any'
+          ? `${consumer} has no streams. A message with a sequenceKey and a sequence number starts one.`
+          : `No stream of ${consumer} is ${state}.`,
       select: {
         parameter: 'keys',
         values: streams.map(({ key }) => key),
-        calls: changesOf(state, 'the selected', { consumer }),
+        calls: bulkChanges(state, 'the selected', { consumer }),
       },
     },
+    streams.length > 0 &&
+      (state === 'blocked' || state === 'waiting') &&
+      links(...bulkChanges(state, 'all', { consumer, state })),
     ofOtherSources.length > 0 && {
       kind: 'table',
-      title: 'Of other sources, which only the command "streams" reaches, with --source',
+      title: 'Streams of other subscriptions (use the "streams" command with --source)',
       columns: ['Key', 'Source', 'State', 'Held'],
-      rows: ofOtherSources.map((one) => [one.key, one.source, statusCell(one), one.held]),
+      rows: ofOtherSources.map((one) => [one.key, one.source, stateCell(one), one.held]),
       empty: '',
     },
-    unreadable.length > 0 && { kind: 'text', text: `This version cannot read: ${unreadable.join(', ')}` },
+    unreadable.length > 0 && {
+      kind: 'text',
+      text: `This version of Desk cannot read these streams: ${unreadable.join(', ')}`,
+    },
     nextPage('streams list', { consumer, state, pageSize }, nextPageToken),
   ],
 });
 
 /** A held message is read whole, and may have almost a megabyte. */
-const MOST_HELD = 20;
+const MAX_HELD = 20;
 
 const show = action({
   name: 'streams show',
   title: 'Stream',
-  summary: 'Shows how far a stream is, what it holds, and the message that blocks it.',
+  summary: 'Shows the progress of a stream, its held messages, and why it has stopped.',
   role: 'viewer',
   operand: 'key',
-  parameters: { key: parameter.required(parameter.text('its sequenceKey')), consumer: CONSUMER },
+  parameters: {
+    key: parameter.required(parameter.text('the sequenceKey of the stream')),
+    consumer: CONSUMER,
+  },
   async run(desk, input, actor) {
     const described = ORDERED.named(desk, input);
     const { streams, payloads } = desk.storesOf(described);
     const ref = streamRefOf(described, input.key);
     const stream = await operationsOf(desk, described).inspect(ref);
     if (stream === undefined) throw notFound(`stream ${input.key} of ${described.consumer}`);
-    const held = await streams.held(ref, stream.next, MOST_HELD);
+    const held = await streams.held(ref, stream.next, MAX_HELD);
     const poison = seesData(actor) ? held.find(({ number }) => number === stream.poison?.number) : undefined;
     return {
       ...stream,
@@ -145,35 +155,48 @@ const show = action({
   view(stream) {
     const { consumer, key, gap, poison, held, heldNumbers, skipped } = stream;
     const more = held > heldNumbers.length ? `, and ${held - heldNumbers.length} more` : '';
+    const state = stateCell(stream);
+    const text = describeStream(stream, heldNumbers);
+    const selection = { consumer, keys: key };
     return [
+      {
+        kind: 'text',
+        text: typeof state === 'object' && 'tone' in state ? { text, tone: state.tone } : text,
+      },
+      gap && {
+        kind: 'text',
+        text: 'The stream continues by itself when the missing message arrives. If the message is lost, repair, fill in or skip it.',
+      },
+      poison && { kind: 'text', text: 'Later messages are held until you retry or skip this message.' },
+      links(
+        poison && link(`Retry message ${poison.number}`, 'streams resume', selection),
+        poison && link(`Skip message ${poison.number}`, 'streams skip', selection),
+        gap && link(`Look up message ${gap.from}`, 'lookup', { q: `${key}#${gap.from}`, consumer }),
+        gap && link('Repair from the outbox', 'streams repair', selection),
+        gap && link(`Fill in number ${gap.from}`, 'streams fill', { consumer, key, number: gap.from }),
+        gap && link(`Skip ${messagesText(gap)}`, 'streams skip', selection),
+        link('Dead letters of this stream', 'dead-letters list', { consumer, key }),
+      ),
       {
         kind: 'facts',
         title: `Stream ${key} of ${consumer}`,
         facts: [
-          ['state', statusCell(stream)],
-          ['why', obstacleOf(stream)],
-          ['since', poison?.at ?? stream.waitingSince],
-          ['done up to', stream.last],
-          ['missing', gap && rangeText(gap)],
-          ['held numbers', held === 0 ? 'nothing' : heldNumbers.join(', ') + more],
-          ['skipped', skipped.map(rangeText).join(', ') || undefined],
-          ['attempts', stream.attempts || undefined],
-          ['next try', stream.nextTryAt],
-          ['leased until', stream.leasedUntil],
-          ['epoch', stream.epoch],
+          ['State', state],
+          ['Since', poison?.at ?? stream.waitingSince],
+          ['Done up to', stream.last || 'none yet'],
+          ['Missing', gap && rangeText(gap)],
+          ['Held', held === 0 ? 'none' : heldNumbers.join(', ') + more],
+          ['Skipped', skipped.map(rangeText).join(', ') || undefined],
+          ['Failed attempts', stream.attempts || undefined],
+          ['Next attempt', stream.nextTryAt],
+          ['Leased until', stream.leasedUntil],
+          ['Subscription', idOf(stream.source) || undefined],
+          ['Epoch', stream.epoch],
         ],
       },
-      links(
-        link('Its dead letters', 'dead-letters list', { consumer, key }),
-        ...(poison || gap ? changesOf(poison ? 'blocked' : 'waiting', 'it', { consumer, keys: key }) : []),
-        gap && link(`Fill in number ${gap.from}`, 'streams fill', { consumer, key, number: gap.from }),
-      ),
       ...contentView(stream.content),
     ];
   },
 });
-
-export const rangeText = ({ from, to }: Readonly<{ from: number; to: number }>): string =>
-  from === to ? String(from) : `${from} to ${to}`;
 
 export const STREAM_LISTS: readonly Action[] = [list, show];

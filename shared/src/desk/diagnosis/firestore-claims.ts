@@ -1,4 +1,4 @@
-/** Reads the claims of a function: in Firestore, or in the store that it names, whose client is loaded by the first read. */
+/** Reads a consumer's claims from Firestore, Redis or Postgres. The first read loads the Redis or Postgres client. */
 import type { Firestore } from '@google-cloud/firestore';
 import { loadOnce } from '../../async/load-once.ts';
 import type { Clock } from '../../core/clock.ts';
@@ -18,13 +18,13 @@ import {
 
 type Closable = Readonly<{ close(): Promise<void> }>;
 
-/** `environment`: the desk's own variables, which have `REDIS_URL` and `POSTGRES_URL`. */
+/** `environment` holds Desk's own variables, including `REDIS_URL` and `POSTGRES_URL`. */
 export function claimReaders(environment: Environment, clock: Clock) {
   const opened: Closable[] = [];
   const connection = <Client extends Closable>(variable: string, open: (url: string) => Promise<Client>) =>
     loadOnce(async () => {
       const url = optional(environment, variable);
-      if (url === undefined) throw notReadable(`The desk needs ${variable} to read these claims.`);
+      if (url === undefined) throw notReadable(`Set ${variable} so that Desk can read these claims.`);
       const client = await open(url);
       opened.push(client);
       return client;

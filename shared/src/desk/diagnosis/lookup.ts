@@ -1,31 +1,36 @@
 /**
- * "Was it processed?" Each function that could know answers from its own records. A record that is absent proves little,
- * because records end, and the answer says so. A store that does not answer makes its own function `unknown`, and no other.
+ * Reads what each consumer's stores record about one identifier. A missing record proves little, because records expire.
+ * If a store fails, only its own consumer is reported as `unknown`.
  */
-import { claimKey } from '../../dedup/identity.ts';
-import { toMilliseconds } from '../../core/duration.ts';
+import { formatDuration, toMilliseconds } from '../../core/duration.ts';
 import { refusedAs, textOf } from '../../core/errors.ts';
+import { claimKey } from '../../dedup/identity.ts';
 import { streamRef } from '../../order/options.ts';
 import { hasLiveLease, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
-import { type EntryState, entryId } from '../../schedules/entry.ts';
-import type { DescribedFunction } from '../core/description.ts';
+import { originMsOf } from '../../publish/origin.ts';
+import { type Entry, type EntryState, entryId } from '../../schedules/entry.ts';
+import type { Message } from '../../core/message.ts';
 import { type Deployment, functionsOf, settingOf, usesLatest } from '../core/deployment.ts';
+import type { DescribedFunction } from '../core/description.ts';
+import { messagesText } from './stream-text.ts';
 
-/** One identifier; `number` belongs to `sequenceKey`. Without `consumer` all functions are asked. */
-export type Question = Readonly<{
+export type Identifier = Readonly<{
   dedupId?: string | undefined;
   messageId?: string | undefined;
   sequenceKey?: string | undefined;
+  /** Belongs to `sequenceKey`. */
   number?: number | undefined;
   /** Also finds the key of a debounced burst. */
   scheduleKey?: string | undefined;
   latestKey?: string | undefined;
-  consumer?: string | undefined;
 }>;
 
+/** Exactly one identifier. Without `consumer`, every consumer is searched. */
+export type Question = Identifier & Readonly<{ consumer?: string | undefined }>;
+
 /** Times are in RFC 3339. */
-type Status = Readonly<{
+export type Status = Readonly<{
   state:
     | 'done'
     | 'in progress'
@@ -37,114 +42,119 @@ type Status = Readonly<{
     | 'no record'
     | 'unknown';
   text: string;
+  publishedAt?: string;
+  /** When the stream began to wait or was blocked, or when the schedule last changed. */
+  since?: string;
   doneAt?: string;
-  /** The end of the lease, or of the record. */
+  /** When the lease or the record expires. */
   countsUntil?: string;
   dueAt?: string;
-  /** The time beyond which further messages cannot postpone a debounced burst. */
+  /** Further messages cannot postpone a debounced burst beyond this time. */
   dueBy?: string;
+  /** The first number that the stream is waiting for. */
+  missing?: number;
   /** The newest version that has started. */
   version?: string;
   messageId?: string;
-  /** The delivery that holds the claim, or that completed it. */
+  /** The delivery that holds or completed the claim. */
   owner?: string;
   fencingToken?: string;
 }>;
 
-export type LookedUp = Readonly<{ answers: readonly (Status & Readonly<{ consumer: string }>)[] }>;
+/** `foundBy` is the identifier under which the store was read. */
+export type Answer = Status & Readonly<{ consumer: string; foundBy: Identifier }>;
 
-const IDENTIFIERS = ['dedupId', 'messageId', 'sequenceKey', 'scheduleKey', 'latestKey'] as const;
+export const IDENTIFIERS = ['dedupId', 'messageId', 'sequenceKey', 'scheduleKey', 'latestKey'] as const;
 
-/** One or two reads for each function. Rejects with ConfigError for a question that is not one. */
-export async function lookUp(deployment: Deployment, question: Question): Promise<LookedUp> {
-  const given = IDENTIFIERS.filter((name) => question[name] !== undefined);
-  if (given.length !== 1) {
+/** Takes one to three reads per consumer. Rejects with ConfigError unless the question has exactly one identifier. */
+export async function lookUp(
+  deployment: Deployment,
+  { consumer, ...foundBy }: Question,
+): Promise<Readonly<{ answers: readonly Answer[] }>> {
+  const given = IDENTIFIERS.filter((name) => foundBy[name] !== undefined);
+  if (given.length !== 1)
     throw refusedAs('the identifier', given.join(' and ') || 'missing', `one of ${IDENTIFIERS.join(', ')}`);
-  }
-  if ((question.number === undefined) !== (question.sequenceKey === undefined)) {
-    throw refusedAs(
-      'number',
-      String(question.number ?? 'missing'),
-      'a number with sequenceKey, and only with it',
-    );
+  if ((foundBy.number === undefined) !== (foundBy.sequenceKey === undefined)) {
+    const accepted = 'a number with sequenceKey, and only with it';
+    throw refusedAs('number', String(foundBy.number ?? 'missing'), accepted);
   }
   const answers = await Promise.all(
-    functionsOf(deployment.description, question.consumer).map(async (described) => {
-      const status = await ask(deployment, described, question)?.catch(
-        (error: unknown): Status => ({ state: 'unknown', text: textOf(error) }),
-      );
-      return status === undefined ? [] : [{ consumer: described.consumer, ...status }];
+    functionsOf(deployment.description, consumer).map(async (described) => {
+      const status = await readStatus(deployment, described, foundBy)?.catch(unknownStatus);
+      return status === undefined ? [] : [{ consumer: described.consumer, ...status, foundBy }];
     }),
   );
   return { answers: answers.flat() };
 }
 
-/** Undefined where the function keeps no record of that kind. */
-function ask(
+export const unknownStatus = (error: unknown): Status => ({ state: 'unknown', text: textOf(error) });
+
+/** Returns undefined if the consumer keeps no records of that kind. */
+function readStatus(
   deployment: Deployment,
   described: DescribedFunction,
-  question: Question,
+  { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey }: Identifier,
 ): Promise<Status> | undefined {
-  const { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey } = question;
   const { claims, streams, delays } = described;
-  if (claims && dedupId !== undefined) return ofClaim(deployment, described, 'dedupId', dedupId);
-  if (claims && messageId !== undefined) return ofClaim(deployment, described, 'messageId', messageId);
-  if (streams && sequenceKey !== undefined) return ofNumber(deployment, described, sequenceKey, number);
+  if (claims && dedupId !== undefined) return readClaim(deployment, described, 'dedupId', dedupId);
+  if (claims && messageId !== undefined) return readClaim(deployment, described, 'messageId', messageId);
+  if (streams && sequenceKey !== undefined) return readNumber(deployment, described, sequenceKey, number);
   if (delays && delays.ledger !== 'off' && scheduleKey !== undefined)
-    return ofSchedule(deployment, described, scheduleKey);
-  if (latestKey !== undefined && usesLatest(described)) return ofVersion(deployment, described, latestKey);
+    return readSchedule(deployment, described, scheduleKey);
+  if (latestKey !== undefined && usesLatest(described)) return readVersion(deployment, described, latestKey);
   return undefined;
 }
 
-const timeOf = (ms: number): string => new Date(ms).toISOString();
+export const isoTime = (ms: number): string => new Date(ms).toISOString();
 
-async function ofClaim(
+/** The format in which the pages print times. */
+export const timeText = (ms: number): string => `${isoTime(ms).slice(0, 19).replace('T', ' ')} UTC`;
+
+/** The first publish, also if the toolkit has forwarded the message since. */
+export const publishTimeOf = ({ attributes, publishTime }: Message): string =>
+  isoTime(originMsOf(attributes) ?? publishTime.getTime());
+
+export const retentionOf = (described: DescribedFunction): number =>
+  toMilliseconds(settingOf(described, 'DEDUP_RETENTION'));
+
+async function readClaim(
   { storesOf, clock }: Deployment,
   described: DescribedFunction,
   kind: 'dedupId' | 'messageId',
   value: string,
 ): Promise<Status> {
-  const retention = settingOf(described, 'DEDUP_RETENTION');
+  const retentionMs = retentionOf(described);
   const seen = await storesOf(described).claim(claimKey(described, kind, value));
   if (seen === undefined) {
-    const hint = kind === 'messageId' ? ' A message that has a dedupId is recorded under that alone.' : '';
-    const loss =
-      described.claims?.store === 'redis'
-        ? ' A flush of Redis also removes records: the doctor says whether there was one.'
-        : '';
-    return {
-      state: 'no record',
-      text: `It has not come, has not succeeded yet, is a dead letter, or was done more than ${retention} ago.${hint}${loss}`,
-    };
+    const text = `It has not arrived, has not succeeded yet, or was handled more than ${formatDuration(retentionMs)} ago.`;
+    return { state: 'no record', text };
   }
   const { state, leftMs, doneAtMs, fingerprint: _fingerprint, ...kept } = seen;
   const untilMs = clock.now() + leftMs;
-  const facts = { ...kept, countsUntil: timeOf(untilMs) };
+  const facts = { ...kept, countsUntil: isoTime(untilMs) };
   if (state === 'claimed') {
     return leftMs > 0
-      ? { state: 'in progress', text: 'A delivery is working on it.', ...facts }
+      ? { state: 'in progress', text: 'The handler is running now.', ...facts }
       : {
           state: 'interrupted',
-          text: 'A delivery began and lost its lease. The next one runs it again.',
+          text: 'The handler did not finish. The next delivery runs it again.',
           ...facts,
         };
   }
-  // Redis and Postgres keep only the end of a record.
-  const done = { doneAt: timeOf(doneAtMs ?? untilMs - toMilliseconds(retention)), ...facts };
+  // Redis and Postgres store only when a record expires.
+  const handledMs = doneAtMs ?? untilMs - retentionMs;
+  const handled = `It was first handled at ${timeText(handledMs)}`;
+  const done = { doneAt: isoTime(handledMs), ...facts };
   return leftMs > 0
-    ? {
-        state: 'done',
-        text: 'It was processed or dead-lettered. A copy is acknowledged without a run.',
-        ...done,
-      }
+    ? { state: 'done', text: `${handled}, so any later copy is dropped as a duplicate.`, ...done }
     : {
         state: 'expired',
-        text: 'It was processed, and its record has ended. A copy would run again.',
+        text: `${handled}, but the record has expired, so a copy would run again.`,
         ...done,
       };
 }
 
-async function ofVersion(
+async function readVersion(
   { storesOf, clock }: Deployment,
   described: DescribedFunction,
   key: string,
@@ -152,32 +162,34 @@ async function ofVersion(
   const { latest } = storesOf(described);
   if (latest === undefined) throw new Error(`The stores of ${described.consumer} have no newest-wins store.`);
   const found = await latest.read(latestRecordId(described.consumer, key));
-  if (found === undefined) {
+  if (found === undefined)
     return { state: 'no record', text: 'No version of this key has started within the retention period.' };
-  }
   const { state, version, messageId, owner, leaseMs, retentionMs } = found.record;
   const writtenMs = clock.now() - found.ageMs;
   const isLeased = state === 'running' && found.ageMs < leaseMs;
-  const countsUntil = timeOf(writtenMs + (isLeased ? leaseMs : retentionMs));
+  const countsUntil = isoTime(writtenMs + (isLeased ? leaseMs : retentionMs));
   const facts = {
     version,
     messageId,
     owner,
     countsUntil,
-    ...(state === 'done' && { doneAt: timeOf(writtenMs) }),
+    ...(state === 'done' && { doneAt: isoTime(writtenMs) }),
   };
-  if (found.ageMs >= retentionMs) {
-    return { state: 'expired', text: 'The retention period has ended. Any version would run.', ...facts };
-  }
-  if (state === 'done') return { state, text: 'This version is done. Only a newer version runs.', ...facts };
+  if (found.ageMs >= retentionMs)
+    return { state: 'expired', text: 'The retention period has ended, so any version would run.', ...facts };
+  if (state === 'done')
+    return { state, text: `Version ${version} is done, so only a newer version runs.`, ...facts };
   if (isLeased)
-    return { state: 'in progress', text: 'This version is running. Newer versions wait.', ...facts };
-  const text =
-    'This version did not finish, and may be a dead letter. It can run again, but no older version can.';
+    return {
+      state: 'in progress',
+      text: `Version ${version} is running, and newer versions wait.`,
+      ...facts,
+    };
+  const text = `Version ${version} did not finish. It can run again, but no older version can.`;
   return { state: 'interrupted', text, ...facts };
 }
 
-async function ofNumber(
+async function readNumber(
   { storesOf }: Deployment,
   described: DescribedFunction,
   key: string,
@@ -186,59 +198,97 @@ async function ofNumber(
   const { streams } = storesOf(described);
   const streamScope = described.streams?.scope ?? 'source';
   const ref = streamRef({ streamScope }, described.consumer, described.source, key);
-  // In this order: a message that leaves the held ones between the reads is then seen as done.
+  // In this order, a message that is released between the two reads is reported as done.
   const [held] = await streams.held(ref, number, 1);
   const { state, nowMs } = await streams.read(ref);
-  if (state === undefined)
-    return { state: 'no record', text: 'It has not come, or is a dead letter. The stream has not begun.' };
-  const { last, lease, blocked } = state;
-  const where = `The stream is done up to number ${last}.`;
+  if (state === undefined) return { state: 'no record', text: 'No message of this stream has arrived.' };
+  const { last, lease, blocked, waitingSince, attempts } = state;
+  const next = last + 1;
+  const subject = `Message ${number} of stream ${key}`;
   if (isPerhapsJoined(state, number))
-    return { state: 'unknown', text: `It was done or skipped; the stream no longer knows which. ${where}` };
-  if (isSkipped(state, number) || number < Number(described.environment['ORDER_START'])) {
-    return { state: 'not delivered', text: `It was skipped. ${where}` };
-  }
-  if (number <= last) return { state: 'done', text: where };
-  if (blocked !== null && number === last + 1) {
     return {
-      state: 'blocked',
-      text: `It failed with ${blocked.code}, and the stream waits for an operator.`,
+      state: 'unknown',
+      text: `${subject} was handled or skipped; the stream no longer records which.`,
     };
+  if (isSkipped(state, number) || number < Number(described.environment['ORDER_START']))
+    return { state: 'not delivered', text: `${subject} was skipped.` };
+  if (number <= last)
+    return { state: 'done', text: `${subject} is done, so any later copy is dropped as a duplicate.` };
+  if (blocked !== null && number === next) {
+    const text = `${subject} failed with ${blocked.code}: ${blocked.text}`;
+    return { state: 'blocked', text, since: isoTime(blocked.atMs) };
   }
   if (lease !== null && number <= lease.to) {
-    const facts = { text: where, owner: lease.owner, countsUntil: timeOf(lease.untilMs) };
-    return { state: hasLiveLease(state, nowMs) ? 'in progress' : 'interrupted', ...facts };
+    const facts = { owner: lease.owner, countsUntil: isoTime(lease.untilMs) };
+    return hasLiveLease(state, nowMs)
+      ? { state: 'in progress', text: `${subject} is being handled now.`, ...facts }
+      : { state: 'interrupted', text: `${subject} did not finish. The next sweep retries it.`, ...facts };
   }
-  return held?.number === number
-    ? { state: 'waiting', text: `It is held until its turn. ${where}` }
-    : { state: 'no record', text: `It has not come, or is a dead letter. ${where}` };
+  if (held?.number !== number)
+    return {
+      state: 'no record',
+      text: `${subject} has not arrived. The stream expects message ${next}.`,
+      missing: next,
+    };
+  if (blocked !== null)
+    return {
+      state: 'waiting',
+      text: `${subject} is held because message ${next} failed with ${blocked.code}.`,
+    };
+  const [first = held] = number === next ? [] : await streams.held(ref, next, 1);
+  if (first.number === next || lease !== null) {
+    const why = attempts > 0 ? `message ${next} failed and will be retried` : 'it runs in its turn';
+    return { state: 'waiting', text: `${subject} is held; ${why}.` };
+  }
+  const gap = { from: next, to: first.number - 1 };
+  return {
+    state: 'waiting',
+    text: `${subject} is held because ${messagesText(gap)} ${gap.to === next ? 'is' : 'are'} missing.`,
+    missing: next,
+    ...(waitingSince !== null && { since: isoTime(waitingSince) }),
+  };
+}
+
+export function delayedStatus(dueMs: number, nowMs: number): Status {
+  const text =
+    dueMs < nowMs
+      ? `It is overdue: it was due at ${timeText(dueMs)}.`
+      : `It is delayed until ${timeText(dueMs)}.`;
+  return { state: 'waiting', text, dueAt: isoTime(dueMs) };
 }
 
 const SCHEDULES: Readonly<Record<EntryState, Status>> = {
-  unscheduled: { state: 'waiting', text: 'It is recorded, and has no task yet.' },
-  scheduled: { state: 'waiting', text: 'It waits for its due time.' },
-  firing: { state: 'in progress', text: 'The republisher is publishing it.' },
-  delivered: { state: 'done', text: 'The republisher published it.' },
-  deadLettered: { state: 'not delivered', text: 'It became a dead letter.' },
-  refused: { state: 'not delivered', text: 'The queue refused its task.' },
+  unscheduled: { state: 'waiting', text: 'It is recorded, but has no task yet.' },
+  scheduled: { state: 'waiting', text: 'It is waiting for its due time.' },
+  firing: { state: 'in progress', text: 'Its delay has ended, and it is being published.' },
+  delivered: { state: 'done', text: 'Its delay has ended, and it was published.' },
+  deadLettered: { state: 'not delivered', text: 'It was dead-lettered.' },
+  refused: { state: 'not delivered', text: 'Cloud Tasks rejected its task.' },
   cancelled: { state: 'not delivered', text: 'It was cancelled.' },
 };
 
-async function ofSchedule(
+export function scheduleStatus(entry: Entry, nowMs: number): Status {
+  const { state, dueTimeMs, burstDeadlineMs, delayed, atMs } = entry;
+  const isDelayed = SCHEDULES[state].state === 'waiting' && dueTimeMs !== undefined;
+  // A schedule that was just moved to the present has no task yet, and is not overdue.
+  const isReady = state === 'unscheduled' && (dueTimeMs ?? 0) < nowMs;
+  return {
+    ...(isDelayed && !isReady ? delayedStatus(dueTimeMs, nowMs) : SCHEDULES[state]),
+    ...(state === 'delivered' ? { doneAt: isoTime(atMs) } : { since: isoTime(atMs) }),
+    ...(delayed && { publishedAt: publishTimeOf(delayed.message) }),
+    ...(dueTimeMs !== undefined && { dueAt: isoTime(dueTimeMs) }),
+    ...(burstDeadlineMs !== undefined && { dueBy: isoTime(burstDeadlineMs) }),
+  };
+}
+
+async function readSchedule(
   { storesOf, clock }: Deployment,
   described: DescribedFunction,
   key: string,
 ): Promise<Status> {
   const { consumer, source } = described;
   const { entry } = await storesOf(described).ledger.read(entryId({ consumer, source, key }));
-  if (entry === undefined)
-    return { state: 'no record', text: 'It has not come, is a dead letter, or ended more than 32 days ago.' };
-  const isOverdue = entry.state === 'scheduled' && (entry.dueTimeMs ?? Infinity) < clock.now();
-  return {
-    ...SCHEDULES[entry.state],
-    ...(isOverdue && { text: 'It is overdue. The doctor checks its queue and the republisher.' }),
-    ...(entry.dueTimeMs !== undefined && { dueAt: timeOf(entry.dueTimeMs) }),
-    ...(entry.burstDeadlineMs !== undefined && { dueBy: timeOf(entry.burstDeadlineMs) }),
-    ...(entry.state === 'delivered' && { doneAt: timeOf(entry.atMs) }),
-  };
+  return entry === undefined
+    ? { state: 'no record', text: 'It has not arrived, or its schedule ended more than 32 days ago.' }
+    : scheduleStatus(entry, clock.now());
 }

@@ -1,4 +1,4 @@
-/** Reads claims in Postgres: one statement by the primary key, for which `select` on the table is enough. */
+/** Reads claims from Postgres by primary key. It needs only the `select` privilege on the table. */
 import { escapeIdentifier, Pool } from 'pg';
 import type { Clock } from '../../core/clock.ts';
 import { ROW_VERSION } from '../../dedup/row-claims.ts';

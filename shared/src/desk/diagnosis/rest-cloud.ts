@@ -115,8 +115,17 @@ export function localCloud(control: string): Cloud {
       (await ask(kind, name)) as Resources[Kind] | undefined,
     series: async (series, name, { fromMs }) =>
       (((await ask(series, name))?.['points'] ?? []) as readonly Point[]).filter(([atMs]) => atMs >= fromMs),
+    async taskBodies(queue) {
+      const url = `${control}/v2/${queue}/tasks?responseView=FULL&pageSize=1000`;
+      const page = await onePage(fetch, ['GET', url], `the tasks of ${queue}`);
+      return ((page?.['tasks'] ?? []) as readonly Task[]).map((task) =>
+        Buffer.from((task.httpRequest ?? task.appEngineHttpRequest)?.body ?? '', 'base64'),
+      );
+    },
   };
 }
+
+type Task = Readonly<Partial<Record<'httpRequest' | 'appEngineHttpRequest', { body?: string }>>>;
 
 function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: Period): string {
   const [, project, collection, location] = name.split('/');

@@ -1,0 +1,124 @@
+/** Look up explains why a message has not reached a subscriber of the config file, under `pubsub-guarantees dev`. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { guarantees, PermanentError } from 'pubsub-guarantees/app';
+import { until } from 'pubsub-guarantees-emulator';
+import { startDev } from './dev-stack.ts';
+
+const dev = await startDev(`
+subscribers:
+  billing: { topic: orders, once: true }
+  mailer: { topic: reminders, once: true, later: true }
+  ledger: { topic: entries, inOrder: true }
+`);
+Object.assign(process.env, dev.environment);
+const app = guarantees({ log: { info() {}, warn() {}, error() {} } });
+after(async () => {
+  await app.close();
+  await dev.close();
+});
+
+let isDeclining = true;
+for (const name of ['billing', 'mailer', 'ledger']) {
+  app.subscribe(name, (message) => {
+    if (isDeclining && message.json() === 'bad')
+      throw new PermanentError('DECLINED', 'The card was declined.');
+  });
+}
+
+const desk = `${dev.environment['LOCAL_STACK_CONTROL']}/desk`;
+const read = async (path: string): Promise<string> => (await fetch(`${desk}/${path}`)).text();
+
+/** Waits for the verdict, and returns the page. */
+async function lookUp(q: string, expected: RegExp): Promise<string> {
+  const path = `lookup?q=${encodeURIComponent(q)}`;
+  let text = '';
+  await until(
+    async () => expected.test(JSON.parse((text = await read(`api/v1/${path}`))).verdict),
+    () => `${q} gives ${expected}: ${text}`,
+    50,
+  );
+  return read(path);
+}
+
+async function applyPlan(path: string, input: object): Promise<void> {
+  const post = async (action: string, body: object): Promise<string> => {
+    const headers = { 'content-type': 'application/json' };
+    const response = await fetch(`${desk}/api/v1/${action}`, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(body),
+    });
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text;
+  };
+  await post('plans/apply', { id: JSON.parse(await post(path, input)).id, reason: 'test' });
+}
+
+test('a duplicate: reports when the first copy was handled', async () => {
+  const first = await app.publish('orders', 'paid', { dedupId: 'order-1' });
+  const handled = /^Done at billing\. It was first handled at 20.* UTC, .* dropped as a duplicate/;
+  await lookUp('order-1', handled);
+  await app.publish('orders', 'paid', { dedupId: 'order-1' });
+  const page = await lookUp(' order-1 ', handled);
+  assert.ok(page.includes(`Message ID ${first}`));
+  assert.doesNotMatch(page, /no record/);
+  await lookUp(await app.publish('orders', 'unnamed'), handled);
+});
+
+test('a gap: names the missing number, by any identifier', async () => {
+  const entry = (sequence: number) =>
+    app.publish('entries', 'entry', { sequenceKey: 'c7', sequence, dedupId: `entry-${sequence}` });
+  await entry(1);
+  await lookUp('c7#1', /^Done at ledger/);
+  const third = await entry(3);
+  await entry(4);
+  await lookUp('entry-4', /^Held behind a gap at ledger\. Message 4 .* message 2 is missing/);
+  for (const q of ['c7', 'c7#3', third])
+    assert.match(
+      await lookUp(q, /Message 3 .* message 2 is missing/),
+      /streams\/show\?consumer=ledger&amp;key=c7/,
+    );
+  await lookUp('c7#2', /^Not received at ledger/);
+  assert.match(await read('streams/show?key=c7'), /Waiting for message 2; 3 and 4 are held\./);
+});
+
+test('a dead letter: shows the error and a link, and later the retry', async () => {
+  await app.publish('orders', 'bad', { dedupId: 'order-2' });
+  const failed = /^Dead-lettered by billing\. It failed with DECLINED: The card was declined/;
+  const page = await lookUp('order-2', failed);
+  assert.doesNotMatch(page, /Done at|: done/);
+  const [, id = ''] = /dead-letters\/show\?id=(\w+)/.exec(page) ?? [];
+  await lookUp(await app.publish('orders', 'bad'), failed);
+  await app.publish('entries', 'bad', { sequenceKey: 'c8', sequence: 1, dedupId: 'bad-entry' });
+  await lookUp('bad-entry', /^Blocked at ledger\. Message 1 .* DECLINED/);
+  await applyPlan('streams/skip', { keys: ['c8'] });
+  for (const q of ['bad-entry', 'c8#1']) await lookUp(q, /^Dead-lettered by ledger\. Message 1 failed/);
+
+  isDeclining = false;
+  await applyPlan('dead-letters/relaunch', { ids: [id] });
+  assert.match(
+    await lookUp('order-2', /^Done at billing/),
+    /Timeline.*Published.*Dead-lettered by billing.*Retried by local.*Done at billing/s,
+  );
+});
+
+test('a delay: reports the due time, with or without a scheduleKey', async () => {
+  const deliverAt = new Date(Date.now() + 3_600_000);
+  const time = deliverAt.toISOString().slice(0, 19).replace('T', ' ');
+  const delayed = new RegExp(`^Delayed at mailer\\. It is delayed until ${time} UTC`);
+  const unnamed = await app.publish('reminders', 'a', { deliverAt });
+  await app.publish('reminders', 'b', { deliverAt, dedupId: 'mail-1' });
+  await app.publish('reminders', 'c', { deliverAt, dedupId: 'mail-2', scheduleKey: 'call-7' });
+  for (const q of [unnamed, 'mail-1', 'mail-2', 'call-7']) await lookUp(q, delayed);
+  await app.publish('reminders', 'd', { deliverAt, dedupId: 'mail-3', scheduleKey: 'call-7' });
+  await lookUp('mail-2', /^Not delivered at mailer\. Its schedule was replaced/);
+  await dev.advance('61m');
+  for (const q of [unnamed, 'mail-1', 'mail-3']) await lookUp(q, /^Done at mailer\. It was first handled/);
+});
+
+test('an unknown identifier: lists the limits of the search', async () => {
+  assert.match(await lookUp('nothing', /^Desk found no record/), /expire after 8d/);
+  assert.match(await read('api/v1/lookup?q=a&dedupId=b'), /INVALID_OPTION.*given with dedupId/);
+});

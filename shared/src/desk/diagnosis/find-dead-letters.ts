@@ -1,0 +1,96 @@
+/** Finds the dead letters of a message for Look up. The result has no message data. */
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { PermanentError } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Message } from '../../core/message.ts';
+import type { AuditRecord } from '../core/audit.ts';
+import { rangeOf, type Records } from '../core/records.ts';
+import { type DeadLetter, originalOf, STATES } from '../dead-letters/dead-letter.ts';
+import { isoTime, publishTimeOf } from './lookup.ts';
+import type { IsWanted } from './scans.ts';
+
+export type FoundLetter = Pick<DeadLetter, 'id' | 'consumer' | 'state' | 'reason' | 'error' | 'attempts'> &
+  Readonly<{
+    publishedAt: string | undefined;
+    firstSeenAt: string;
+    lastSeenAt: string;
+    /** Its number, if it belongs to a stream. */
+    number: number | undefined;
+    /** The last change by an operator, if the audit still links it to the dead letter. */
+    changed: Readonly<{ at: string; by: string; plan: string | undefined }> | undefined;
+  }>;
+
+/** Per key and state. */
+const MAX_BY_KEY = 5;
+export const SCANNED_LETTERS = 20;
+
+/** A dead letter is indexed by its `sequenceKey`, `scheduleKey` or `dedupId`, whichever it has first. */
+export async function findLettersByKey(records: Records, key: string): Promise<readonly FoundLetter[]> {
+  const pages = await Promise.all(
+    STATES.map((state) =>
+      records.list<DeadLetter>('dead-letters', {
+        ...rangeOf('byKey', `${state}/${hashOf(key)}/`),
+        limit: MAX_BY_KEY,
+        isDescending: true,
+      }),
+    ),
+  );
+  const letters = pages.flatMap(({ items }) => items.map(({ value }) => value));
+  return Promise.all(
+    letters.map(async (letter) => describe(records, letter, await readSmall(records, letter))),
+  );
+}
+
+/** Searches the newest open dead letters, for a message that is indexed by another of its keys. */
+export async function scanLetters(records: Records, isWanted: IsWanted): Promise<readonly FoundLetter[]> {
+  const query = { ...rangeOf('byTime', 'open/'), limit: SCANNED_LETTERS, isDescending: true };
+  const { items } = await records.list<DeadLetter>('dead-letters', query);
+  const found = await Promise.all(
+    items.map(async ({ value: letter }) => {
+      const message = await readSmall(records, letter);
+      return message !== undefined && isWanted(message) ? [await describe(records, letter, message)] : [];
+    }),
+  );
+  return found.flat();
+}
+
+/** Skips a message that is stored in several parts or is damaged. Its dead letter is still reported. */
+async function readSmall(records: Records, letter: DeadLetter): Promise<Message | undefined> {
+  if (letter.parts.length > 0) return undefined;
+  return originalOf(records, letter).catch((error: unknown) => {
+    if (error instanceof PermanentError) return undefined;
+    throw error;
+  });
+}
+
+async function describe(
+  records: Records,
+  letter: DeadLetter,
+  message: Message | undefined,
+): Promise<FoundLetter> {
+  const { id, consumer, state, reason, error, attempts } = letter;
+  return {
+    id,
+    consumer,
+    state,
+    reason,
+    error,
+    attempts,
+    publishedAt: message && publishTimeOf(message),
+    firstSeenAt: isoTime(letter.firstSeenMs),
+    lastSeenAt: isoTime(letter.lastSeenMs),
+    number: Number(message?.attributes[ATTRIBUTE.sequence]) || undefined,
+    changed: state === 'open' ? undefined : await readLastChange(records, letter),
+  };
+}
+
+/** A bulk change is audited under its plan, and a single change under the dead letter. */
+async function readLastChange(records: Records, { id, plan }: DeadLetter): Promise<FoundLetter['changed']> {
+  for (const target of plan === undefined ? [id] : [plan, id]) {
+    const query = { ...rangeOf('byKey', `${hashOf(target)}/`), limit: 5 };
+    const { items } = await records.list<AuditRecord>('audit', { ...query, isDescending: true });
+    const record = items.find(({ value }) => target === id || value.action === 'plans apply')?.value;
+    if (record !== undefined) return { at: isoTime(record.atMs), by: record.actor, plan };
+  }
+  return undefined;
+}

@@ -1,0 +1,83 @@
+/**
+ * Finds a message by `dedupId` or message ID where no index has them: among held messages and delayed tasks.
+ * Every scan is bounded, so a miss proves nothing.
+ */
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import type { Message } from '../../core/message.ts';
+import { decodeMessage } from '../../core/stored-message.ts';
+import { type Delayed, decodeDelayed } from '../../tasks/task-body.ts';
+import type { DescribedFunction } from '../core/description.ts';
+import { type Desk, streamRefOf } from '../core/desk.ts';
+import { type Answer, delayedStatus, lookUp, publishTimeOf, scheduleStatus, timeText } from './lookup.ts';
+
+export type IsWanted = (message: Message) => boolean;
+
+/** Per state. A held message is read whole and may have almost a megabyte. */
+export const SCANNED_STREAMS = 10;
+export const SCANNED_HELD = 10;
+
+export async function scanHeld(
+  desk: Desk,
+  described: DescribedFunction,
+  isWanted: IsWanted,
+): Promise<readonly Answer[]> {
+  if (described.streams === undefined) return [];
+  const { consumer } = described;
+  const { streams } = desk.storesOf(described);
+  const { source } = streamRefOf(described, '');
+  for (const state of ['waiting', 'blocked', 'due'] as const) {
+    const page = await streams.list(consumer, { state, limit: SCANNED_STREAMS });
+    for (const { ref } of page.streams.filter(
+      (stream) => 'state' in stream && stream.ref.source === source,
+    )) {
+      for (const { number, message: bytes, payload } of await streams.held(ref, 1, SCANNED_HELD)) {
+        const message = payload === undefined ? decodeMessage(bytes) : undefined;
+        if (message === undefined || !isWanted(message)) continue;
+        const { answers } = await lookUp(desk, { consumer, sequenceKey: ref.key, number });
+        return answers.map((answer) => ({ ...answer, publishedAt: publishTimeOf(message) }));
+      }
+    }
+  }
+  return [];
+}
+
+export async function scanTasks(
+  desk: Desk,
+  described: DescribedFunction,
+  isWanted: IsWanted,
+): Promise<readonly Answer[]> {
+  const { delays, consumer } = described;
+  if (delays === undefined) return [];
+  const bodies = await Promise.all(
+    delays.queues.map(async (queue) => (await desk.cloud.taskBodies?.(queue)) ?? []),
+  );
+  const tasks = bodies.flat().flatMap(decodeTask);
+  const [first] = tasks
+    .filter(({ topic, message }) => topic === delays.topic && isWanted(message))
+    .toSorted((one, other) => one.dueTimeMs - other.dueTimeMs);
+  if (first === undefined) return [];
+  const { message, dueTimeMs } = first;
+  const nowMs = desk.clock.now();
+  const found = { consumer, publishedAt: publishTimeOf(message), messageId: message.id, foundBy: {} };
+  // The ledger overrides a task, which stays in its queue after its schedule is moved, replaced or cancelled.
+  const entry = first.entry && (await desk.storesOf(described).ledger.read(first.entry.id)).entry;
+  if (entry === undefined) {
+    const isRetry = ATTRIBUTE.retryAttempt in message.attributes && dueTimeMs >= nowMs;
+    const retry = isRetry && { text: `An attempt failed. It will be retried at ${timeText(dueTimeMs)}.` };
+    return [{ ...delayedStatus(dueTimeMs, nowMs), ...retry, ...found }];
+  }
+  const foundBy = { scheduleKey: entry.ref.key };
+  if (entry.delayed === undefined ? entry.state === 'cancelled' : isWanted(entry.delayed.message))
+    return [{ ...scheduleStatus(entry, nowMs), ...found, foundBy }];
+  const text = 'Its schedule was replaced or moved, so its original task delivers nothing.';
+  return [{ state: 'not delivered', text, ...found, foundBy }];
+}
+
+/** A queue may also hold wake-ups and the tasks of other programs. */
+function decodeTask(body: Uint8Array): readonly Delayed[] {
+  try {
+    return [decodeDelayed(body)];
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,42 @@
+/** Describes the state of an ordered stream in one sentence, for Look up and the stream pages. */
+import type { StreamView } from '../../order/admin.ts';
+
+type Range = Readonly<{ from: number; to: number }>;
+
+export const rangeText = ({ from, to }: Range): string => (from === to ? String(from) : `${from} to ${to}`);
+
+/** `message 2` or `messages 2 to 4`. */
+export const messagesText = (range: Range): string =>
+  `message${range.from === range.to ? '' : 's'} ${rangeText(range)}`;
+
+/** `heldNumbers` are the lowest held numbers, if the caller has read them. */
+export function describeStream(stream: StreamView, heldNumbers: readonly number[] = []): string {
+  const { status, next, held, attempts, poison, uncountedFailures } = stream;
+  const later = heldNumbers.filter((number) => number > next);
+  if (poison !== undefined) return `Blocked: message ${next} failed with ${poison.code}: ${poison.text}`;
+  if (uncountedFailures !== undefined)
+    return `Message ${next} has failed ${timesText(uncountedFailures)} without using an attempt. The log has the cause.`;
+  // The sweep may not have marked a new gap yet.
+  if (status === 'waiting' || (heldNumbers[0] ?? next) > next) {
+    const missing = messagesText({ from: next, to: (later[0] ?? next + 1) - 1 });
+    return `Waiting for ${missing}; ${heldText(later, held)} ${held === 1 ? 'is' : 'are'} held.`;
+  }
+  if (status === 'running') return `Handling message ${next}.`;
+  if (status === 'stalled')
+    return `The process that handled message ${next} stopped. The next sweep retries it.`;
+  if (attempts > 0) return `Message ${next} has failed ${timesText(attempts)} and will be retried.`;
+  return status === 'idle'
+    ? `Up to date; message ${next} is next.`
+    : `The next sweep continues with message ${next}.`;
+}
+
+export const timesText = (count: number): string => (count === 1 ? 'once' : `${count} times`);
+
+const MAX_NAMED = 5;
+
+function heldText(numbers: readonly number[], count: number): string {
+  if (numbers.length === 0) return `${count} later message${count === 1 ? '' : 's'}`;
+  const named = numbers.slice(0, MAX_NAMED).map(String);
+  if (count > named.length) named.push(`${count - named.length} more`);
+  return new Intl.ListFormat('en-GB').format(named);
+}
