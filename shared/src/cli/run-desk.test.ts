@@ -66,7 +66,7 @@ test('the printed commands lead from an empty draft through an edit to the relau
   const { printed } = await run(world, 'dead-letters relaunch --consumer shop');
   const edit = /nothing to apply.\s+Edit them: .* desk (.*)/.exec(printed)![1]!;
   const edited = await run(world, `${edit.replace('NAME=VALUE', 'delay=0')} --yes --reason typo`);
-  await run(world, `${/Relaunch them: .* desk (.*)/.exec(edited.printed)![1]!} --yes --reason typo`);
+  await run(world, `${/Retry them: .* desk (.*)/.exec(edited.printed)![1]!} --yes --reason typo`);
   assert.deepEqual(world.effects, ['a']);
 });
 
@@ -85,7 +85,7 @@ test('the printed commands lead from skipped conflicts of dedupId to one run of 
       await world.publish('shop', key + sequence, { sequenceKey: key, sequence, dedupId: key });
   await world.run('streams skip', { state: 'blocked' });
   let { printed } = await run(world, 'dead-letters relaunch --consumer shop --unordered');
-  for (const hint of ['Give each a new dedupId', 'Relaunch them', 'Send them without their numbers']) {
+  for (const hint of ['Give each a new dedupId', 'Retry them', 'Send them without their numbers']) {
     const [, command] = new RegExp(`${hint}: .* desk (.*)`).exec(printed) ?? assert.fail(printed);
     ({ printed } = await run(world, command!));
     const [, apply] = /desk (plans apply .*)/.exec(printed) ?? [];
