@@ -3,8 +3,7 @@
  */
 import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
-import type { RelayStore, OutboxFailures } from '../outbox/outbox-store.ts';
-import type { OutboxAdmin, RetryingStream } from '../outbox/postgres/admin.ts';
+import type { RelayStore, OutboxFailures, RetryingStream } from '../outbox/outbox-store.ts';
 import type { StreamRef } from '../outbox/rows.ts';
 import { columns, type Printed, shown } from './usage.ts';
 
@@ -14,12 +13,12 @@ export type OutboxCommand =
   | Readonly<{ kind: 'skip'; key: string; epoch?: string; number: number }>
   | Readonly<{ kind: 'reopen'; row: string }>;
 
-export async function runOutbox(store: RelayStore | OutboxAdmin, command: OutboxCommand): Promise<Printed> {
+export async function runOutbox(store: RelayStore, command: OutboxCommand): Promise<Printed> {
   switch (command.kind) {
     case 'list': {
       const failures = await store.listFailures(command.limit);
       const streams = failures.streams.map(({ ref, sent, blocked }) => ({ ...ref, sent, ...blocked }));
-      const retrying = 'listRetrying' in store ? await store.listRetrying(command.limit) : undefined;
+      const retrying = await store.listRetrying?.(command.limit);
       const lines = [...failureLines(failures), ...retryingLines(retrying ?? [])];
       return {
         object: { streams, rows: failures.rows, ...(retrying && { retrying }) },

@@ -238,9 +238,14 @@ export type RelayStore = Readonly<{
   behind(group: string, id: string, limit: number): Promise<readonly Row[]>;
   /** Rows that have failed for good and streams that are blocked, newest first, at most `limit` of each. */
   listFailures(limit: number): Promise<OutboxFailures>;
+  /** Streams whose next row has failed and will be tried again, most attempts first. A store may return only a sample. */
+  listRetrying?(limit: number): Promise<readonly RetryingStream[]>;
   /** A row that failed for good is pending again. False: there is none. */
   reopen(id: string): Promise<boolean>;
 }>;
+
+/** A stream whose next row has failed and will be tried again. */
+export type RetryingStream = StreamRef & Readonly<{ number: number; attempts: number; topic: string }>;
 
 /** Blocked streams and failed rows of an outbox, for an operator. */
 export type OutboxFailures = Readonly<{

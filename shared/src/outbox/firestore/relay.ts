@@ -29,6 +29,7 @@ import {
 } from './rows.ts';
 import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
+import { findRetrying } from './retrying.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 
@@ -62,7 +63,8 @@ export function firestoreRelay(
     return readTime.toMillis();
   };
 
-  return {
+  const store: RelayStore = {
+    listRetrying: (limit) => findRetrying(store, call, rows, limit),
     readStream: (ref) =>
       call('read of a stream', async () => {
         const snapshot = await streams.doc(streamId(ref)).get();
@@ -174,6 +176,7 @@ export function firestoreRelay(
     ...firestoreGroups(firestore, calls, rows, shards),
     ...firestoreFailures(firestore, call, rows, streams),
   };
+  return store;
 }
 
 function cursorOf(sdk: FirestoreSdk, text: string): [Timestamp, string] {

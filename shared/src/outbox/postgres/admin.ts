@@ -4,21 +4,13 @@ import { SHARDS } from '../../core/shards.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
 import { openSchema } from '../../postgres/schema.ts';
-import type { RelayStore } from '../outbox-store.ts';
-import type { StreamRef } from '../rows.ts';
+import type { RelayStore, RetryingStream } from '../outbox-store.ts';
 import { postgresRelay } from './relay.ts';
 import { OUTBOX_TABLES, OUTBOX_VERSION } from './tables.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 
-/** A stream whose next row has failed and will be tried again. */
-export type RetryingStream = StreamRef & Readonly<{ number: number; attempts: number; topic: string }>;
-
-export type OutboxAdmin = RelayStore &
-  Readonly<{
-    /** Most attempts first. */
-    listRetrying(limit: number): Promise<readonly RetryingStream[]>;
-  }>;
+type OutboxAdmin = RelayStore & Required<Pick<RelayStore, 'listRetrying'>>;
 
 export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
   const spec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
