@@ -47,7 +47,6 @@ function consumerHtml([, name, kind, , queue, delayed, deadLetters, ...counts]: 
   return html`<div class="stage">
 <div class="consumer"><p><b>${draw(name)}</b> <small>${draw(kind)}</small></p>${shown.length > 0 && html`<p>${shown}</p>`}</div>
 <div class="sides">${
-    queue !== undefined &&
-    html`<p><span class="unseen">Delays through </span>${draw(queue)} ${draw(delayed)}</p>`
-  }<p>${deadLetters === undefined ? 'dead letters' : draw(deadLetters)}</p></div></div>`;
+    queue !== undefined && html`<p>${draw(queue)} ${draw(delayed)}</p>`
+  }${deadLetters !== undefined && html`<p>${draw(deadLetters)}</p>`}</div></div>`;
 }

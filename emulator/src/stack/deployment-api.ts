@@ -96,6 +96,7 @@ function ofPrograms({ description, looks: { tasks }, sweeps, now }: DeploymentPo
       return {
         state: queue.isPaused ? 'PAUSED' : 'RUNNING',
         retryConfig: { maxAttempts, maxRetryDuration: `${maxRetryDurationMs / 1_000}s` },
+        stats: { tasksCount: queue.stats.pending + queue.stats.inFlight },
       };
     },
     job(name) {

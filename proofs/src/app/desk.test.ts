@@ -23,7 +23,13 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
     await dev.close();
     for (const name of Object.keys(dev.environment)) delete process.env[name];
   });
-  const api = `${dev.environment['LOCAL_STACK_CONTROL']}/desk/api/v1`;
+  const site = `${dev.environment['LOCAL_STACK_CONTROL']}/desk`;
+  // The example uses this config's topic, and has the attributes that billing's other stages need.
+  assert.match(
+    await (await fetch(`${site}/publish?example=later`)).text(),
+    /selected>orders<.*dedupId=example-\w+\nsequenceKey=example-\w+\nsequence=1\ndelay=3888000/s,
+  );
+  const api = `${site}/api/v1`;
   const read = async (path: string): Promise<string> => (await fetch(`${api}/${path}`)).text();
   const shows = async (path: string, expected: RegExp): Promise<void> => {
     let text = '';
@@ -63,6 +69,13 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
   await shows('lookup?sequenceKey=c7&number=1&consumer=billing', /"state":"blocked"/);
   await shows('overview', /"blockedStreams":1/);
   assert.deepEqual(JSON.parse(await read('overview')).problems, []);
+  const page = await read('../../overview');
+  assert.match(
+    page,
+    /1 stream of billing is blocked.*Consumers of sorted.*reader.*Consumers of orders.*billing.*bystander/s,
+  );
+  assert.doesNotMatch(page, /No problems/);
+  await shows('outbox/status?consumer=billing', /"retrying":\[\]/);
   await shows('windows', /"fit":true/);
   await shows('schedules/list', /"consumer":"billing"/);
   await shows('sagas/list', /"consumer":"billing"/);

@@ -15,7 +15,7 @@ import { readDeskLine } from '../../../shared/src/fixtures/command-line.ts';
 import { runDesk } from '../../../shared/src/cli/run-desk.ts';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';
-import { PermanentError } from '../../../shared/src/core/errors.ts';
+import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { firestoreOutbox } from '../../../shared/src/outbox/firestore/index.ts';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
@@ -75,6 +75,12 @@ async function isToldAtOnce(words: RegExp, incident: () => Promise<unknown>): Pr
   assert.match(overview, words);
 }
 
+/** Follows the overview's link for a problem. */
+async function follow(words: RegExp): Promise<string> {
+  const link = new RegExp(`href="/desk/([^"]+)">[^<]*${words.source}`).exec(await read('overview'));
+  return read(link?.[1] ?? assert.fail(`The overview has no link that matches ${words}.`));
+}
+
 test('no check fails on a toolkit that has just started', () =>
   comesToShow('api/v1/doctor', /^\{"at"(?!.*"fail")/));
 
@@ -89,7 +95,7 @@ test('a look-up follows a message through claims, streams and schedules', async 
   await comesToShow('api/v1/overview', /"waitingStreams":1/);
   await comesToShow(
     'overview',
-    /<h1>(?:(?!The doctor found).)*Needs an operator.*Streams of fifo wait behind a gap/s,
+    /<h1>(?:(?!No problems).)*1 stream of fifo is waiting for a missing message.*1 stream held/s,
   );
   await publish('fifo-in', { sequenceKey: 'customer-7', sequenceEpoch: 'e', sequence: '1' });
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: done/);
@@ -114,6 +120,25 @@ test('a counter that is behind its consumer is found and advanced, and never mov
   await comesToShow('lookup?sequenceKey=restored&number=5', /fifo: waiting/);
   assert.match(await advance(6), /moved from 3 to 6/);
   assert.match(await advance(4_000, { force: true }), /moved from 6 to 4000/);
+});
+
+test('the overview and the outbox page show a stream that is retried because its topic is missing', async () => {
+  const store = firestoreOutbox(firestore);
+  const row = { topic: 'misspelt', data: Buffer.from('1'), attributes: {} };
+  await firestore.runTransaction(async (transaction) =>
+    (await outbox(store).reserve(transaction, { sequenceKey: 'lost' })).add(row),
+  );
+  const missing = { publish: () => Promise.reject(new TransientError('NOT_FOUND', 'no such topic')) };
+  const ref = (await store.streamOf('lost'))!;
+  await until(async () => {
+    await relay(store, missing, { log: silent }).sweep({ signal: AbortSignal.timeout(30_000) });
+    return ((await store.readStream(ref)).state?.attempts ?? 0) >= 2;
+  }, 'the second attempt fails');
+  assert.match(await read('overview'), /has failed \d+ times to publish to misspelt/);
+  assert.match(
+    await read('outbox/status'),
+    /being retried.*lost.*misspelt.*outbox\/skip\?key=lost&amp;number=1/s,
+  );
 });
 
 test('the overview says that the outbox is blocked', () =>
@@ -144,24 +169,29 @@ test('a look-up says that a schedule in the paused queue is overdue', async () =
 
 test('the overview says that App Engine is disabled, and links to the steps', async () => {
   await isToldAtOnce(/application is disabled/, () => post('/deployment/republisher:disable'));
-  const [, path = ''] = /href="\/desk\/(docs\/incidents\/app-[^"]+)"/.exec(overview!) ?? [];
+  const [, path = ''] =
+    /href="\/desk\/(docs\/incidents\/app-[^"]+)"/.exec(await follow(/application is disabled/)) ?? [];
   assert.match(await read(path), /<h1>.*App Engine.*<h2 id="steps">Steps/s);
   assert.equal((await fetch(`${control}/desk/docs/incidents/..%2Fdesk.md`)).status, 404);
 });
 
 test('the overview and the windows link to the steps for records that end too early', async () => {
   const link = /<a href="\/desk\/docs\/incidents\/short-records\.md">/;
-  await isToldAtOnce(link, () =>
+  await isToldAtOnce(/RETENTION_TOO_SHORT/, () =>
     pubsub.subscription('dedup-in-sub').setMetadata({ messageRetentionDuration: 31 * 86_400 }),
   );
+  assert.match(await follow(/RETENTION_TOO_SHORT/), link);
   assert.match(await read('windows?live=true'), link);
 });
 
-test('the overview says once that all sweeps are paused, with the command for each', () =>
-  isToldAtOnce(
+test('the overview says once that all sweeps are paused, and links to the command for each', async () => {
+  await isToldAtOnce(/The sweep is paused/, () => post('/deployment/sweep:pause'));
+  assert.equal(overview?.match(/The sweep is paused/g)?.length, 1);
+  assert.match(
+    await follow(/The sweep is paused/),
     /The sweep is paused.*?<dd>delay, fifo, pipeline, saga<.*?(jobs resume [^;<]+[;<][^j]*){4}/,
-    () => post('/deployment/sweep:pause'),
-  ));
+  );
+});
 
 test('the overview says that a subscription is deleted', () =>
   isToldAtOnce(/delay-in-sub does not exist/, () => pubsub.subscription('delay-in-sub').delete()));
@@ -181,7 +211,10 @@ test('a function that is down has a backlog, and its wait crosses the threshold'
   await publish('dedup-in', {});
   await toolkit.clock.advance(6_000);
   await comesToShow('traffic?consumer=dedup', /longest wait.*above 5.*latest 1, highest 1 messages/s);
-  await comesToShow('overview', /longest wait.*<a href="\/desk\/docs\/incidents\/backlog\.md"/s);
+  assert.match(
+    await follow(/dedup is falling behind/),
+    /longest wait.*<a href="\/desk\/docs\/incidents\/backlog\.md"/s,
+  );
 });
 
 /** A command without the start of a process, which costs more than the command does. */
@@ -229,9 +262,9 @@ test('the command overview names a failed store before the sweeps, and ends with
   assert.equal(code, 1);
   assert.match(
     stdout,
-    /fail: streams.readable.*fail: sweep.*could not read the outbox of fifo, the sagas of saga.*of all consumers: unknown/s,
+    /could not run.*sweep.*Desk could not read the dead letters and \d+ more.*the outbox of fifo.*the sagas of saga/s,
   );
-  assert.doesNotMatch(stdout, /cannot publish|are parked|Needs an operator/);
+  assert.doesNotMatch(stdout, /cannot publish|parked|a decision|No problems/);
 });
 
 test('a command does not crash where it answers while the client of Firestore still repeats a call', () => {

@@ -1,4 +1,4 @@
-/** Windows, doctor and traffic as actions of the desk: their parameters, and how their answers are shown. */
+/** The Timeouts, Checks and Traffic pages: their parameters and views. */
 import { action } from '../core/action.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Block, link, links, type View } from '../core/view.ts';
@@ -7,17 +7,17 @@ import { diagnose, type Finding, hasPassed, STATUSES } from '../diagnosis/doctor
 import { readTraffic, rounded, type Traffic } from '../core/traffic.ts';
 import { type Proof, proveWindows } from '../diagnosis/windows.ts';
 
-const consumer = parameter.text('only this function');
+const consumer = parameter.text('only this function or subscriber');
 
 export const windows = action({
   name: 'windows',
-  title: 'Windows',
-  summary: 'Proves that lifetimes, leases, deadlines and retentions fit each other, or says which do not.',
+  title: 'Timeouts',
+  summary: 'Checks that your timeouts, leases and retention periods do not conflict.',
   role: 'viewer',
   isInMenu: true,
   isLive: 'slowly',
   parameters: {
-    live: parameter.flag('judge what the services are set to now, not what is described'),
+    live: parameter.flag('check the live settings instead of the description'),
     consumer,
   },
   async run(desk, input) {
@@ -29,27 +29,30 @@ export const windows = action({
     {
       kind: 'text',
       text: fit
-        ? { tone: 'good', text: `All windows fit, as ${input.live ? 'the services are set' : 'described'}.` }
-        : { tone: 'error', text: 'A window does not fit, or could not be judged.' },
+        ? { tone: 'good', text: `No conflicts in the ${input.live ? 'live' : 'described'} settings.` }
+        : { tone: 'error', text: 'Some settings conflict or could not be read.' },
     },
-    links(!input.live && link('Judge the live settings', 'windows', { ...input, live: true })),
-    ...functions.flatMap(windowBlocks),
+    links(!input.live && link('Check the live settings', 'windows', { ...input, live: true })),
+    ...functions
+      .toSorted((one, other) => Number(one.verdict === 'fit') - Number(other.verdict === 'fit'))
+      .flatMap(windowBlocks),
   ],
   exitCode: ({ fit }) => (fit ? 0 : 1),
 });
 
-const windowBlocks = ({ consumer: name, inequalities, unread }: Proof): View => [
+const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof): View => [
   {
     kind: 'table',
     title: name,
-    columns: ['Result', `Value of ${name}`, 'Must be', 'Guards against'],
+    isFolded: verdict === 'fit',
+    columns: ['Result', `Setting of ${name}`, 'Must be', 'Prevents'],
     rows: inequalities.map(({ holds, left, must, right, code }) => [
       holds ? { tone: 'good', text: 'holds' } : { tone: 'error', text: 'broken' },
       `${left.name} ${left.value} (${left.from})`,
       `${must} ${right.name} ${right.value} (${right.from})`,
       code,
     ]),
-    empty: `Nothing is known of ${name} that could be compared.`,
+    empty: `${name} has no settings to compare.`,
   },
   ...inequalities.flatMap(
     ({ code, text, incident }): View => [
@@ -57,23 +60,24 @@ const windowBlocks = ({ consumer: name, inequalities, unread }: Proof): View => 
       incident !== undefined && { kind: 'text', text: { text: incident, isIncident: true } },
     ],
   ),
-  ...unread.map((why): Block => ({ kind: 'text', text: `Not judged: ${why.text}` })),
+  ...unread.map((why): Block => ({ kind: 'text', text: `Not checked: ${why.text}` })),
 ];
 
-const TONES = { fail: 'error', warn: 'warning', ok: 'good' } as const;
+const TONES = { fail: 'error', warn: 'warning' } as const;
+const HEADINGS = { fail: 'Failed', warn: 'Warning' } as const;
 
-/** A problem is a block of its own, because its sentences are too long for a row in a terminal. */
+/** Each problem gets its own block, because its sentences are too long for a row in a terminal. */
 export const problemBlocks = (findings: readonly Finding[]): View =>
   findings.flatMap(({ status, check, text, consumers, remedy, isCommand, incident, next }): View => {
     if (status !== 'fail' && status !== 'warn') return [];
     return [
       {
         kind: 'facts',
-        title: `${status}: ${check}`,
+        title: `${HEADINGS[status]}: ${check}`,
         facts: [
-          ['Found', { tone: TONES[status], text }],
+          ['Problem', { tone: TONES[status], text }],
           ['Affects', consumers.join(', ')],
-          ['What to do', remedy && isCommand ? { text: remedy, isCommand } : remedy],
+          ['Fix', remedy && isCommand ? { text: remedy, isCommand } : remedy],
           ['Steps', incident && { text: incident, isIncident: true }],
         ],
       },
@@ -90,51 +94,72 @@ export const tallyOf = (findings: readonly Finding[]): string =>
 
 export const doctor = action({
   name: 'doctor',
-  title: 'Doctor',
-  summary: 'Compares the description with what is live, and says what to do about each difference.',
+  title: 'Checks',
+  summary: 'Compares your deployment with its description, and shows how to fix each difference.',
   role: 'viewer',
   isInMenu: true,
   isLive: 'slowly',
   parameters: { all: parameter.flag('also show the checks that passed'), consumer },
   run: (desk, input) => diagnose(desk, input.consumer),
-  view: ({ findings }, input) => [
-    { kind: 'text', text: `Checks: ${tallyOf(findings)}.` },
-    ...problemBlocks(findings),
-    {
-      kind: 'table',
-      title: input.all ? 'Other checks' : 'Not checked',
-      columns: ['Result', 'Check', 'Found'],
-      rows: findings
-        .filter(({ status }) => status === 'skipped' || (status === 'ok' && input.all))
-        .map(({ status, check, text }) => [
-          status === 'skipped' ? status : { tone: TONES[status], text: status },
-          check,
-          text,
-        ]),
-      empty: 'No check was skipped.',
-    },
-    links(
-      !input.all && link('Show all checks', 'doctor', { ...input, all: true }),
-      link('Probe the functions', 'doctor probe', { consumer: input.consumer }),
-    ),
-  ],
+  view({ at, findings }, input) {
+    const isHealthy = hasPassed({ at, findings }) && findings.every(({ status }) => status !== 'warn');
+    const text = `Checks: ${tallyOf(findings) || 'none apply'}.`;
+    return [
+      { kind: 'text', text: isHealthy ? { tone: 'good', text: `No problems found. ${text}` } : text },
+      ...problemBlocks(findings),
+      // The reason must be visible if the run fails only because it could not read the subscriptions.
+      findingsTable('Skipped checks', findings, 'skipped', isHealthy || findings[0]?.status === 'fail'),
+      input.all && findingsTable('Passed checks', findings, 'ok', false),
+      links(
+        !input.all && link('Show passed checks', 'doctor', { ...input, all: true }),
+        link('Send test messages', 'doctor probe', { consumer: input.consumer }),
+      ),
+    ];
+  },
   exitCode: (diagnosis) => (hasPassed(diagnosis) ? 0 : 1),
 });
+
+function findingsTable(
+  title: string,
+  findings: readonly Finding[],
+  status: Finding['status'],
+  isFolded: boolean,
+): Block | false {
+  const rows = findings
+    .filter((finding) => finding.status === status)
+    .map(({ check, text }) => [status, check, text]);
+  const columns = ['Result', 'Check', 'Details'];
+  return (
+    rows.length > 0 && {
+      kind: 'table',
+      title: `${title} (${rows.length})`,
+      columns,
+      rows,
+      empty: '',
+      isFolded,
+    }
+  );
+}
 
 export const traffic = action({
   name: 'traffic',
   title: 'Traffic',
-  summary: 'Shows backlog, waiting and throughput, and whether each function keeps up.',
+  summary: 'Shows the backlog, wait time and throughput of each function and subscriber.',
   role: 'viewer',
   isInMenu: true,
   isLive: 'slowly',
   parameters: {
-    period: parameter.withDefault(parameter.choice('how far back', ['1h', '6h', '1d', '7d', '30d']), '1h'),
+    period: parameter.withDefault(
+      parameter.choice('the period to show', ['1h', '6h', '1d', '7d', '30d']),
+      '1h',
+    ),
     consumer,
   },
   run: readTraffic,
   view: (read) => read.functions.map((one) => trafficBlock(one, read)),
 });
+
+const BACKLOG_STEPS = { text: 'docs/incidents/backlog.md', isIncident: true } as const;
 
 const trafficBlock = (
   { consumer: title, series, thresholds }: Traffic['functions'][number],
@@ -142,7 +167,10 @@ const trafficBlock = (
 ): Block => ({
   kind: 'charts',
   title,
-  notes: thresholds.map(({ state, text }) => (state === 'crossed' ? { tone: 'error', text } : text)),
+  notes: [
+    ...thresholds.map(({ state, text }) => (state === 'crossed' ? ({ tone: 'error', text } as const) : text)),
+    ...(thresholds.some(({ state }) => state === 'crossed') ? [BACKLOG_STEPS] : []),
+  ],
   fromMs,
   toMs,
   charts: series.map(({ title: name, unit, points, threshold, unknown = 'no samples' }) => {

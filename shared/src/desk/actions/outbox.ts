@@ -1,28 +1,35 @@
 /**
- * The publishers' side at the desk: their outbox and their counters. Each change is one write about one key or row, so it
- * needs no plan; the next pass of a relay publishes the rows.
+ * Actions for the publishers' outbox and counters. Each change is one write to one key or row, so it needs no plan. The
+ * relay's next pass publishes the rows.
  */
 import { resume, skip } from '../../outbox/operations.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
 import { action, type Watch } from '../core/action.ts';
+import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, functionOf, notFound, notPossible, type Stores, streamRefOf } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { link, type View } from '../core/view.ts';
+import { link, type Table, type View } from '../core/view.ts';
 
 const consumer = parameter.text(
-  'the function whose database and prefix are meant (needed only where they differ)',
+  'the function or subscriber whose outbox to use, if they have different outboxes',
 );
 const key = parameter.required(parameter.text('the sequenceKey'));
-const reason = parameter.required(parameter.text('why, for the audit'));
-const MOST_FAILURES = 50;
+const reason = parameter.required(parameter.text('the reason, for the audit log'));
+const MAX_FAILURES = 50;
+/** Firestore reads up to this many rows in each shard. */
+const MAX_RETRYING = 20;
 
 const placeOf = ({ firestore, environment }: DescribedFunction): string =>
   JSON.stringify([firestore, environment['COUNTER_SCOPE']]);
 
-/** Functions under one prefix share their outbox and their counters, which is the usual case. */
+/** `app.saga` writes to an outbox and needs `later`. The description does not record which subscribers run a saga. */
+const mayUseOutbox = ({ hasOutbox, kind, delays }: DescribedFunction): boolean =>
+  hasOutbox || (kind === 'subscriber' && delays !== undefined);
+
+/** Consumers with the same prefix share their outbox and counters, which is the usual case. */
 function storesFor({ description, storesOf }: Desk, named: string | undefined): Stores {
-  const among = description.functions.filter(({ hasOutbox, streams }) => hasOutbox || streams);
+  const among = description.functions.filter((described) => mayUseOutbox(described) || described.streams);
   const places = new Set(among.map(placeOf));
   return storesOf(functionOf(among, named ?? (places.size === 1 ? among[0]?.consumer : undefined)));
 }
@@ -31,7 +38,7 @@ function storesFor({ description, storesOf }: Desk, named: string | undefined): 
 const outboxFor = async (desk: Desk, named: string | undefined): Promise<RelayStore> =>
   named === undefined && desk.postgresOutbox ? desk.postgresOutbox() : storesFor(desk, named).outbox;
 
-/** The age of the row that has been due longest, 0 for none. One read for each shard. */
+/** The age of the oldest due row, or 0 if no row is due. Costs one read per shard. */
 export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
   const pages = await Promise.all(
     Array.from({ length: outbox.shards }, (_, shard) => outbox.pending(shard, 0, undefined, 1)),
@@ -39,17 +46,26 @@ export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
   return Math.max(0, ...pages.flatMap(({ rows, readMs }) => rows.map(({ createdMs }) => readMs - createdMs)));
 }
 
+/** A single failed publish usually succeeds on its retry. */
+const MIN_REPORTED_ATTEMPTS = 2;
+
 export function outboxWatches(desk: Desk): readonly Watch[] {
-  const sharing = Map.groupBy(
-    desk.description.functions.filter(({ hasOutbox }) => hasOutbox),
-    placeOf,
-  );
+  const sharing = Map.groupBy(desk.description.functions.filter(mayUseOutbox), placeOf);
   const watch = (name: string, input: Readonly<{ consumer?: string }>): Watch => ({
     subject: `the outbox ${name}`,
-    link: link(`The outbox ${name} cannot publish some rows`, 'outbox status', input),
+    link: link(`The outbox ${name} cannot publish some rows.`, 'outbox status', input),
     async holds() {
-      const { streams, rows } = await (await outboxFor(desk, input.consumer)).listFailures(1);
-      return streams.length + rows.length > 0;
+      const outbox = await outboxFor(desk, input.consumer);
+      const [{ streams, rows }, [retrying] = []] = await Promise.all([
+        outbox.listFailures(1),
+        outbox.listRetrying?.(1),
+      ]);
+      if (streams.length + rows.length > 0) return true;
+      return (
+        retrying !== undefined &&
+        retrying.attempts >= MIN_REPORTED_ATTEMPTS &&
+        `The outbox ${name} has failed ${retrying.attempts} times to publish to ${idOf(retrying.topic)}.`
+      );
     },
   });
   const inFirestore = [...sharing.values()]
@@ -61,49 +77,69 @@ export function outboxWatches(desk: Desk): readonly Watch[] {
 const status = action({
   name: 'outbox status',
   title: 'Outbox',
-  summary: 'Shows how long rows wait in the outbox, and the latest that cannot be published.',
+  summary: 'Shows how long messages wait in the outbox, and which cannot be published.',
   role: 'viewer',
   isInMenu: true,
   isLive: 'slowly',
   parameters: { consumer },
   async run(desk, input) {
     const outbox = await outboxFor(desk, input.consumer);
-    return { oldestPendingMs: await oldestPendingMs(outbox), ...(await outbox.listFailures(MOST_FAILURES)) };
+    const [ageMs, failures, retrying = []] = await Promise.all([
+      oldestPendingMs(outbox),
+      outbox.listFailures(MAX_FAILURES),
+      outbox.listRetrying?.(MAX_RETRYING),
+    ]);
+    return { oldestPendingMs: ageMs, ...failures, retrying };
   },
-  view: ({ oldestPendingMs: ageMs, streams, rows }, input) => [
-    {
+  view: ({ oldestPendingMs: ageMs, streams, rows, retrying }, input) => [
+    streams.length + rows.length + retrying.length === 0 && {
       kind: 'text',
-      text:
-        ageMs === 0
-          ? 'No row is due.'
-          : `The oldest row that is due has waited ${Math.ceil(ageMs / 1_000)} s.`,
+      text: { tone: 'good', text: 'No blocked streams or failed rows.' },
     },
-    {
-      kind: 'table',
-      title: 'Blocked streams',
-      columns: ['Key', 'Number', 'Why', 'Try again', 'Leave out'],
-      rows: streams.map(({ ref, blocked: { number, code, text } }) => [
+    ageMs > 0 && {
+      kind: 'text',
+      text: `The oldest unpublished row has waited ${Math.ceil(ageMs / 1_000)} s.`,
+    },
+    ...tableIfAny(
+      'Blocked streams',
+      ['Blocked key', 'Number', 'Error', 'Try again', 'Give up'],
+      streams.map(({ ref, blocked: { number, code, text } }) => [
         ref.key,
         number,
         `${code}: ${text}`,
-        link('resume', 'outbox resume', { ...input, key: ref.key }),
-        link('skip', 'outbox skip', { ...input, key: ref.key, number }),
+        link('Resume', 'outbox resume', { ...input, key: ref.key }),
+        link('Skip', 'outbox skip', { ...input, key: ref.key, number }),
       ]),
-      empty: 'No stream is blocked.',
+    ),
+    ...tableIfAny(
+      'Streams being retried',
+      ['Retried key', 'Number', 'Topic', 'Attempts', 'Give up'],
+      retrying.map(({ key: sequenceKey, number, topic, attempts }) => [
+        sequenceKey,
+        number,
+        topic,
+        attempts,
+        link('Skip', 'outbox skip', { ...input, key: sequenceKey, number }),
+      ]),
+    ),
+    retrying.length > 0 && {
+      kind: 'text',
+      text: 'Check that each topic exists and that the relay may publish to it. The error is in the relay’s log.',
     },
-    {
-      kind: 'table',
-      title: 'Failed rows',
-      columns: ['Row', 'Why', 'Try again'],
-      rows: rows.map(({ id, code, text }) => [
+    ...tableIfAny(
+      'Failed rows',
+      ['Failed row', 'Error', 'Try again'],
+      rows.map(({ id, code, text }) => [
         id,
         `${code}: ${text}`,
-        link('reopen', 'outbox reopen', { ...input, row: id }),
+        link('Reopen', 'outbox reopen', { ...input, row: id }),
       ]),
-      empty: 'No row has failed.',
-    },
+    ),
   ],
 });
+
+const tableIfAny = (title: string, columns: Table['columns'], rows: Table['rows']): View =>
+  rows.length === 0 ? [] : [{ kind: 'table', title, columns, rows, empty: '' }];
 
 type Changed = Readonly<{ isChanged: boolean; text: string }>;
 const changed = (isChanged: boolean, done: string, otherwise: string): Changed => ({
@@ -119,24 +155,24 @@ const CHANGE = {
 const resumeStream = action({
   ...CHANGE,
   name: 'outbox resume',
-  title: 'Resume a stream of the outbox',
-  summary: 'Lets the relay try the row again that blocks a stream.',
+  title: 'Resume an outbox stream',
+  summary: 'Lets the relay retry the row that blocks a stream.',
   parameters: { key, reason, consumer },
   operand: 'key',
   async run(desk, input) {
     const isResumed = await resume(await outboxFor(desk, input.consumer), input.key);
-    return changed(isResumed, 'The stream is resumed.', 'no stream of this key is blocked');
+    return changed(isResumed, 'The stream is resumed.', 'the stream with this key is not blocked');
   },
 });
 
 const skipRow = action({
   ...CHANGE,
   name: 'outbox skip',
-  title: 'Skip a row of the outbox',
-  summary: 'Lets the relay pass the row that blocks a stream. Its consumers will see a gap.',
+  title: 'Skip an outbox row',
+  summary: 'Skips the row that blocks a stream. The stream’s consumers will see a gap.',
   parameters: {
     key,
-    number: parameter.required(parameter.whole('the number that blocks it', 1)),
+    number: parameter.required(parameter.whole('the sequence number to skip', 1)),
     reason,
     consumer,
   },
@@ -146,7 +182,7 @@ const skipRow = action({
     return changed(
       skipped !== undefined,
       `Number ${skipped} is skipped.`,
-      'no stream of this key waits there',
+      'the stream with this key is not waiting at that number',
     );
   },
 });
@@ -154,15 +190,15 @@ const skipRow = action({
 const reopenRow = action({
   ...CHANGE,
   name: 'outbox reopen',
-  title: 'Reopen a row of the outbox',
-  summary: 'Makes a failed row pending again.',
+  title: 'Reopen an outbox row',
+  summary: 'Lets the relay retry a failed row.',
   parameters: { row: parameter.required(parameter.text('the ID of the row')), reason, consumer },
   operand: 'row',
   async run(desk, input) {
-    // Firestore has no document of such a name, and would answer with an error.
+    // Firestore rejects these document IDs with an error.
     if (/\/|^\.\.?$|^__.*__$/s.test(input.row)) throw notFound('row with such an ID');
     const isReopened = await (await outboxFor(desk, input.consumer)).reopen(input.row);
-    return changed(isReopened, 'The row is pending again.', 'no row of this ID has failed');
+    return changed(isReopened, 'The row is pending again.', 'there is no failed row with this ID');
   },
 });
 
@@ -171,11 +207,11 @@ const advanceCounter = action({
   role: 'editor',
   name: 'counters advance',
   title: 'Advance a counter',
-  summary: 'Moves a counter forward that a restore has put behind its consumers. Stop its publishers first.',
+  summary: 'Advances a counter that is behind its consumers after a restore. Stop its publishers first.',
   parameters: {
     key,
-    to: parameter.required(parameter.whole('the number that it is to hand out next', 2)),
-    force: parameter.flag('also pass numbers that no described function has seen'),
+    to: parameter.required(parameter.whole('the next sequence number to issue', 2)),
+    force: parameter.flag('also skip numbers that no consumer has received'),
     reason,
     consumer,
   },
@@ -188,7 +224,7 @@ const advanceCounter = action({
     if (count <= 0)
       return { isChanged: false, text: `Nothing was changed: the counter is at ${counter.next}.` };
     if (!input.force) await refuseGap(desk, input.key, input.to);
-    // The ID makes two requests for the same move one, as a form that is sent twice.
+    // The ID makes the move idempotent, for example if the form is sent twice.
     const { first } = await counters.take(input.key, {
       id: `advance-to-${input.to}`,
       count,
@@ -198,7 +234,7 @@ const advanceCounter = action({
   },
 });
 
-/** A counter never moves back, so a slip of the finger would leave a gap in the stream of every consumer. */
+/** A counter never moves back, so a typo would leave a gap in every consumer's stream. */
 async function refuseGap({ description, storesOf }: Desk, sequenceKey: string, to: number): Promise<void> {
   let last = 0;
   for (const described of description.functions.filter(({ streams }) => streams)) {

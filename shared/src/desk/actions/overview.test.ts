@@ -16,13 +16,14 @@ test('the overview does not pass where it may not read the subscriptions', async
   assert.equal(exitCode, 1);
 });
 
-test('the overview puts what needs an operator under a warning', async () => {
+test('the overview lists a dead letter as a problem, and on its consumer', async () => {
   const world = deskWorld();
   const { desk, clock } = world;
   await world.publish('dead', 'a');
   const { view } = await clock.until(perform(desk, EDITOR, 'overview', {}));
   assert.partialDeepStrictEqual(view, [
-    { warning: 'Needs an operator', links: [{ text: 'Dead letters are open' }] },
+    { links: [{ text: '1 dead letter needs a decision.' }] },
+    { layout: 'topology', rows: [[{ text: '1 dead letter', action: 'dead-letters list' }]] },
   ]);
 });
 
@@ -33,6 +34,7 @@ test('the overview waits only once for a store that does not answer', async () =
   const { view } = await clock.until(
     perform({ ...desk, records: { ...desk.records, count } }, EDITOR, 'overview', {}),
   );
-  assert.match(JSON.stringify(view), /of all consumers: unknown/);
+  assert.match(JSON.stringify(view), /Desk could not read the dead letters/);
+  assert.doesNotMatch(JSON.stringify(view), /No problems/);
   assert.equal(clock.now() - startMs, 10_000);
 });

@@ -1,6 +1,6 @@
 /**
  * Sends one message to each function through its return topic, and waits until a store shows that the function has
- * handled it. The doctor infers from settings that a delivery would work; this makes one.
+ * handled it. The checks only infer from settings that a delivery would work.
  */
 import { sleep } from '../../core/clock.ts';
 import { entryId } from '../../schedules/entry.ts';
@@ -15,16 +15,20 @@ import { fail, type Judgement, ok, skipped } from '../diagnosis/checks/check.ts'
 import { judgeError } from '../diagnosis/doctor.ts';
 import { problemBlocks, tallyOf } from './diagnosis.ts';
 
-const LOOK_AGAIN_MS = 250;
+const POLL_MS = 250;
 
 export const probe = action({
   name: 'doctor probe',
-  title: 'Probe the functions',
-  summary: 'Sends each function one message that it does not forward, and says whether it was handled.',
+  title: 'Send test messages',
+  summary:
+    'Sends each function a test message and reports whether it was handled. The message is not forwarded.',
   role: 'operator',
   parameters: {
     consumer: parameter.text('only this function'),
-    waitSeconds: parameter.withDefault(parameter.whole('how long a function has, up to 300', 1, 300), 30),
+    waitSeconds: parameter.withDefault(
+      parameter.whole('how many seconds to wait for each function, up to 300', 1, 300),
+      30,
+    ),
   },
   async run(desk, { consumer, waitSeconds }) {
     const probing = functionsOf(desk.description, consumer).map(async (described) => ({
@@ -39,7 +43,7 @@ export const probe = action({
     {
       kind: 'table',
       title: 'Probes',
-      columns: ['Function', 'Result', 'Found'],
+      columns: ['Function', 'Result', 'Details'],
       rows: findings.map(({ consumers, status, text }) => [consumers.join(), status, text]),
       empty: 'The description has no function.',
     },
@@ -54,13 +58,13 @@ async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: n
   if (returnTopic === undefined)
     return skipped(`${consumer} has no returnTopic, and its source topic may have other subscribers.`);
   const ledger = delays && delays.ledger !== 'off' ? desk.storesOf(described).ledger : undefined;
-  const remedy = `Run the doctor, and read the log of ${consumer}${ledger ? '' : ' and of the function dead-letters'}.`;
+  const remedy = `Run the checks (desk doctor), and read the log of ${consumer}${ledger ? '' : ' and of the function dead-letters'}.`;
   const { key, message } = newProbe(returnTopic);
   const beganAt = clock.monotonic();
   const seconds = (): number => rounded((clock.monotonic() - beganAt) / 1_000);
   await desk.publisher.publish(message);
   do {
-    await sleep(clock, LOOK_AGAIN_MS);
+    await sleep(clock, POLL_MS);
     if ((await ledger?.read(entryId({ consumer, source, key })))?.entry !== undefined)
       return ok(`${consumer} wrote the probe to its ledger within ${seconds()} s.`);
     const { reason } = (await findReceipt(desk, key)) ?? {};
@@ -72,5 +76,5 @@ async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: n
   return fail(`${consumer} did not answer the probe within ${waitSeconds} s.`, remedy);
 }
 
-/** The second is that of `fifo` under `STRICT_ATTRIBUTES`, which refuses a message without a number. */
+/** With `STRICT_ATTRIBUTES`, `fifo` rejects a message without a sequence number, which gives the second reason. */
 const EXPECTED_REASONS = ['SCHEDULE_KEY_UNSUPPORTED', 'ATTRIBUTE_REFUSED'];

@@ -34,7 +34,12 @@ export type Resources = Readonly<{
   /** By the name of a topic, as `snapshots`. */
   subscriptions: { subscriptions?: readonly string[] };
   snapshots: { snapshots?: readonly string[] };
-  queue: { state?: string; retryConfig?: { maxAttempts?: number; maxRetryDuration?: string } };
+  queue: {
+    state?: string;
+    retryConfig?: { maxAttempts?: number; maxRetryDuration?: string };
+    /** Only the local stack reports this. Version 2 of the Cloud Tasks API has no statistics. */
+    stats?: { tasksCount: number };
+  };
   /** Of Cloud Scheduler. */
   job: { state?: string; lastAttemptTime?: string; status?: { code?: number } };
   /** Of App Engine: `apps/P`, or `apps/P/services/S`, which has no status. */
@@ -84,6 +89,8 @@ export type Cloud = Readonly<{
   read<Kind extends keyof Resources>(kind: Kind, name: string): Promise<Resources[Kind] | undefined>;
   /** Of a subscription, `lateness` and `failedTasks` of a queue; the oldest point first. Times are in seconds, rates per second. */
   series(series: SeriesName, name: string, period: Period): Promise<readonly Point[]>;
+  /** The bodies of up to 1,000 tasks of a queue. Only the local stack has this, because Desk's roles cannot read tasks. */
+  taskBodies?(queue: string): Promise<readonly Uint8Array[]>;
 }>;
 
 export const millisecondsOf = (duration: string): number => Math.round(Number.parseFloat(duration) * 1_000);

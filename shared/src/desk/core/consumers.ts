@@ -5,7 +5,7 @@ import * as parameter from './parameters.ts';
 import { link, links, type Values } from './view.ts';
 
 export const CONSUMER = parameter.text(
-  'the function or subscriber, where the deployment has several of this kind',
+  'the function or subscriber, if the deployment has several of this kind',
 );
 
 type Named = Readonly<{ consumer: string | undefined }>;
@@ -30,4 +30,4 @@ export function consumersAmong<Described extends Pick<DescribedFunction, 'consum
 }
 
 export const otherConsumerLinks = (action: string, consumers: readonly string[], filter: Values = {}) =>
-  links(...consumers.map((consumer) => link(`Those of ${consumer}`, action, { ...filter, consumer })));
+  links(...consumers.map((consumer) => link(`Show ${consumer}`, action, { ...filter, consumer })));

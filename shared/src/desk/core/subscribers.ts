@@ -16,7 +16,7 @@ type Subscriber = Readonly<{
   select?: object;
   expire?: object;
   debounce?: object;
-  latest?: Readonly<{ key?: unknown }>;
+  latest?: Readonly<{ key?: unknown; version?: unknown }>;
 }>;
 
 type Republisher = Readonly<{ service?: string; url?: string; serviceAccount?: string }>;
@@ -89,6 +89,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
         ...(isDelaying && delaying),
         ...policyVariables(each.select, each.expire),
         ...(each.latest && { LATEST_KEY: JSON.stringify(each.latest.key) }),
+        ...(each.latest?.version !== undefined && { LATEST_VERSION: JSON.stringify(each.latest.version) }),
       },
       ...(account !== undefined && { account }),
       source: resolve('subscriptions', 'subscription', each.subscription),

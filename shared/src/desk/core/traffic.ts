@@ -1,6 +1,6 @@
 /**
- * The traffic of each function, read from Cloud Monitoring or the local stack: the desk keeps no time series. Two thresholds
- * say when a function no longer keeps up. Both are judged over the last hour, whatever period is shown.
+ * The traffic of each function, read from Cloud Monitoring or the local stack: Desk stores no time series. Two thresholds
+ * detect a function that is falling behind. Both apply to the last hour, regardless of the period shown.
  */
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { textOf } from '../../core/errors.ts';
@@ -37,13 +37,13 @@ const SERIES = [
   ['oldest', 'Age of the oldest message', 's'],
   ['acknowledged', 'Acknowledged', 'per second'],
   ['retried', 'Failed deliveries', 'per second'],
-  ['handling', 'Time of a delivery, p99', 's'],
+  ['handling', 'Handling time, p99', 's'],
   ['lateness', 'Lateness of delayed messages, p95', 's'],
 ] as const;
 
 /** Cloud Monitoring samples these metrics once a minute. */
 const MINUTE_MS = 60_000;
-const MOST_POINTS = 240;
+const MAX_POINTS = 240;
 
 /** Rejects only with ConfigError, for a consumer that is not described. */
 export async function readTraffic(given: Deployment, query: TrafficQuery = {}): Promise<Traffic> {
@@ -75,7 +75,7 @@ export async function readTraffic(given: Deployment, query: TrafficQuery = {}): 
   return { fromMs: toMs - toMilliseconds(period), toMs, functions };
 }
 
-/** Up to now, the oldest first. Of several queues the worst counts at each time. */
+/** Returns the points up to now, oldest first. With several queues, each point is the worst of their values. */
 export async function pointsOf(
   { cloud, clock }: Deployment,
   { source, delays }: DescribedFunction,
@@ -83,7 +83,7 @@ export async function pointsOf(
   period: Duration,
 ): Promise<readonly Point[]> {
   const [toMs, lengthMs] = [clock.now(), toMilliseconds(period)];
-  const stepMs = Math.ceil(lengthMs / MOST_POINTS / MINUTE_MS) * MINUTE_MS;
+  const stepMs = Math.ceil(lengthMs / MAX_POINTS / MINUTE_MS) * MINUTE_MS;
   const names = series === 'lateness' || series === 'failedTasks' ? (delays?.queues ?? []) : [source];
   const all = await Promise.all(
     names.map((name) => cloud.series(series, name, { fromMs: toMs - lengthMs, toMs, stepMs })),
@@ -96,7 +96,7 @@ export async function pointsOf(
 /** A sample is taken each minute, and shows after up to four more: https://cloud.google.com/monitoring/api/metrics_gcp */
 const FRESH_MS = 5 * MINUTE_MS;
 
-/** Undefined where the latest sample is too old to stand for the present. */
+/** Returns undefined if the latest sample is too old. */
 export async function presentValue(
   deployment: Deployment,
   described: DescribedFunction,
@@ -119,12 +119,12 @@ export function judgeThresholds(deployment: Deployment, described: DescribedFunc
         if (points.length === 0)
           return { state: 'unknown', text: `${what} has no samples in the last hour.` };
         const value = summarise(points.map(([, each]) => each));
-        const found = `${what} of the last hour is ${rounded(value)} ${unit}`;
+        const found = `${what} in the last hour is ${rounded(value)} ${unit}`;
         return value > limits[series]
           ? { state: 'crossed', text: `${found}, above ${limits[series]} ${unit}: ${meaning}.` }
           : { state: 'within', text: `${found}; the threshold is ${limits[series]} ${unit}.` };
       } catch (error) {
-        return { state: 'unknown', text: `${what} is not known: ${textOf(error)}` };
+        return { state: 'unknown', text: `${what} could not be read: ${textOf(error)}` };
       }
     }),
   );
@@ -136,7 +136,7 @@ const THRESHOLDS = [
     what: 'The mean backlog',
     unit: 'messages',
     summarise: (values: readonly number[]) => values.reduce((sum, value) => sum + value, 0) / values.length,
-    meaning: 'messages come faster than the function finishes them',
+    meaning: 'messages arrive faster than they are handled',
   },
   {
     series: 'oldest',
@@ -144,7 +144,7 @@ const THRESHOLDS = [
     unit: 's',
     summarise: (values: readonly number[]) =>
       values.toSorted((one, other) => one - other)[Math.ceil(values.length * 0.95) - 1] ?? 0,
-    meaning: 'messages wait for the function, or fail and come again',
+    meaning: 'messages are waiting, or failing and being redelivered',
   },
 ] as const;
 

@@ -13,7 +13,7 @@ import { type Deployment, functionsOf, isNotReadable } from '../core/deployment.
 import { link } from '../core/view.ts';
 import { proveWindows } from './windows.ts';
 
-/** `consumers`: functions share queues and stores, and what is found about one of those is said once. */
+/** `consumers`: a finding about a shared queue or store is reported once, for all of its consumers. */
 export type Finding = Judgement & Readonly<{ check: string; consumers: readonly string[] }>;
 
 /** The worst finding comes first. */
@@ -30,12 +30,12 @@ export const CHECKS: Checks = {
     for (const { code, text, incident } of inequalities) {
       if (text !== undefined)
         yield fail(
-          `A window of ${consumer} does not fit (${code}).`,
+          `Two timeouts or retention periods of ${consumer} conflict (${code}).`,
           { remedy: text, ...(incident && { incident }) },
-          link('Show its windows', 'windows', { consumer, live: true }),
+          link('Show its timeouts', 'windows', { consumer, live: true }),
         );
     }
-    if (verdict === 'fit') yield ok(`The ${inequalities.length} windows of ${consumer} fit.`);
+    if (verdict === 'fit') yield ok(`${consumer} passes all ${inequalities.length} timeout checks.`);
     yield* unread.map(({ text, isOutage }) => (isOutage ? unanswered(text) : skipped(text)));
   },
 };
@@ -100,11 +100,11 @@ export const judgeError = (error: unknown): Judgement =>
 
 const unanswered = (why: string): Judgement =>
   fail(
-    `A check could not be made: ${why}`,
-    'See whether the service is up, and whether this process has credentials and a route to it.',
+    `A check could not run: ${why}`,
+    'Check that the service is up, and that this process has credentials and a network route to it.',
   );
 
-/** A run that could not even see the subscriptions has shown nothing, and does not pass. */
+/** A run that could not read the subscriptions has verified nothing, so it does not pass. */
 export const hasPassed = ({ findings }: Diagnosis): boolean =>
   findings.every(
     ({ status, check }) => status === 'ok' || (status !== 'fail' && check !== 'subscription.exists'),

@@ -109,7 +109,7 @@ function* ofRecovery(
     yield {
       code: 'GAP_OUTLIVES_OUTBOX',
       ...compareLengths(['outbox retention', rowsMs], '≥', ['latest repair', messageRetentionMs + gapMs]),
-      text: 'a gap may be found when the row that would repair it is gone; raise the retention of the publishers’ outbox, and OUTBOX_RETENTION with it',
+      text: 'the outbox row that would repair a gap may expire before the gap is found; raise the retention of the publishers’ outbox, and OUTBOX_RETENTION with it',
     };
   }
   if (sweep === undefined) return;
@@ -121,7 +121,7 @@ function* ofRecovery(
     yield {
       code: 'SWEEP_TOO_SLOW',
       ...compareLengths(wait, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
-      text: `only a sweep acts when the ${wait[0]} is over, and it comes every ${sweep.every}; sweep more often`,
+      text: `only a sweep acts after the ${wait[0]}, and it runs every ${sweep.every}; sweep more often`,
     };
   }
 }
@@ -145,7 +145,7 @@ function* ofLive(
     yield {
       code: 'LOST_TOO_SOON',
       ...compareLengths(LOST_AFTER, '>', ['lateness of the queue', latenessMs]),
-      text: 'the sweep takes late tasks for lost and adds more to a queue that is behind; raise its rate, or add a queue',
+      text: 'the sweep treats late tasks as lost and adds more tasks to a queue that is already behind; raise its rate, or add a queue',
     };
   }
   if (handlingMs !== undefined) {
@@ -153,7 +153,7 @@ function* ofLive(
     yield {
       code: 'WORK_OUTLIVES_DELIVERY',
       ...compareLengths(['handler timeout', timeoutMs], '≥', ['twice the p99 of a delivery', 2 * handlingMs]),
-      text: 'slow deliveries are close to being cut off and run again; find what is slow, or raise HANDLER_TIMEOUT',
+      text: 'slow deliveries are close to being cut off and run again; find the slow step, or raise HANDLER_TIMEOUT',
     };
   }
 }

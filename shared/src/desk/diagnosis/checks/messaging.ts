@@ -30,7 +30,7 @@ export const MESSAGING: Checks = {
         'docs/incidents/subscription-recreated.md',
       );
       if (found === undefined)
-        yield fail(`${it} does not exist: it misses what is published to ${idOf(topic)}.`, remedy);
+        yield fail(`${it} does not exist: it misses the messages published to ${idOf(topic)}.`, remedy);
       else if (found.detached === true || found.topic !== topic)
         yield fail(`${it} is no longer attached to ${idOf(topic)}.`, remedy);
       else yield ok(`${it} is attached to ${idOf(topic)}.`);
@@ -85,7 +85,7 @@ export const MESSAGING: Checks = {
     for (const topic of [targetTopic, deadLetterTopic, returnTopic].filter((each) => each !== undefined)) {
       const found = await cloud.read('subscriptions', topic);
       const it = `The topic ${idOf(topic)}`;
-      const unheard = `${it} has no subscription: what is published there reaches no subscriber.`;
+      const unheard = `${it} has no subscription: its messages reach no subscriber.`;
       if (found === undefined) yield fail(`${it} does not exist.`, DEPLOY_AGAIN);
       else if (found.subscriptions?.length) yield ok(`${it} has a subscription.`);
       else yield topic === targetTopic ? warn(unheard, 'Subscribe to it.') : fail(unheard, DEPLOY_AGAIN);
@@ -100,7 +100,7 @@ export const MESSAGING: Checks = {
       yield found !== undefined && isSameUrl(found.pushConfig?.pushEndpoint ?? '', url)
         ? judgePush(name, found, url, pushAccount)
         : fail(
-            `The subscription ${idOf(name)} gets what is relaunched for ${consumer}, and does not push to it.`,
+            `The subscription ${idOf(name)} receives the retried messages of ${consumer}, but does not push to it.`,
             'Delete it if it is not the function’s; otherwise apply the deployment again.',
           );
     }

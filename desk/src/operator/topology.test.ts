@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { topologyHtml } from './topology.ts';
+
+/** Draws routes written as `from consumer to`, and returns the nested lists with parentheses. */
+async function outline(...routes: readonly string[]): Promise<string> {
+  const rows = routes.map((route) => route.split(' ')).map(([from, name, to]) => [from, name, '', to]);
+  const drawn = await topologyHtml({ kind: 'table', title: '', columns: [], rows, empty: '' }, String);
+  return drawn
+    .replaceAll(/<span class="unseen">.*?<\/span>/g, '')
+    .replaceAll('<li>', '(')
+    .replaceAll('</li>', ')')
+    .replaceAll(/(?:<[^>]*>|\s)+/g, ' ')
+    .replaceAll(/ ?([()]) ?/g, '$1');
+}
+
+test('a chain starts at its first topic, and a topic branches to each consumer', async () => {
+  assert.equal(await outline('b mail', 'b audit', 'a dedup b'), '(a(dedup b(mail)(audit)))');
+});
+
+test('a topic with two publishers lists its consumers once', async () => {
+  assert.equal(await outline('a one c', 'b two c', 'c mail'), '(a(one c(mail)))(b(two c continues above))');
+});
+
+test('a cycle ends at the topic where it began', async () => {
+  assert.equal(await outline('a one b', 'b two a'), '(a(one b(two a continues above)))');
+});
+
+test('a long chain continues as a new tree', async () => {
+  assert.equal(
+    await outline('a 1 b', 'b 2 c', 'c 3 d', 'd 4 e', 'e 5'),
+    '(a(1 b(2 c(3 d(4 e continues below)))))(e(5))',
+  );
+});
+
+test('names stay text', async () => {
+  assert.equal(await outline('<i> <u> <s>'), '(&lt;i&gt;(&lt;u&gt; &lt;s&gt;))');
+});

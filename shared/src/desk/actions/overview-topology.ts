@@ -1,0 +1,73 @@
+/** The overview's topology: one row for each function or subscriber, with its topics and its counts. */
+import { idOf } from '../core/deployment.ts';
+import type { DescribedFunction, Description } from '../core/description.ts';
+import { type Block, type Cell, link, type Values } from '../core/view.ts';
+import { type Count, type Counts, countText } from './overview-counts.ts';
+
+export function routeOf({ project }: Description, described: DescribedFunction) {
+  const { kind, sourceTopic, targetTopic, delays } = described;
+  // A topic of another project keeps its full name, because its ID may also exist in this project.
+  const shorten = (topic: string): string => topic.replace(`projects/${project}/topics/`, '');
+  return {
+    kind,
+    from: shorten(sourceTopic),
+    to: targetTopic && shorten(targetTopic),
+    queues: delays?.queues.map(idOf),
+  };
+}
+
+type Consumer = Counts & ReturnType<typeof routeOf>;
+
+export const topologyBlock = (consumers: readonly Consumer[]): Block => ({
+  kind: 'table',
+  layout: 'topology',
+  title: 'Message flow',
+  columns: [
+    'From',
+    'Consumer',
+    'Kind',
+    'To',
+    'Delay',
+    'Delayed',
+    'Dead letters',
+    'Backlog',
+    'Held',
+    'Blocked',
+  ],
+  rows: consumers.map(rowOf),
+  empty: 'There are no functions or subscribers. Add them to pubsub-guarantees.yaml.',
+});
+
+function rowOf({ consumer, kind, from, to, queues, ...counts }: Consumer): readonly Cell[] {
+  const cell = (
+    count: Count,
+    [one, many]: readonly [string, string?],
+    action: string,
+    { tone, ...input }: Values & Readonly<{ tone?: 'warning' | 'error' }> = {},
+  ): Cell => {
+    const text = countText(count, one, many);
+    return text && { ...link(text, action, { consumer, ...input }), ...(tone && { tone }) };
+  };
+  const tasks = countText(counts.queuedTasks, 'task', 'tasks');
+  return [
+    from,
+    link(consumer, 'traffic', { consumer }),
+    kind === 'subscriber' ? 'your subscriber' : `${kind === consumer ? '' : `${kind} `}function`,
+    to,
+    queues &&
+      `delay queue${queues.length === 1 ? '' : 's'}${tasks === undefined ? '' : ` (${tasks})`} → republisher`,
+    cell(counts.pendingSchedules, ['scheduled'], 'schedules list'),
+    counts.deadLetters === 0
+      ? 'no dead letters'
+      : cell(counts.deadLetters, ['dead letter', 'dead letters'], 'dead-letters list', { tone: 'error' }),
+    cell(counts.backlog, ['in backlog'], 'traffic'),
+    cell(counts.waitingStreams, ['stream held', 'streams held'], 'streams list', {
+      state: 'waiting',
+      tone: 'warning',
+    }),
+    cell(counts.blockedStreams, ['stream blocked', 'streams blocked'], 'streams list', {
+      state: 'blocked',
+      tone: 'error',
+    }),
+  ];
+}
