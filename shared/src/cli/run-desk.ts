@@ -97,7 +97,7 @@ function blockLines(block: Block): readonly string[] {
 }
 
 const commandLines = (calls: readonly Link[]): readonly string[] =>
-  columns(calls.map((call) => [`${call.text}:`, commandOf(call)]));
+  columns(calls.map((call) => [`${shown(call.text).replace(/\.$/, '')}:`, commandOf(call)]));
 
 function cellText(cell: Cell): string {
   if (cell instanceof Date) return cell.toISOString();

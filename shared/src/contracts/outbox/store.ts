@@ -323,6 +323,8 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       const later = await parkedAt(undefined, { attempts: 1, nextTryMs: nowMs + 60_000 });
       assert.deepEqual([await mine(), (await store.readStream(ref)).state?.parkedMs], [[1], parkedMs]);
       assert.equal(await parkedAt(undefined, {}), undefined, 'under its version alone');
+      if (store.listRetrying !== undefined)
+        assert.partialDeepStrictEqual(await store.listRetrying(1_000), [{ ...ref, number: 1, attempts: 1 }]);
       const due = await store.writeStream(ref, later, { ...FREE, parkedMs, nextTryMs: nowMs - 1 }, []);
       assert.deepEqual(new Set(await mine()), new Set([1, ref]));
       const leased = { ...FREE, parkedMs, owner: 'me', leaseMs: 60_000 };

@@ -6,7 +6,8 @@ import type { OutgoingMessage } from '../../core/message.ts';
 import type { OutboxFailures } from '../../outbox/outbox-store.ts';
 import { outbox, type SlotOptions } from '../../outbox/outbox.ts';
 import { relay } from '../../outbox/relay.ts';
-import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
+import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
+import { perform } from '../perform.ts';
 
 /** Two rows, of which Pub/Sub has refused the first for good. The cause is removed since. */
 async function afterRefusal(slot: SlotOptions) {
@@ -34,7 +35,7 @@ async function afterRefusal(slot: SlotOptions) {
     return world.published.map(({ data }) => String(data));
   };
   await sweep();
-  return { ask: world.ask, sweep };
+  return { ask: world.ask, sweep, world };
 }
 
 for (const [name, input, published] of [
@@ -59,6 +60,19 @@ test('after outbox reopen the relay publishes the row that the status showed as 
     isChanged: true,
   });
   assert.deepEqual(await sweep(), ['2', '1']);
+});
+
+test('the overview watches the outbox of a subscriber that may run a saga', async () => {
+  const { desk, clock } = (await afterRefusal({})).world;
+  const functions = desk.description.functions.map((each) => ({
+    ...each,
+    kind: 'subscriber' as const,
+    hasOutbox: false,
+  }));
+  const { view } = await clock.until(
+    perform({ ...desk, description: { ...desk.description, functions } }, EDITOR, 'overview', {}),
+  );
+  assert.match(JSON.stringify(view), /cannot publish some rows/);
 });
 
 test('outbox reopen does not ask the store for an ID that no document can have', async () => {

@@ -1,4 +1,4 @@
-/** Which function a list or a plan is about, among those that keep streams, schedules or sagas. */
+/** Selects the consumer for a list or a plan from the consumers that keep streams or schedules. */
 import type { DescribedFunction } from './description.ts';
 import { type Desk, functionOf } from './desk.ts';
 import * as parameter from './parameters.ts';
@@ -10,12 +10,8 @@ export const CONSUMER = parameter.text(
 
 type Named = Readonly<{ consumer: string | undefined }>;
 
-export const consumersWith = (has: (described: DescribedFunction) => boolean) =>
-  consumersAmong(({ description }) => description.functions.filter(has));
-
-export function consumersAmong<Described extends Pick<DescribedFunction, 'consumer'>>(
-  among: (desk: Desk) => readonly Described[],
-) {
+export function consumersWith(has: (described: DescribedFunction) => boolean) {
+  const among = ({ description }: Desk) => description.functions.filter(has);
   return {
     /** For a change or a single key, which must not go to a function by default. */
     named: (desk: Desk, { consumer }: Named) => functionOf(among(desk), consumer),
