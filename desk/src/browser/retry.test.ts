@@ -24,6 +24,8 @@ subscribers:
   bystander: { topic: orders }
 `;
 
+const SAME_ERROR = /^Will fail again with the same error/;
+
 const executable = chromiumPath();
 const skip = executable === undefined && 'no Chromium is on this machine';
 
@@ -144,11 +146,11 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
 
   for (const [consumer, prediction, field, from, to, result] of [
     ['dedup', /^Will fail again: its dedupId/, /^Attributes/, /payment/, 'payment-2', 'Succeeded'],
-    ['delay', /^Will fail again: .*delay/, /^Attributes/, /soon/, '60', 'Sent'],
-    ['fifo', /^Will fail again: .*sequence/, /^Attributes/, /soon/, '1', 'Succeeded'],
-    ['pipeline', /^Will fail again: .*delay/, /^Attributes/, /delay=soon/, '', 'Succeeded'],
-    ['saga', /^Will fail again: .*delay/, /^Attributes/, /delay=soon/, '', 'Succeeded'],
-    ['newest', 'product-3', /^Data/, /"soon"/, '2', 'Succeeded'],
+    ['delay', SAME_ERROR, /^Attributes/, /soon/, '60', 'Sent'],
+    ['fifo', SAME_ERROR, /^Attributes/, /soon/, '1', 'Succeeded'],
+    ['pipeline', SAME_ERROR, /^Attributes/, /delay=soon/, '', 'Succeeded'],
+    ['saga', SAME_ERROR, /^Attributes/, /delay=soon/, '', 'Succeeded'],
+    ['newest', /^Will fail again: .*version/, /^Data/, /"soon"/, '2', 'Succeeded'],
   ] as const) {
     await t.test(`edit and retry for the function ${consumer}`, async () => {
       await open(consumer);
@@ -158,18 +160,26 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
     });
   }
 
-  await t.test('an edit that fails again leads to the new dead letter, on an accessible page', async () => {
-    await publish('orders', { cents: 'twelve' }, { dedupId: 'order-2' });
-    await untilOpen(1);
-    await open('billing');
-    await edit(/^Attributes/, /$/, '\nregion=eu');
-    await submit('billing', 'Edit and retry', 'Failed', 5);
-    await main.getByRole('link', { name: 'Open the new dead letter' }).click();
-    await main.getByText('If you retry').waitFor();
-    for (const display of DISPLAYS) {
-      await useDisplay(page, display);
-      assert.deepEqual(await problemsOf(page), []);
-    }
-  });
+  await t.test(
+    'a rejected edit keeps its text, and one that fails again leads to the new dead letter',
+    async () => {
+      await publish('orders', { cents: 'twelve' }, { dedupId: 'order-2' });
+      await untilOpen(1);
+      await open('billing');
+      await edit(/^Attributes/, /$/, '\ndelay=soon');
+      await press('Edit and retry');
+      await main.getByText(/The message was not sent/).waitFor();
+      const attributes = main.getByRole('textbox', { name: /^Attributes/ });
+      assert.equal(await attributes.inputValue(), 'dedupId=order-2\ndelay=soon');
+      await attributes.fill('dedupId=order-2\nregion=eu');
+      await submit('billing', 'Edit and retry', 'Failed', 6);
+      await main.getByRole('link', { name: 'Open the new dead letter' }).click();
+      await main.getByText('If you retry').waitFor();
+      for (const display of DISPLAYS) {
+        await useDisplay(page, display);
+        assert.deepEqual(await problemsOf(page), []);
+      }
+    },
+  );
   assert.deepEqual(errors, []);
 });

@@ -87,7 +87,7 @@ export function formOf({ action: name, input, text }: Link, ask: readonly string
   // The fold is open if it holds a value, so that a link cannot hide one in a change.
   const fold =
     advanced.length > 0 &&
-    html`<details class="advanced" id="advanced"${advanced.some(isSet) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
+    html`<details class="advanced"${advanced.some(isSet) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
   return html`<form ${start} class="parameters">
 ${hiddenFields(fixed)}${fields.filter(({ parameter }) => !parameter.isAdvanced).map(fieldHtml)}${fold}<p class="submit"><button class="main">${text}</button></p>
 ${ask.includes('consumer') && html`<datalist id="consumers">${reader.consumers.map((one) => html`<option value="${one}"></option>`)}</datalist>`}</form>`;
@@ -95,9 +95,11 @@ ${ask.includes('consumer') && html`<datalist id="consumers">${reader.consumers.m
 
 type Field = Readonly<{ name: string; parameter: Parameter; value: string }>;
 
-/** The entries of a list come from a view, or from a query, where they are quoted already. */
+/** The entries of a list may be quoted already. A rejected form comes back with the browser's CR LF. */
 const textOf = (value: Values[string] = ''): string =>
-  typeof value === 'object' ? value.map((one) => fieldText(unquoted(one))).join('\n') : String(value);
+  typeof value === 'object'
+    ? value.map((one) => fieldText(unquoted(one))).join('\n')
+    : String(value).replaceAll('\r\n', '\n');
 
 const isSet = ({ name, parameter, value }: Field): boolean =>
   value !== '' && value !== textOf(parameter.parse(name, undefined) as Values[string]);
@@ -113,7 +115,7 @@ function controlOf({ name, parameter: { kind, choices, isRequired }, value }: Fi
   if (kind === 'flag')
     return html`<input type="checkbox" ${common} value="true"${value === 'true' && ' checked'}>`;
   if (kind !== 'text') {
-    const rows = Math.min(Math.max(value.split('\n').length, Math.ceil(value.length / 50)) + 1, 16);
+    const rows = Math.min(value.split('\n').length + Math.floor(value.length / 40) + 1, 16);
     // HTML drops the first line break of a textarea.
     return html`<textarea ${common} rows="${rows}" spellcheck="false">${value.startsWith('\n') && '\n'}${value}</textarea>`;
   }

@@ -93,7 +93,7 @@ const SAMPLES: Readonly<Record<string, string>> = {
   step: 'hotel',
   outcome: 'done',
   'counters advance to': '100',
-  'lookup dedupId': 'order-42',
+  'lookup q': 'order-42',
   'jobs discard role': 'export',
   'jobs relaunch role': 'export',
   'sagas cancel saga': 'trip',

@@ -59,19 +59,19 @@ export function selectedBy(
   }
 }
 
-/** The version for which a consumer with newest wins would drop the message. */
-export async function newerVersionOf(
-  desk: Desk,
-  receiver: DescribedFunction,
-  message: Message,
-): Promise<string | undefined> {
+/** Returns undefined unless a consumer with newest wins would drop or dead-letter the message. */
+export async function checkVersion(desk: Desk, receiver: DescribedFunction, message: Message) {
+  // A cancel ends at the delay stage, so it needs no version.
+  if (!receiver.environment['LATEST_VERSION'] || ATTRIBUTE.cancel in message.attributes) return undefined;
   const key = selectedBy(receiver, 'LATEST_KEY', message);
   const own = parseVersion(selectedBy(receiver, 'LATEST_VERSION', message) ?? '');
-  if (key === undefined || own === undefined) return undefined;
+  if (key === undefined || own === undefined)
+    return { class: 'fails-again', note: 'its newest-wins key or version is missing or invalid' } as const;
   const found = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
   if (found === undefined || found.ageMs >= found.record.retentionMs) return undefined;
   const newest = parseVersion(found.record.version);
-  return newest?.kind === own.kind && newest.value > own.value ? newest.text : undefined;
+  if (newest?.kind !== own.kind || newest.value <= own.value) return undefined;
+  return { class: 'replaced', note: 'a newer version has started' } as const;
 }
 
 /** False if the consumer may have a debounce key, or a delay selector that is only in its code. */

@@ -17,7 +17,7 @@ import { originMsOf, originOf } from '../../publish/origin.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
 import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
-import { newerVersionOf, withFreshAge } from './policies.ts';
+import { checkVersion, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
 import { type Candidate, DONE, failed, type Outcome, type Sent } from '../plans/kind.ts';
@@ -127,8 +127,8 @@ export async function forecast(
   if (receiver === undefined) return { class: 'unknown' };
   if (message.attributes[ATTRIBUTE.scheduleKey] !== undefined && (receiver.delays?.ledger ?? 'off') === 'off')
     return { class: 'fails-again', note: `${receiver.consumer} keeps no schedules: unset scheduleKey` };
-  const newer = await newerVersionOf(desk, receiver, message);
-  if (newer !== undefined) return { class: 'replaced', note: `version ${newer} has started` };
+  const byVersion = await checkVersion(desk, receiver, message);
+  if (byVersion !== undefined) return byVersion;
   const trace = traceOf(receiver, message);
   if (trace === undefined) return { class: 'unknown' };
   const found = await look(desk, receiver, trace);

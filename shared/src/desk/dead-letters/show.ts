@@ -26,10 +26,13 @@ export const attributeLines = ({ attributes }: Pick<Message, 'attributes'>): rea
     ([name, value]) => `${name}=${value}`,
   );
 
-export const predictionText = ({ class: name, note }: Judged): string =>
-  name === 'invalid' || name === 'fails-again'
-    ? `Will fail again: ${note}`
-    : PREDICTIONS[name] + (note === undefined ? '' : ` (${note})`);
+export function predictionText({ class: name, note }: Judged, lastError?: string): string {
+  if (name === 'invalid' || name === 'fails-again')
+    return note === lastError
+      ? 'Will fail again with the same error. Edit it first.'
+      : `Will fail again: ${note}`;
+  return PREDICTIONS[name] + (note === undefined ? '' : ` (${note})`);
+}
 
 async function readHistory({ records }: Desk, letter: DeadLetter) {
   let message = await originalOf(records, letter);
@@ -97,7 +100,8 @@ export const show = action({
     });
     const isOpen = state === 'open';
     const mayRetry = isIncluded(relaunch, {}) || relaunch.class === 'delayed-again';
-    const prediction = relaunch.class === 'delayed-again' ? KEEPS_DUE_TIME : predictionText(relaunch);
+    const prediction =
+      relaunch.class === 'delayed-again' ? KEEPS_DUE_TIME : predictionText(relaunch, letter.error);
     return [
       {
         kind: 'facts',
