@@ -57,7 +57,7 @@ export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, st
   await call(`/v2/projects/${project}/locations/us-central1/queues/wake-queue:pause`, {});
 
   const queries: Readonly<Record<string, string>> = {
-    lookup: '?dedupId=order-1',
+    lookup: '?q=customer-7',
     'dead-letters show': `?id=${deadLetter}`,
     'plans show': `?id=${plan}`,
     'streams show': '?consumer=fifo&key=customer-7',
@@ -67,6 +67,8 @@ export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, st
     'schedules show': '?consumer=delay&key=call-7',
   };
   return new Map([
+    ['lookup-dead-letter', '/desk/lookup?q=order-2'],
+    ['lookup-nothing', '/desk/lookup?q=unknown'],
     ['stack-start', '/desk/'],
     ['stack-subscription', `/desk/subscriptions/${project}/dedup-out-sub`],
     ...['topics', 'waiting', 'streams', 'documents', 'faults', 'log'].map(

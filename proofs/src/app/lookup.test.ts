@@ -9,6 +9,7 @@ const dev = await startDev(`
 subscribers:
   billing: { topic: orders, once: true }
   mailer: { topic: reminders, once: true, later: true }
+  archive: { topic: files, inOrder: true }
   ledger: { topic: entries, inOrder: true }
 `);
 Object.assign(process.env, dev.environment);
@@ -58,7 +59,7 @@ async function applyPlan(path: string, input: object): Promise<void> {
 
 test('a duplicate: reports when the first copy was handled', async () => {
   const first = await app.publish('orders', 'paid', { dedupId: 'order-1' });
-  const handled = /^Done at billing\. It was first handled at 20.* UTC, .* dropped as a duplicate/;
+  const handled = /^Done at billing: it was first handled at 20.* UTC, .* dropped as a duplicate/;
   await lookUp('order-1', handled);
   await app.publish('orders', 'paid', { dedupId: 'order-1' });
   const page = await lookUp(' order-1 ', handled);
@@ -74,27 +75,31 @@ test('a gap: names the missing number, by any identifier', async () => {
   await lookUp('c7#1', /^Done at ledger/);
   const third = await entry(3);
   await entry(4);
-  await lookUp('entry-4', /^Held behind a gap at ledger\. Message 4 .* message 2 is missing/);
+  await lookUp('entry-4', /^Waiting at ledger: message 4 .* message 2 is missing/);
   for (const q of ['c7', 'c7#3', third])
     assert.match(
-      await lookUp(q, /Message 3 .* message 2 is missing/),
+      await lookUp(q, /message 3 .* message 2 is missing/),
       /streams\/show\?consumer=ledger&amp;key=c7/,
     );
   await lookUp('c7#2', /^Not received at ledger/);
-  assert.match(await read('streams/show?key=c7'), /Waiting for message 2; 3 and 4 are held\./);
+  assert.match(
+    await read('streams/show?consumer=ledger&key=c7'),
+    /Waiting for message 2; 3 and 4 are held\./,
+  );
+  assert.match(await read('streams/list?consumer=archive'), /stopped streams.*ledger: waiting/s);
 });
 
 test('a dead letter: shows the error and a link, and later the retry', async () => {
   await app.publish('orders', 'bad', { dedupId: 'order-2' });
-  const failed = /^Dead-lettered by billing\. It failed with DECLINED: The card was declined/;
+  const failed = /^Dead-lettered by billing: it failed with DECLINED: The card was declined/;
   const page = await lookUp('order-2', failed);
   assert.doesNotMatch(page, /Done at|: done/);
   const [, id = ''] = /dead-letters\/show\?id=(\w+)/.exec(page) ?? [];
   await lookUp(await app.publish('orders', 'bad'), failed);
   await app.publish('entries', 'bad', { sequenceKey: 'c8', sequence: 1, dedupId: 'bad-entry' });
-  await lookUp('bad-entry', /^Blocked at ledger\. Message 1 .* DECLINED/);
-  await applyPlan('streams/skip', { keys: ['c8'] });
-  for (const q of ['bad-entry', 'c8#1']) await lookUp(q, /^Dead-lettered by ledger\. Message 1 failed/);
+  await lookUp('bad-entry', /^Blocked at ledger: message 1 .* DECLINED/);
+  await applyPlan('streams/skip', { keys: ['c8'], consumer: 'ledger' });
+  for (const q of ['bad-entry', 'c8#1']) await lookUp(q, /^Dead-lettered by ledger: message 1 failed/);
 
   isDeclining = false;
   await applyPlan('dead-letters/relaunch', { ids: [id] });
@@ -107,15 +112,15 @@ test('a dead letter: shows the error and a link, and later the retry', async () 
 test('a delay: reports the due time, with or without a scheduleKey', async () => {
   const deliverAt = new Date(Date.now() + 3_600_000);
   const time = deliverAt.toISOString().slice(0, 19).replace('T', ' ');
-  const delayed = new RegExp(`^Delayed at mailer\\. It is delayed until ${time} UTC`);
+  const delayed = new RegExp(`^Waiting at mailer: it is delayed until ${time} UTC`);
   const unnamed = await app.publish('reminders', 'a', { deliverAt });
   await app.publish('reminders', 'b', { deliverAt, dedupId: 'mail-1' });
   await app.publish('reminders', 'c', { deliverAt, dedupId: 'mail-2', scheduleKey: 'call-7' });
   for (const q of [unnamed, 'mail-1', 'mail-2', 'call-7']) await lookUp(q, delayed);
   await app.publish('reminders', 'd', { deliverAt, dedupId: 'mail-3', scheduleKey: 'call-7' });
-  await lookUp('mail-2', /^Not delivered at mailer\. Its schedule was replaced/);
+  await lookUp('mail-2', /^Not delivered at mailer: its schedule was replaced/);
   await dev.advance('61m');
-  for (const q of [unnamed, 'mail-1', 'mail-3']) await lookUp(q, /^Done at mailer\. It was first handled/);
+  for (const q of [unnamed, 'mail-1', 'mail-3']) await lookUp(q, /^Done at mailer: it was first handled/);
 });
 
 test('an unknown identifier: lists the limits of the search', async () => {

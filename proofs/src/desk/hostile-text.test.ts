@@ -78,7 +78,7 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
     'sagas show': { instance: `shipment/${hostile('saga-id')}` },
     'jobs show': { id: '1' },
     'plans show': edit,
-    lookup: { sequenceKey: hostile('sequenceKey'), number: 1 },
+    lookup: { q: hostile('sequenceKey') },
   };
   const reading = ACTIONS.filter(({ outcome }) => outcome === undefined);
   return new Map([
@@ -266,9 +266,7 @@ test('hostile text reaches pages, commands and the log, and is harmless there', 
   count('local pages', local, ['jobs list', 'traffic', 'windows', '/topics', '/documents', '/faults']);
   count('deployed pages', ofDeployed, ['traffic', 'windows']);
   const ofFigures = ['jobs health', 'desk traffic', 'desk windows'];
-  const asJson = ['jobs health', 'desk lookup', 'desk traffic', 'desk windows'].map(
-    (name) => `${name} --json`,
-  );
+  const asJson = ['jobs health', 'desk traffic', 'desk windows'].map((name) => `${name} --json`);
   count('commands', commands, [...ofFigures, ...asJson]);
   count('forms of the log', logs, []);
 

@@ -86,12 +86,12 @@ test('no check fails on a toolkit that has just started', () =>
 
 test('a look-up follows a message through claims, streams and schedules', async () => {
   await publish('dedup-in', { dedupId: 'order-1' });
-  await comesToShow('lookup?dedupId=order-1', /dedup: done.*pipeline: no record/s);
+  await comesToShow('lookup?dedupId=order-1', /Done at dedup/);
   await publish('delay-in', { delay: '3600', scheduleKey: 'call-7' });
   await comesToShow('lookup?scheduleKey=call-7', /delay: waiting/);
   await publish('fifo-in', { sequenceKey: 'customer-7', sequenceEpoch: 'e', sequence: '2' });
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: waiting/);
-  await comesToShow('lookup?sequenceKey=customer-7&number=1', /fifo: no record/);
+  await comesToShow('lookup?sequenceKey=customer-7&number=1', /Not received at fifo/);
   await comesToShow('api/v1/overview', /"waitingStreams":1/);
   await comesToShow(
     'overview',
@@ -164,7 +164,7 @@ test('a look-up says that a schedule in the paused queue is overdue', async () =
   await publish('delay-in', { delay: '30', scheduleKey: 'soon' });
   await comesToShow('lookup?scheduleKey=soon', /delay: waiting/);
   await toolkit.clock.advance(31_000);
-  await comesToShow('lookup?scheduleKey=soon', /It is overdue/);
+  await comesToShow('lookup?scheduleKey=soon', /it is overdue/);
 });
 
 test('the overview says that App Engine is disabled, and links to the steps', async () => {

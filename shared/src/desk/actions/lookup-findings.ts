@@ -63,7 +63,7 @@ function explainLetter(letter: FoundLetter): Finding {
   const error = letter.error === '' ? letter.reason : `${letter.reason}: ${letter.error}`;
   const open = link('Open the dead letter', 'dead-letters show', { id });
   const change = state === 'discarded' ? 'discarded' : 'retried';
-  const subject = letter.number === undefined ? 'It' : `Message ${letter.number}`;
+  const subject = letter.number === undefined ? 'it' : `message ${letter.number}`;
   const events: Event[] = [
     ...published(letter.publishedAt),
     {
@@ -90,11 +90,13 @@ function explainLetter(letter: FoundLetter): Finding {
   return {
     rank: LETTER_RANKS[state],
     tone: state === 'open' ? 'error' : 'warning',
-    verdict: `Dead-lettered by ${consumer}${state === 'open' ? '' : `, then ${change}`}. ${subject} failed with ${error}`,
+    verdict: `Dead-lettered by ${consumer}${state === 'open' ? '' : `, then ${change}`}: ${subject} failed with ${error}`,
     steps: [open],
     events,
   };
 }
+
+const lowerFirst = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1);
 
 function labelOf({ state, dueAt, missing }: Answer): string {
   if (state !== 'waiting') return STATES[state][2];
@@ -109,13 +111,13 @@ function explainAnswer(answer: Answer): Finding {
   return {
     rank,
     tone,
-    verdict: `${label}. ${text}`,
+    verdict: `${STATES[state][2]} at ${consumer}: ${state === 'unknown' ? text : lowerFirst(text)}`,
     steps: stepsOf(answer),
     events: [...published(answer.publishedAt), ...eventsOf(answer, { title: label, tone })],
   };
 }
 
-function stepsOf({ consumer, state, dueAt, missing, foundBy }: Answer): readonly Link[] {
+function stepsOf({ consumer, state, isOverdue, missing, foundBy }: Answer): readonly Link[] {
   const { sequenceKey, scheduleKey, number } = foundBy;
   return [
     sequenceKey !== undefined && link('Open the stream', 'streams show', { consumer, key: sequenceKey }),
@@ -123,8 +125,7 @@ function stepsOf({ consumer, state, dueAt, missing, foundBy }: Answer): readonly
       missing !== number &&
       link(`Look up message ${missing}`, 'lookup', { q: `${sequenceKey}#${missing}`, consumer }),
     scheduleKey !== undefined && link('Open the schedule', 'schedules show', { consumer, key: scheduleKey }),
-    (state === 'unknown' || (state === 'waiting' && dueAt !== undefined && scheduleKey === undefined)) &&
-      link('Run the health checks', 'doctor'),
+    (state === 'unknown' || isOverdue === true) && link('Run the health checks', 'doctor'),
   ].filter((step) => step !== false);
 }
 
@@ -144,5 +145,7 @@ function eventsOf(answer: Answer, current: Readonly<{ title: string; tone: Tone 
         details: ['After this time, a copy runs again.'],
       },
     ];
-  return [{ at: doneAt ?? since, ...current, details: [text] }];
+  // A stream may have begun to wait before this message was published.
+  const heldAt = since && answer.publishedAt && answer.publishedAt > since ? answer.publishedAt : since;
+  return [{ at: doneAt ?? heldAt, ...current, details: [text] }];
 }

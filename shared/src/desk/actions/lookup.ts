@@ -3,7 +3,7 @@ import { action } from '../core/action.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Block, type Cell, link, links, type View } from '../core/view.ts';
 import type { Answer } from '../diagnosis/lookup.ts';
-import { type Found, isEvidence, search } from '../diagnosis/search.ts';
+import { type Found, search } from '../diagnosis/search.ts';
 import { type Finding, findingsOf, isDeadLettered } from './lookup-findings.ts';
 
 const NOT_FOUND = 'Desk found no record of this message.';
@@ -17,13 +17,13 @@ export const lookup = action({
   operand: 'q',
   parameters: {
     q: parameter.text('a dedupId, message ID, scheduleKey, latestKey, sequenceKey or sequenceKey#number'),
-    dedupId: parameter.advanced(parameter.text('the dedupId of the message')),
-    messageId: parameter.advanced(parameter.text('the ID of a message that has no dedupId')),
-    scheduleKey: parameter.advanced(parameter.text('a scheduleKey or debounce key')),
-    latestKey: parameter.advanced(parameter.text('a newest-wins key')),
-    sequenceKey: parameter.advanced(parameter.text('the key of a stream; also give the number')),
-    number: parameter.advanced(parameter.whole('the sequence number in that stream', 1)),
-    consumer: parameter.advanced(parameter.text('search only this function or subscriber')),
+    dedupId: parameter.text('the dedupId of the message'),
+    messageId: parameter.text('the ID of a message that has no dedupId'),
+    scheduleKey: parameter.text('a scheduleKey or debounce key'),
+    latestKey: parameter.text('a newest-wins key'),
+    sequenceKey: parameter.text('the key of a stream; also give the number'),
+    number: parameter.whole('the sequence number in that stream', 1),
+    consumer: parameter.text('search only this function or subscriber'),
   },
   async run(desk, input) {
     const found = await search(desk, input);
@@ -43,13 +43,7 @@ const notFoundView = ({ limits }: Found): View => [
     link('Streams with a gap', 'streams list', { state: 'waiting' }),
     link('Dead letters', 'dead-letters groups'),
   ),
-  {
-    kind: 'table',
-    title: 'It may still exist',
-    columns: ['Limits of this search'],
-    rows: limits.map((limit) => [limit]),
-    empty: '',
-  },
+  { kind: 'facts', title: 'Messages that Desk cannot see', facts: Object.entries(limits) },
 ];
 
 function foundView({ answers, deadLetters }: Found, main: Finding, others: readonly Finding[]): View {
@@ -60,7 +54,9 @@ function foundView({ answers, deadLetters }: Found, main: Finding, others: reado
     links(...main.steps),
     ...[...otherVerdicts].map((verdict): Block => ({ kind: 'text', text: `Also: ${verdict}` })),
     timelineOf([main, ...others]),
-    ...answers.filter((answer) => isEvidence(answer) && !isDeadLettered(answer, deadLetters)).map(recordOf),
+    ...answers
+      .filter((answer) => answer.state !== 'no record' && !isDeadLettered(answer, deadLetters))
+      .map(recordOf),
   ];
 }
 

@@ -43,6 +43,18 @@ const FILTERS = {
   blocked: 'Blocked by a failure',
 } as const;
 
+/** The list shows one consumer at a time, and must not look healthy while another consumer's stream is stopped. */
+async function findStopped(desk: Desk, listed: DescribedFunction) {
+  const others = ORDERED.all(desk).filter((other) => other !== listed);
+  const found = others.flatMap((other) =>
+    (['blocked', 'waiting'] as const).map(async (state) => {
+      const { streams } = await desk.storesOf(other).streams.list(other.consumer, { state, limit: 1 });
+      return streams.length === 0 ? [] : [{ consumer: other.consumer, state }];
+    }),
+  );
+  return (await Promise.all(found)).flat();
+}
+
 const list = action({
   name: 'streams list',
   title: 'Ordered streams',
@@ -69,13 +81,14 @@ const list = action({
     return {
       ...whose,
       ...page,
+      stoppedElsewhere: await findStopped(desk, described),
       streams: page.streams.filter((one) => one.source === source),
       ofOtherSources: page.streams.filter((one) => one.source !== source),
       unreadable: page.unreadable.map(({ key }) => key),
     };
   },
   view: (
-    { consumer, otherConsumers, streams, ofOtherSources, unreadable, nextPageToken },
+    { consumer, otherConsumers, stoppedElsewhere, streams, ofOtherSources, unreadable, nextPageToken },
     { state, pageSize },
   ) => [
     links(
@@ -84,10 +97,17 @@ const list = action({
       ),
     ),
     otherConsumerLinks('streams list', otherConsumers, { state }),
+    stoppedElsewhere.length > 0 && {
+      kind: 'links',
+      warning: 'Other consumers have stopped streams',
+      links: stoppedElsewhere.map((other) =>
+        link(`${other.consumer}: ${other.state}`, 'streams list', other),
+      ),
+    },
     {
       kind: 'table',
       title: `Streams of ${consumer}${state === 'any' ? '' : ` that are ${state}`}`,
-      columns: ['Key', 'State', 'Details', 'Done up to', 'Held', 'Since'],
+      columns: ['Key', 'State', 'Details', 'Done up to', 'Messages held', 'Since'],
       rows: streams.map((one) => [
         link(one.key, 'streams show', { consumer, key: one.key }),
         stateCell(one),

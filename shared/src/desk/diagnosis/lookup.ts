@@ -49,6 +49,7 @@ export type Status = Readonly<{
   /** When the lease or the record expires. */
   countsUntil?: string;
   dueAt?: string;
+  isOverdue?: true;
   /** Further messages cannot postpone a debounced burst beyond this time. */
   dueBy?: string;
   /** The first number that the stream is waiting for. */
@@ -137,7 +138,7 @@ async function readClaim(
       ? { state: 'in progress', text: 'The handler is running now.', ...facts }
       : {
           state: 'interrupted',
-          text: 'The handler did not finish. The next delivery runs it again.',
+          text: 'The handler did not finish, so the next delivery runs it again.',
           ...facts,
         };
   }
@@ -222,12 +223,12 @@ async function readNumber(
     const facts = { owner: lease.owner, countsUntil: isoTime(lease.untilMs) };
     return hasLiveLease(state, nowMs)
       ? { state: 'in progress', text: `${subject} is being handled now.`, ...facts }
-      : { state: 'interrupted', text: `${subject} did not finish. The next sweep retries it.`, ...facts };
+      : { state: 'interrupted', text: `${subject} did not finish, so the next sweep retries it.`, ...facts };
   }
   if (held?.number !== number)
     return {
       state: 'no record',
-      text: `${subject} has not arrived. The stream expects message ${next}.`,
+      text: `${subject} has not arrived, and the stream expects message ${next}.`,
       missing: next,
     };
   if (blocked !== null)
@@ -250,11 +251,10 @@ async function readNumber(
 }
 
 export function delayedStatus(dueMs: number, nowMs: number): Status {
-  const text =
-    dueMs < nowMs
-      ? `It is overdue: it was due at ${timeText(dueMs)}.`
-      : `It is delayed until ${timeText(dueMs)}.`;
-  return { state: 'waiting', text, dueAt: isoTime(dueMs) };
+  const status = { state: 'waiting', dueAt: isoTime(dueMs) } as const;
+  return dueMs < nowMs
+    ? { ...status, text: `It is overdue since ${timeText(dueMs)}.`, isOverdue: true }
+    : { ...status, text: `It is delayed until ${timeText(dueMs)}.` };
 }
 
 const SCHEDULES: Readonly<Record<EntryState, Status>> = {
@@ -263,7 +263,7 @@ const SCHEDULES: Readonly<Record<EntryState, Status>> = {
   firing: { state: 'in progress', text: 'Its delay has ended, and it is being published.' },
   delivered: { state: 'done', text: 'Its delay has ended, and it was published.' },
   deadLettered: { state: 'not delivered', text: 'It was dead-lettered.' },
-  refused: { state: 'not delivered', text: 'Cloud Tasks rejected its task.' },
+  refused: { state: 'not delivered', text: 'Its task was rejected by Cloud Tasks.' },
   cancelled: { state: 'not delivered', text: 'It was cancelled.' },
 };
 

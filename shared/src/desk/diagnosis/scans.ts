@@ -63,7 +63,7 @@ export async function scanTasks(
   const entry = first.entry && (await desk.storesOf(described).ledger.read(first.entry.id)).entry;
   if (entry === undefined) {
     const isRetry = ATTRIBUTE.retryAttempt in message.attributes && dueTimeMs >= nowMs;
-    const retry = isRetry && { text: `An attempt failed. It will be retried at ${timeText(dueTimeMs)}.` };
+    const retry = isRetry && { text: `It was rescheduled, and will be retried at ${timeText(dueTimeMs)}.` };
     return [{ ...delayedStatus(dueTimeMs, nowMs), ...retry, ...found }];
   }
   const foundBy = { scheduleKey: entry.ref.key };

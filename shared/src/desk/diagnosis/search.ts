@@ -20,8 +20,8 @@ import { type IsWanted, SCANNED_HELD, SCANNED_STREAMS, scanHeld, scanTasks } fro
 export type Found = Readonly<{
   answers: readonly Answer[];
   deadLetters: readonly FoundLetter[];
-  /** The cases that this search cannot see. */
-  limits: readonly string[];
+  /** The cases that this search cannot see, by topic. */
+  limits: Readonly<Record<string, string | undefined>>;
 }>;
 
 /** A stream that has not received the wanted number still tells which number it expects. */
@@ -157,24 +157,34 @@ async function findLetters(
   return [...new Map(found.flat().map((letter) => [letter.id, letter])).values()];
 }
 
-function limitsOf({ cloud }: Desk, consumers: readonly DescribedFunction[]): readonly string[] {
+function limitsOf({ cloud }: Desk, consumers: readonly DescribedFunction[]): Found['limits'] {
   const claiming = consumers.filter(({ claims }) => claims !== undefined);
-  const retentions = [...new Set(claiming.map((described) => formatDuration(retentionOf(described))))];
+  const retentions = new Set(claiming.map((described) => formatDuration(retentionOf(described))));
   const silent = consumers.filter(({ claims }) => claims === undefined).map(({ consumer }) => consumer);
-  return [
-    'A message that is still in its subscription, or that keeps failing, has no record yet.',
-    'A message that has a dedupId is recorded under it, and a dropped duplicate leaves no record of its own. Search by dedupId rather than message ID.',
-    consumers.some(({ delays }) => delays !== undefined) &&
-      (cloud.taskBodies === undefined
-        ? 'A delayed message is found only by its scheduleKey. Without one it exists only in Cloud Tasks until it is due.'
-        : 'Only 1,000 delayed messages per queue are searched. A scheduleKey is always found.'),
-    consumers.some(({ streams }) => streams !== undefined) &&
+  const only = (condition: boolean, text: string): string | undefined => (condition ? text : undefined);
+  return {
+    'Not handled yet': 'A message that is still in its subscription, or that keeps failing, has no record.',
+    'Wrong ID':
+      'A message that has a dedupId is recorded under it, and a dropped duplicate leaves no record of its own. Search for the dedupId.',
+    Delayed: only(
+      consumers.some(({ delays }) => delays !== undefined),
+      cloud.taskBodies === undefined
+        ? 'Search for its scheduleKey. A message without one exists only in Cloud Tasks until it is due, and Desk cannot read tasks.'
+        : 'Only 1,000 tasks per queue are searched. Search for its scheduleKey.',
+    ),
+    Held: only(
+      consumers.some(({ streams }) => streams !== undefined),
       `Only the first ${SCANNED_HELD} held messages of the ${SCANNED_STREAMS} oldest waiting streams are searched. Search for sequenceKey#number, such as customer-7#3.`,
-    `A dead letter that has a sequenceKey or scheduleKey is found by that key. Only the newest ${SCANNED_LETTERS} are also searched by dedupId.`,
-    retentions.length > 0 && `Records of handled messages expire after ${retentions.join(' or ')}.`,
-    silent.length > 0 &&
-      `These consumers do not deduplicate, so they record no dedupId: ${silent.join(', ')}.`,
-    claiming.some(({ claims }) => claims?.store === 'redis') &&
-      'A flush of Redis also removes records. The health checks report whether there was one.',
-  ].filter((limit) => limit !== false);
+    ),
+    'Dead-lettered': `Desk must have collected the dead letter. If it is not among the newest ${SCANNED_LETTERS}, search for its sequenceKey or scheduleKey.`,
+    'Handled long ago': only(retentions.size > 0, `Records expire after ${[...retentions].join(' or ')}.`),
+    'Handled without a record': only(
+      silent.length > 0,
+      `These consumers do not deduplicate, so they record no IDs: ${silent.join(', ')}.`,
+    ),
+    'Record lost': only(
+      claiming.some(({ claims }) => claims?.store === 'redis'),
+      'A flush of Redis removes records. The health checks report whether there was one.',
+    ),
+  };
 }
