@@ -13,7 +13,7 @@ import { ID } from './selection.ts';
 export const MAX_EDITABLE_BYTES = 65_536;
 
 /** The data as text, if a form would return it byte for byte. A form changes CR and other control characters. */
-export function editableText(data: Buffer): string | undefined {
+function editableText(data: Buffer): string | undefined {
   if (data.length > MAX_EDITABLE_BYTES) return undefined;
   const text = data.toString();
   const isPlain = !/(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u.test(text);
