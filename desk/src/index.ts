@@ -1,2 +1,2 @@
-/** The desk. `localDesk` is what the local stack serves at its control address. */
+/** Desk, the operator console. The local stack serves `localDesk` at its control address. */
 export { localDesk } from './local/app.ts';

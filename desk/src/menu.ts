@@ -1,7 +1,7 @@
 /** Desk's menu: its entries, the tabs inside an entry, and how both are drawn. */
 import { html } from 'hono/html';
 import { ACTIONS } from 'pubsub-guarantees/desk';
-import type { Attention } from 'pubsub-guarantees/internal/desk';
+import type { Attention } from 'pubsub-guarantees/internal/attention';
 import type { Html } from './page.ts';
 
 /** Returns the path of an action's page or, with another `base`, of its API route. */
@@ -63,6 +63,9 @@ const PARENT_AREAS = new Map([
   ['subscriptions', 'topics'],
 ]);
 
+/** Without a state, `sagas list` shows only parked sagas. */
+const TAB_QUERIES = new Map([['sagas', '?state=all']]);
+
 function areaOf(address: string): string {
   const area = address.split(/[/?]/)[2] ?? '';
   return PARENT_AREAS.get(area) ?? area;
@@ -83,7 +86,7 @@ export function drawMenu(
       .filter(([area]) => isLocal || ACTION_PAGES.has(area))
       .map(([area, label]) => ({
         label,
-        href: ACTION_PAGES.get(area) ?? `/desk/${area}`,
+        href: (ACTION_PAGES.get(area) ?? `/desk/${area}`) + (TAB_QUERIES.get(area) ?? ''),
         isCurrent: area === areaOf(address),
       }));
     return { ...entry, tabs, isCurrent: tabs.some(({ isCurrent }) => isCurrent) };

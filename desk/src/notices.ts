@@ -1,17 +1,17 @@
 /**
- * What an action has answered, for the page that follows it. An address names a notice and never holds its text, so that
- * nobody can make a link that shows words of their own as the desk's.
+ * Keeps a form's result for the page that follows it. A URL carries only a notice's ID, so that nobody can craft a link
+ * that shows their own text as Desk's.
  */
 import { randomUUID } from 'node:crypto';
 import type { Notice } from './page.ts';
 
 export type Notices = Readonly<{
-  /** Its name. */
+  /** Returns the notice's ID. */
   add(notice: Notice): string;
   of(name: string | undefined): Notice | undefined;
 }>;
 
-const MOST = 100;
+const MAX_KEPT = 100;
 
 export function notices(): Notices {
   const kept = new Map<string, Notice>();
@@ -20,7 +20,7 @@ export function notices(): Notices {
       const name = randomUUID();
       kept.set(name, notice);
       const [oldest] = kept.keys();
-      if (kept.size > MOST && oldest !== undefined) kept.delete(oldest);
+      if (kept.size > MAX_KEPT && oldest !== undefined) kept.delete(oldest);
       return name;
     },
     of: (name) => (name === undefined ? undefined : kept.get(name)),

@@ -3,7 +3,7 @@
  * JavaScript. `desk.js` refreshes the parts marked `data-live`.
  */
 import { html } from 'hono/html';
-import type { Attention } from 'pubsub-guarantees/internal/desk';
+import type { Attention } from 'pubsub-guarantees/internal/attention';
 import { clockBar, type StackTime } from './clock-bar.ts';
 import { drawMenu } from './menu.ts';
 import { utc, visible } from './show.ts';
@@ -44,7 +44,7 @@ export async function page(frame: Frame, content: Html | readonly Html[]): Promi
 <body>
 <a class="skip" href="#main">Skip to content</a>
 <header class="top">
-<p class="brand"><img src="/desk/assets/desk.svg" alt="" width="28" height="28"><span><strong>Desk</strong> <span class="quiet">${brand}</span></span></p>
+<p class="brand"><span><strong>Desk</strong> <span class="quiet">${brand}</span></span></p>
 <button class="opener" popovertarget="menu">Menu</button>
 ${menu}
 </header>

@@ -1,4 +1,4 @@
-/** What every desk serves beside its pages: the headers that keep foreign content out, and the assets. */
+/** The security headers and static assets that both the local and the deployed Desk serve. */
 import { readFileSync } from 'node:fs';
 import { Hono } from 'hono';
 

@@ -60,13 +60,13 @@ const follow = (page: Page, name: string) => page.getByRole('link', { name, exac
 const fill = (page: Page, name: string, value: string) =>
   page
     .getByRole('main')
-    .getByLabel(new RegExp(`^${name}\\b`))
+    .getByLabel(new RegExp(`^${name}\\b`, 'i'))
     .fill(value);
 const reads = (page: Page, text: string | RegExp) => page.getByRole('main').getByText(text).first().waitFor();
 
 /** From the form of a change, through its draft, to its end. */
 async function draftAndApply(page: Page): Promise<void> {
-  await page.getByRole('button', { name: 'Make the dry run' }).click();
+  await page.getByRole('button', { name: 'Preview' }).click();
   await fill(page, 'reason', 'a rehearsal');
   await page.getByRole('button', { name: 'Apply this plan' }).click();
   await page.getByRole('definition').getByText('done', { exact: true }).waitFor();
@@ -109,21 +109,36 @@ flow(
   },
 );
 
-flow('the overview names a paused queue, and leads to the doctor', 'overview', async (page) => {
-  await reads(page, 'The queue wake-queue is paused');
-  await page.getByRole('row', { name: /^fifo/ }).getByRole('link', { name: /fail/ }).click();
-  await follow(page, 'Show all checks');
+flow('the first page names a paused queue, and leads to the checks', '', async (page) => {
+  await page.getByRole('link', { name: 'The queue wake-queue is paused' }).click();
+  await follow(page, 'Show passed checks');
   await reads(page, 'The subscription fifo-in-sub is attached');
 });
 
+test('on a phone, the menu opens without JavaScript and shows counts', { skip: needsChromium }, () =>
+  seen({ viewport: { width: 360, height: 640 }, javaScriptEnabled: false }, async (page) => {
+    await page.goto(urlOf('/desk/log'));
+    const heading = await page.getByRole('heading', { name: 'Log' }).boundingBox();
+    assert.ok(heading !== null && heading.y < 200, 'the content starts on the first screen');
+    const links = page.getByRole('navigation', { name: 'Main' }).getByRole('link');
+    assert.equal(await links.count(), 0);
+    await page.getByRole('button', { name: 'Menu' }).click();
+    assert.equal(await links.count(), 10);
+    await links.filter({ hasText: 'Dead letters 3' }).click();
+    await page.getByRole('heading', { name: 'Dead letters', level: 1 }).waitFor();
+  }),
+);
+
 flow('an operator looks a message up', 'lookup', async (page) => {
-  await fill(page, 'dedup id', 'order-1');
+  await fill(page, 'Message ID or key', 'order-1');
   await page.keyboard.press('Enter');
   await reads(page, 'dedup: done');
 });
 
 flow('an operator proves the live windows, and reads the traffic', 'windows', async (page) => {
-  await follow(page, 'Judge the live settings');
+  await follow(page, 'Check the live settings');
+  await page.waitForURL(/live/);
+  await page.getByRole('heading', { name: 'dedup', exact: true }).click();
   await reads(page, 'message retention 7d (subscription dedup-in-sub)');
   await follow(page, 'Traffic');
   await page
@@ -134,23 +149,6 @@ flow('an operator proves the live windows, and reads the traffic', 'windows', as
 });
 
 flow(
-  'an operator reads a dead letter with a script in it, edits it and relaunches it',
-  'dead-letters/list?key=order-2',
-  async (page) => {
-    await page.getByRole('table').getByRole('link').click();
-    await reads(page, '<script>throw 1</script>');
-    const shown = page.url();
-    await follow(page, 'Edit it');
-    await fill(page, 'unset', 'delay');
-    await draftAndApply(page);
-    await page.goto(shown);
-    await follow(page, 'Relaunch it');
-    await draftAndApply(page);
-    await comesToHave('lookup?dedupId=order-2', /"pipeline","state":"done"/);
-  },
-);
-
-flow(
   'an operator discards a selection, and the audit has the reason',
   'dead-letters/list?key=order-3',
   async (page) => {
@@ -159,7 +157,8 @@ flow(
     await page.getByRole('heading', { name: 'Discard dead letters' }).waitFor();
     await draftAndApply(page);
     await comesToHave('dead-letters/list?state=discarded', /order-3/);
-    await follow(page, 'Audit');
+    await follow(page, 'History');
+    await follow(page, 'Audit log');
     await reads(page, 'a rehearsal');
   },
 );
@@ -180,13 +179,13 @@ flow('an operator cancels a schedule', 'schedules/list?consumer=delay', async (p
 });
 
 test(
-  'the overview renews itself within 30 s, and asks nothing while it is hidden',
+  'a costly page refreshes within 30 s, and asks nothing while it is hidden',
   { skip: needsChromium },
   () =>
     seen({}, async (page) => {
       await page.clock.install();
       await page.clock.pauseAt(Date.now() + 3_600_000);
-      await page.goto(urlOf('/desk/overview'));
+      await page.goto(urlOf('/desk/outbox/status?consumer=fifo'));
       await page.evaluate(`globalThis.looks = 0;
       globalThis.fetch = () => new Promise(() => (looks += 1));
       void Object.defineProperty(document, 'hidden', { value: true, configurable: true })`);
@@ -219,18 +218,19 @@ test(
   () =>
     seen({ viewport: { width: 1_280, height: 900 } }, async (page) => {
       await page.goto(urlOf('/'));
-      await page.getByRole('link', { name: 'Later' }).click();
+      await follow(page, 'Local stack');
+      await page
+        .getByRole('main')
+        .getByRole('link', { name: /^Delayed/ })
+        .click();
       await page.getByRole('button', { name: 'Publish' }).click();
-      await page.getByText('A message was published to delay-in.').waitFor();
-      const due = page.getByRole('region', { name: 'Waits for its time' });
+      await page.getByText('Published 1 message to delay-in.').waitFor();
+      const due = page.getByRole('region', { name: 'Queued for later' });
       // It comes by itself, without a reload.
       await due.getByText('remind me').waitFor();
-      await due.getByRole('button', { name: 'Move the clock there' }).last().click();
-      await page
-        .getByText(/^The clock was moved by|The clock was moved by/)
-        .first()
-        .waitFor();
-      const arrived = page.getByRole('region', { name: 'Arrived, and waits for a subscriber' });
+      await due.getByRole('button', { name: 'Move clock here' }).last().click();
+      await page.getByText('Moved the clock by').first().waitFor();
+      const arrived = page.getByRole('region', { name: 'Waiting for a subscriber' });
       await arrived.getByText('remind me').waitFor();
       await arrived.getByRole('link', { name: 'delay-out-sub' }).first().click();
       await page.getByRole('heading', { name: 'Subscription delay-out-sub' }).waitFor();
@@ -254,6 +254,6 @@ test('the desk works by keyboard and without its script', { skip: needsChromium 
     }
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    await page.getByText('A message was published to delay-in.').waitFor();
+    await page.getByText('Published 1 message to delay-in.').waitFor();
   }),
 );

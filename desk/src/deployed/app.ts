@@ -1,6 +1,6 @@
 /**
- * The operator's app behind its guards. A request passes host, identity, origin, rate and size, in that order, before any
- * store is asked. Only `/health` answers without an identity.
+ * The deployed Desk. Before a request reaches a store, its host, identity, origin, rate and size are checked, in that
+ * order. Only `/health` needs no identity.
  */
 import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
@@ -8,7 +8,7 @@ import { HTTPException } from 'hono/http-exception';
 import type { JWTVerifyGetKey } from 'jose';
 import type { Clock } from 'pubsub-guarantees/internal';
 import type { Actor, Desk } from 'pubsub-guarantees/desk';
-import { countAttention } from 'pubsub-guarantees/internal/desk';
+import { countAttention } from 'pubsub-guarantees/internal/attention';
 import { operatorApp } from '../operator/app.ts';
 import { menuCounts } from '../operator/menu-counts.ts';
 import { site } from '../site.ts';
@@ -17,7 +17,7 @@ import { identify } from './identity.ts';
 
 /** Above a message of 10 MB in base64. */
 const MAX_BODY_BYTES = 16 * 1_048_576;
-/** For each person at each instance. It stops a script in a loop; bulk work is one change, a plan. */
+/** Per person and instance. It stops a looping script. A bulk plan counts as one change. */
 const CHANGES_A_MINUTE = 30;
 const COUNTS_MAX_AGE_MS = 30_000;
 /** Google routes these names itself, so no other site can point one at this service. */

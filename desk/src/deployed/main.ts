@@ -1,6 +1,6 @@
 /**
- * The desk as a process behind Identity-Aware Proxy. It keeps no state, so it may end at any time; on SIGTERM it answers
- * what is in flight first. It ends 1, with one line on standard error, where its environment is not accepted.
+ * Runs Desk behind Identity-Aware Proxy. It keeps no state, so it can stop at any time. On SIGTERM it finishes the requests
+ * in flight. If its environment is invalid, it prints one line to standard error and exits with 1.
  */
 import { serve } from '@hono/node-server';
 import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';

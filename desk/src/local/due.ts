@@ -1,7 +1,8 @@
 /** The tasks in the stack's queues, earliest first: delayed messages, stream wake-ups and other programs' tasks. */
 import { html } from 'hono/html';
 import { decodeDelayed, type Delayed } from 'pubsub-guarantees/tasks';
-import type { DeskPorts, Looks, TaskLook } from 'pubsub-guarantees-emulator';
+import type { DeskPorts, DocumentLook, Looks, TaskLook } from 'pubsub-guarantees-emulator';
+import { addressOf } from '../operator/forms.ts';
 import { type Html, liveSection, table } from '../page.ts';
 import { idOf, preview, relative, utc } from '../show.ts';
 import { brief } from './message-view.ts';
@@ -16,7 +17,7 @@ export function waitingPage(ports: DeskPorts): readonly Html[] {
     stats.givenUp,
   ]);
   return [
-    html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. To move or cancel a message that has a schedule key, open Schedules.</p>`,
+    html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. You can move or cancel a message that has a schedule.</p>`,
     liveSection('tasks', 'Tasks', dueTable(ports, MAX_TASKS, '/desk/waiting')),
     liveSection(
       'queues',
@@ -29,16 +30,17 @@ export function waitingPage(ports: DeskPorts): readonly Html[] {
 /** Each row has a button that moves the clock to the task's due time and returns to `back`. */
 export function dueTable({ looks, clock }: DeskPorts, limit: number, back: string): Html {
   const nowMs = clock.now();
-  const isSuperseded = detectSuperseded(looks);
+  const findSchedule = scheduleFinder(looks);
   const rows = (looks.tasks?.tasks(limit) ?? []).map((task) => {
     const delayed = tryDecode(task);
-    const isObsolete = delayed?.entry !== undefined && isSuperseded(delayed.entry);
+    const schedule = delayed?.entry && findSchedule(delayed.entry.id);
+    const isObsolete = schedule !== undefined && schedule['generation'] !== delayed?.entry?.generation;
     const atMs = delayed?.dueTimeMs ?? task.dueMs;
     return [
       html`<strong>${task.isInFlight ? 'running' : relative(atMs, nowMs)}</strong><br><span class="quiet">${utc(atMs)}</span>`,
       isObsolete
         ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
-        : describeTask(task, delayed),
+        : html`${describeTask(task, delayed)}${schedule && scheduleLink(schedule)}`,
       delayed === undefined
         ? html`<code>${task.method} ${task.url}</code>`
         : html`<span class="whole">${idOf(delayed.topic)}</span>`,
@@ -58,12 +60,16 @@ function tryDecode({ body }: TaskLook): Delayed | undefined {
 }
 
 /** Reads the schedule documents directly, because a fault plan would count a call through the store. */
-function detectSuperseded({ firestore }: Looks): (entry: NonNullable<Delayed['entry']>) => boolean {
+function scheduleFinder({ firestore }: Looks): (id: string) => DocumentLook['fields'] | undefined {
   const ledgers = firestore?.collections().filter(({ path }) => path.endsWith('-schedules')) ?? [];
-  return ({ id, generation }) => {
-    const stored = ledgers.flatMap(({ database, path }) => firestore?.document(database, path, id) ?? []);
-    return stored.length > 0 && stored.every(({ fields }) => fields['generation'] !== generation);
-  };
+  return (id) =>
+    ledgers.flatMap(({ database, path }) => firestore?.document(database, path, id) ?? [])[0]?.fields;
+}
+
+function scheduleLink({ consumer, key }: DocumentLook['fields']): Html | undefined {
+  if (typeof consumer !== 'string' || typeof key !== 'string') return undefined;
+  const href = addressOf({ action: 'schedules show', input: { consumer, key } });
+  return html`<br><a class="wrap" href="${href}">Schedule ${key}</a>`;
 }
 
 function describeTask(task: TaskLook, delayed: Delayed | undefined): Html {

@@ -12,7 +12,7 @@ import {
   parseDescription,
   sweepPlans,
 } from 'pubsub-guarantees/desk';
-import { countAttention } from 'pubsub-guarantees/internal/desk';
+import { countAttention } from 'pubsub-guarantees/internal/attention';
 import { httpEndpoint } from 'pubsub-guarantees/receive';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import { operatorApp } from '../operator/app.ts';

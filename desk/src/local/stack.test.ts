@@ -96,7 +96,10 @@ test('a schedule is listed by its key, and is replaced', async () => {
   await send('/desk/publish', call(3_600));
   await shows('/desk/schedules/list?consumer=delay', /call-7/);
   await send('/desk/publish', call(7_200));
-  await shows('/desk/waiting', /Obsolete task[\s\S]*in 1 hour [45]\d minutes[\s\S]*the call/);
+  await shows(
+    '/desk/waiting',
+    /Obsolete task[\s\S]*in 1 hour [45]\d minutes[\s\S]*the call[\s\S]*Schedule call-7/,
+  );
   await shows('/desk/documents', /pubsub-guarantees-schedules/);
 });
 

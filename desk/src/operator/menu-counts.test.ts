@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Attention } from 'pubsub-guarantees/internal/desk';
+import type { Attention } from 'pubsub-guarantees/internal/attention';
 import { type MenuCounts, menuCounts } from './menu-counts.ts';
 
 const shown = (counts: MenuCounts): Promise<Attention> => counts.refresh().then(counts.latest);

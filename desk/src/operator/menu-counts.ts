@@ -1,6 +1,6 @@
 /** Caches the counts in the menu, so that a slow or failing store neither holds up a page nor gets a read per request. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Attention } from 'pubsub-guarantees/internal/desk';
+import type { Attention } from 'pubsub-guarantees/internal/attention';
 
 /** Measured from the start of a read, which runs beside the page's own reads. */
 const MAX_WAIT_MS = 250;

@@ -41,13 +41,13 @@ for (const [args, says] of REFUSED) {
   });
 }
 
-test('prints the address of the desk, whose first page publishes and moves the clock', async (t) => {
+test('prints the address of the desk, whose first page is the overview', async (t) => {
   const stack = run(t, ['--toolkit', '--port-base', String(await freeBase())]);
   const printed = () => /the desk, for your browser: (\S+)/.exec(stack.out())?.[1];
   await until(() => printed() !== undefined, 'the address is printed');
   const page = await (await fetch(printed()!)).text();
-  for (const action of ['publish', 'clock/advance'])
-    assert.ok(page.includes(`action="/desk/${action}"`), action);
+  for (const part of ['<h1>Overview</h1>', 'href="/desk/publish"', 'action="/desk/clock/advance"'])
+    assert.ok(page.includes(part), part);
 });
 
 test('names a port that is taken', async (t) => {

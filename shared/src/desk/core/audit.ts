@@ -1,8 +1,8 @@
 /**
- * The audit: one record for each change that an operator asked for, refused ones included.
+ * The audit log: one record for each change that an operator requested, including rejected requests.
  *
- * The desk writes the record before the change and adds the outcome after it. So no change happens without a record, and
- * a record that still reads `started` belongs to a process that died or lost its store. Records never expire.
+ * Desk writes the record before the change and adds the outcome afterwards, so no change happens without a record. A
+ * record whose outcome is still `started` belongs to a process that died or lost its store. Records never expire.
  */
 import { randomUUID } from 'node:crypto';
 import { cutText } from '../../dead-letter/cut-text.ts';
@@ -20,14 +20,14 @@ export type AuditRecord = Readonly<{
   actor: string;
   how: string;
   action: string;
-  /** The plan, dead letter or key that the action named, where it named exactly one. */
+  /** The plan, dead letter or key, if the action named exactly one. */
   target?: string | undefined;
   /** As JSON, with a hash in place of data. */
   input: string;
   outcome: string;
 }>;
 
-/** The record is still far below the size of a document when JSON escapes every character. */
+/** Keeps a record far below the document size limit, even if JSON escapes every character. */
 const TEXT_BYTES = 32_768;
 
 export const auditWrite = (record: AuditRecord, over: string): Write => {
@@ -42,7 +42,7 @@ export const auditWrite = (record: AuditRecord, over: string): Write => {
 
 type Asked = Readonly<{ actor: Actor; action: string; target: string | undefined; input: object }>;
 
-/** Runs `change` under a record. Rejects without running it where the record cannot be written. */
+/** Runs `change` and records it. If the record cannot be written, rejects without running `change`. */
 export async function audited<Result>(
   { records, clock, log }: Desk,
   { actor, input, ...asked }: Asked,
@@ -56,11 +56,13 @@ export async function audited<Result>(
   const fields = { event: 'desk_action', action: asked.action, ...who, record: id };
   log.info('an operator asked for a change', fields);
   if (!(await records.commit([auditWrite(record, 'absent')])))
-    throw storeUnavailable('the audit did not take the record, so nothing was changed');
+    throw storeUnavailable('could not write the audit record, so nothing was changed');
   const conclude = (outcome: string) =>
     records
       .commit([auditWrite({ ...record, outcome: cutText(outcome, TEXT_BYTES) }, 'present')])
-      .catch((error: unknown) => log.warn('the audit lacks an outcome', { ...fields, error: textOf(error) }));
+      .catch((error: unknown) =>
+        log.warn('could not add the outcome to the audit record', { ...fields, error: textOf(error) }),
+      );
   try {
     const result = await change();
     await conclude(outcomeOf(result));
@@ -96,16 +98,16 @@ const csvCell = (cell: string | Date): string =>
 
 export const audit = action({
   name: 'audit',
-  title: 'Audit',
-  summary: 'Lists who asked for which change and what came of it, the latest first.',
+  title: 'Audit log',
+  summary: 'Lists who requested each change and its outcome, newest first.',
   role: 'viewer',
   isInMenu: true,
   parameters: {
-    actor: parameter.text('only the changes of this person'),
-    target: parameter.text('only the changes that named this plan, dead letter or key alone'),
-    from: parameter.time('not before this time'),
-    to: parameter.time('before this time'),
-    csv: parameter.flag('as a CSV file'),
+    actor: parameter.text('only changes by this person'),
+    target: parameter.text('only changes to this one plan, dead letter or key'),
+    from: parameter.time('only changes at or after this time'),
+    to: parameter.time('only changes before this time'),
+    csv: parameter.flag('download as a CSV file'),
     ...parameter.PAGE,
   },
   async run({ records }, input, reader) {
@@ -128,10 +130,10 @@ export const audit = action({
       title: 'Changes',
       columns: COLUMNS,
       rows: records.map(rowOf),
-      empty: 'There is no record.',
+      empty: 'No changes recorded.',
     },
     nextPage('audit', input, nextPageToken),
-    links(records.length > 0 && link('This page as CSV', 'audit', { ...input, csv: true })),
+    links(records.length > 0 && link('Download this page as CSV', 'audit', { ...input, csv: true })),
   ],
   download({ records, isCsv }) {
     if (isCsv !== true) return undefined;
