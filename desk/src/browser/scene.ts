@@ -69,9 +69,8 @@ export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, st
   return new Map([
     ['lookup-dead-letter', '/desk/lookup?q=order-2'],
     ['lookup-nothing', '/desk/lookup?q=unknown'],
-    ['stack-start', '/desk/'],
     ['stack-subscription', `/desk/subscriptions/${project}/dedup-out-sub`],
-    ...['topics', 'waiting', 'streams', 'documents', 'faults', 'log'].map(
+    ...['publish', 'topics', 'waiting', 'documents', 'faults', 'log'].map(
       (name) => [`stack-${name}`, `/desk/${name}`] as const,
     ),
     ['incident', '/desk/docs/incidents/firestore-restored.md'],
