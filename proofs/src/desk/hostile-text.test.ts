@@ -95,6 +95,7 @@ const FORMS = ACTIONS.filter(({ outcome }) => outcome !== undefined).map(({ name
 
 const STACK_PAGES = [
   '',
+  'publish',
   'topics',
   'subscriptions/demo-project/dedup-out-sub',
   'waiting',
