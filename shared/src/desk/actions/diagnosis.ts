@@ -35,16 +35,16 @@ export const windows = action({
     links(!input.live && link('Check the live settings', 'windows', { ...input, live: true })),
     ...functions
       .toSorted((one, other) => Number(one.verdict === 'fit') - Number(other.verdict === 'fit'))
-      .flatMap(windowBlocks),
+      .flatMap((proof) => windowBlocks(proof, input.live || input.consumer !== undefined)),
   ],
   exitCode: ({ fit }) => (fit ? 0 : 1),
 });
 
-const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof): View => [
+const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof, isOpen: boolean): View => [
   {
     kind: 'table',
     title: name,
-    isFolded: verdict === 'fit',
+    isFolded: verdict === 'fit' && !isOpen,
     columns: ['Result', `Setting of ${name}`, 'Must be', 'Prevents'],
     rows: inequalities.map(({ holds, left, must, right, code }) => [
       holds ? { tone: 'good', text: 'holds' } : { tone: 'error', text: 'broken' },
@@ -168,15 +168,18 @@ const trafficBlock = (
   kind: 'charts',
   title,
   notes: [
-    ...thresholds.map(({ state, text }) => (state === 'crossed' ? ({ tone: 'error', text } as const) : text)),
+    ...thresholds
+      .filter(({ state }) => state !== 'within')
+      .map(({ state, text }) => (state === 'crossed' ? ({ tone: 'error', text } as const) : text)),
     ...(thresholds.some(({ state }) => state === 'crossed') ? [BACKLOG_STEPS] : []),
   ],
   fromMs,
   toMs,
-  charts: series.map(({ title: name, unit, points, threshold, unknown = 'no samples' }) => {
-    const values = points.map(([, value]) => rounded(value));
-    const summary =
-      values.length === 0 ? unknown : `latest ${values.at(-1)}, highest ${Math.max(...values)} ${unit}`;
-    return { title: name, summary, points, threshold };
-  }),
+  charts: series
+    .filter(({ points, unknown }) => points.length > 0 || unknown !== undefined)
+    .map(({ title: name, unit, points, threshold, unknown }) => {
+      const values = points.map(([, value]) => rounded(value));
+      const summary = unknown ?? `latest ${values.at(-1)}, highest ${Math.max(...values)} ${unit}`;
+      return { title: name, summary, points, threshold };
+    }),
 });

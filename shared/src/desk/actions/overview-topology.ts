@@ -34,11 +34,14 @@ export const topologyBlock = (consumers: readonly Consumer[]): Block => ({
     'Held',
     'Blocked',
   ],
-  rows: consumers.map(rowOf),
+  rows: consumers.map((consumer) => rowOf(consumer, consumers)),
   empty: 'There are no functions or subscribers. Add them to pubsub-guarantees.yaml.',
 });
 
-function rowOf({ consumer, kind, from, to, queues, ...counts }: Consumer): readonly Cell[] {
+function rowOf(
+  { consumer, kind, from, to, queues, ...counts }: Consumer,
+  all: readonly Consumer[],
+): readonly Cell[] {
   const cell = (
     count: Count,
     [one, many]: readonly [string, string?],
@@ -49,13 +52,15 @@ function rowOf({ consumer, kind, from, to, queues, ...counts }: Consumer): reado
     return text && { ...link(text, action, { consumer, ...input }), ...(tone && { tone }) };
   };
   const tasks = countText(counts.queuedTasks, 'task', 'tasks');
+  // The task count of a shared queue includes the tasks of other consumers.
+  const isShared = all.filter((other) => other.queues?.some((queue) => queues?.includes(queue))).length > 1;
   return [
     from,
     link(consumer, 'traffic', { consumer }),
     kind === 'subscriber' ? 'your subscriber' : `${kind === consumer ? '' : `${kind} `}function`,
     to,
     queues &&
-      `delay queue${queues.length === 1 ? '' : 's'}${tasks === undefined ? '' : ` (${tasks})`} → republisher`,
+      `${isShared ? 'shared ' : ''}delay queue${queues.length === 1 ? '' : 's'}${tasks === undefined ? '' : ` (${tasks})`} → republisher`,
     cell(counts.pendingSchedules, ['scheduled'], 'schedules list'),
     counts.deadLetters === 0
       ? 'no dead letters'
