@@ -132,7 +132,7 @@ test('on a phone, the menu opens without JavaScript and shows counts', { skip: n
 flow('an operator looks a message up', 'lookup', async (page) => {
   await fill(page, 'Message ID or key', 'order-1');
   await page.keyboard.press('Enter');
-  await reads(page, 'dedup: done');
+  await reads(page, 'Done at dedup');
 });
 
 flow('an operator proves the live windows, and reads the traffic', 'windows', async (page) => {

@@ -101,12 +101,12 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
   if (hasTooManyFields(query)) return context.text(TOO_MANY_FIELDS, 413);
   const typed = valuesOf(new URLSearchParams(query));
   const address = request.path + (isPost ? '' : query);
-  const frame = { ...ports.frame(actor), title: action.title, address };
   // Started here so that it runs beside the action.
   const counting = ports.counts.refresh();
   const framed = async (content: readonly Html[], notice?: Notice): Promise<string> => {
     await counting;
     const summary = html`<p class="summary">${action.summary}</p>`;
+    const frame = { ...ports.frame(actor), title: action.title, address };
     return page({ ...frame, counts: ports.counts.latest(), notice }, [summary, ...content]);
   };
   const isSearch = action.name === 'lookup';
@@ -120,7 +120,8 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
     if (next !== undefined) return context.redirect(addressOf(next), 303);
     const blocks = view.map((block) => blockHtml(block, reader));
     // Reads cost nothing on the local stack, so its overview refreshes at the fast rate.
-    const isFast = action.isLive === true || (action.name === 'overview' && frame.stack !== undefined);
+    const isFast =
+      action.isLive === true || (action.name === 'overview' && ports.frame(actor).stack !== undefined);
     const content = action.isLive ? [live(isFast ? 'view' : 'slow', blocks)] : blocks;
     if (isSearch) return context.html(framed([...openForm, ...content]));
     const filter =
