@@ -131,6 +131,7 @@ function stepsOf({ consumer, state, isOverdue, missing, foundBy }: Answer): read
 
 function eventsOf(answer: Answer, current: Readonly<{ title: string; tone: Tone }>): readonly Event[] {
   const { consumer, state, text, since, doneAt, dueAt, countsUntil } = answer;
+  if (state === 'unknown') return [];
   if (state === 'waiting' && dueAt !== undefined)
     return [
       { at: since ?? answer.publishedAt, ...current },

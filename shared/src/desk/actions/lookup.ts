@@ -62,11 +62,12 @@ function foundView({ answers, deadLetters }: Found, main: Finding, others: reado
 
 const dateOf = (time: string | undefined): Cell => (time === undefined ? undefined : new Date(time));
 
-function timelineOf(findings: readonly Finding[]): Block {
+function timelineOf(findings: readonly Finding[]): Block | undefined {
   // Several consumers may report the same publish.
   const events = new Map(
     findings.flatMap((finding) => finding.events).map((event) => [`${event.at} ${event.title}`, event]),
   );
+  if (events.size === 0) return undefined;
   const timeOf = (at: string | undefined): number => (at === undefined ? Number.MAX_VALUE : Date.parse(at));
   return {
     kind: 'table',

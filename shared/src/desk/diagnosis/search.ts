@@ -72,11 +72,16 @@ export async function search(
     ),
   ]);
   return {
-    answers: [...direct, ...scanned.flat(), ...letters.failure],
+    answers: [...direct, ...scanned.flat(), ...letters.failure].filter(isNoRepeatedFailure),
     deadLetters: letters.found.filter((letter) => (consumer ?? letter.consumer) === letter.consumer),
     limits: limitsOf(desk, consumers),
   };
 }
+
+/** A store that is down fails every read. One failure per consumer is enough. */
+const isNoRepeatedFailure = (answer: Answer, _index: number, all: readonly Answer[]): boolean =>
+  answer.state !== 'unknown' ||
+  answer === all.find(({ consumer, state }) => consumer === answer.consumer && state === 'unknown');
 
 function readingsOf(text: string): readonly Identifier[] {
   const [, sequenceKey, number] = /^(.+)#([1-9]\d{0,14})$/s.exec(text) ?? [];

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
+
+test('Look up explains a message to a viewer without showing its content', async () => {
+  const world = deskWorld();
+  world.state.refuse = () => 'BUG';
+  const cases = [
+    ['a', { dedupId: 'a' }, /^Dead-lettered by shop/],
+    ['b', { dedupId: 'b', sequenceKey: 'k', sequence: '2' }, /message 1 is missing/],
+    ['c', { scheduleKey: 'c', delay: '9000' }, /delayed until/],
+  ] as const;
+  for (const [q, attributes, verdict] of cases) {
+    await world.publish('shop', 'secret', { ...attributes, name: 'secret' });
+    const found = await world.ask<{ verdict: string }>('lookup', { q }, { ...EDITOR, role: 'viewer' });
+    assert.match(found.verdict, verdict);
+    assert.doesNotMatch(JSON.stringify(found), /secret/);
+  }
+});
+
+test('without access to tasks, Look up says that a delayed message needs a scheduleKey', async () => {
+  const world = deskWorld();
+  await world.publish('shop', 'later', { dedupId: 'a', delay: '9000' });
+  const found = await world.ask('lookup', { q: 'a' });
+  assert.match(JSON.stringify(found), /exists only in Cloud Tasks.*Desk found no record/);
+});
