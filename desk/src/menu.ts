@@ -18,7 +18,12 @@ type Entry = Readonly<{
   /** An SVG path in a 16 by 16 box. */
   icon: string;
   count?: keyof Attention;
+  /** Defaults to the first tab. */
+  href?: string;
 }>;
+
+/** Redirects to the sagas, or to the jobs if there are only jobs. */
+export const RUNS_PATH = '/desk/runs';
 
 const ENTRIES: readonly Entry[] = [
   { name: 'Overview', tabs: { overview: 'Overview' }, icon: 'M2 2h5v5H2zM9 2h5v5H9zM2 9h5v5H2zM9 9h5v5H9z' },
@@ -40,8 +45,14 @@ const ENTRIES: readonly Entry[] = [
     tabs: { waiting: 'Queued', schedules: 'Schedules' },
     icon: 'M2 8a6 6 0 1 0 12 0A6 6 0 0 0 2 8M8 5v3l2 2',
   },
-  { name: 'Runs', tabs: { sagas: 'Sagas', jobs: 'Jobs' }, icon: 'M4 2.5v11L13 8z', count: 'runs' },
-  { name: 'Outbox', tabs: { outbox: 'Outbox' }, icon: 'M2 10v4h12v-4M8 10V2M5 5l3-3 3 3' },
+  {
+    name: 'Runs',
+    tabs: { sagas: 'Sagas', jobs: 'Jobs' },
+    icon: 'M4 2.5v11L13 8z',
+    count: 'runs',
+    href: RUNS_PATH,
+  },
+  { name: 'Outbox', tabs: { outbox: 'Outbox' }, icon: 'M2 10v4h12v-4M8 10V2M5 5l3-3 3 3', count: 'outbox' },
   {
     name: 'Health',
     tabs: { doctor: 'Checks', traffic: 'Traffic', windows: 'Timeouts' },
@@ -91,11 +102,11 @@ export function drawMenu(
       }));
     return { ...entry, tabs, isCurrent: tabs.some(({ isCurrent }) => isCurrent) };
   });
-  const items = entries.map(({ name, icon, count, tabs: [first, second], isCurrent }) => {
+  const items = entries.map(({ name, icon, count, href, tabs: [first, second], isCurrent }) => {
     const badge = count && counts[count];
     return (
       first &&
-      html`<li><a href="${first.href}"${isCurrent && html` aria-current="${second ? 'true' : 'page'}"`}><svg viewBox="0 0 16 16" aria-hidden="true"><path d="${icon}"/></svg>${name}${
+      html`<li><a href="${href ?? first.href}"${isCurrent && html` aria-current="${second ? 'true' : 'page'}"`}><svg viewBox="0 0 16 16" aria-hidden="true"><path d="${icon}"/></svg>${name}${
         badge && html` <span class="count">${badge}<span class="unseen"> to check</span></span>`
       }</a></li>`
     );
@@ -105,7 +116,7 @@ export function drawMenu(
     menu: html`<nav id="menu" aria-label="Main" popover><ul data-live="menu">${items}</ul></nav>`,
     tabs:
       current &&
-      html`<nav class="tabs" aria-label="${current.name}"><ul>${current.tabs.map(
+      html`<nav class="tabs" aria-label="${current.name}"><p>${current.name}</p><ul>${current.tabs.map(
         ({ label, href, isCurrent }) =>
           html`<li><a href="${href}"${isCurrent && html` aria-current="page"`}>${label}</a></li>`,
       )}</ul></nav>`,

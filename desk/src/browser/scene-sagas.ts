@@ -1,4 +1,4 @@
-/** What the function `saga` runs for the screenshots: a definition with a fault, which parks its instances. */
+/** The sagas in the screenshots. `shipment` has a fault, which parks its instances. */
 import { defineSaga } from 'pubsub-guarantees/sagas';
 
 export default [
@@ -8,4 +8,8 @@ export default [
       throw new Error(`no carrier is configured for ${country}`);
     },
   }),
+  defineSaga<Readonly<{ cents: number }>>('place-order', { version: 1 })
+    .compensable('reserve-stock', { topic: 'shop', do: (order) => order, undo: (order) => order })
+    .compensable('book-courier', { topic: 'shop', do: (order) => order, undo: (order) => order })
+    .pivot('charge-card', { topic: 'shop', do: (order) => order }),
 ] as const;

@@ -62,17 +62,17 @@ export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, st
     'plans show': `?id=${plan}`,
     'streams show': '?consumer=fifo&key=customer-7',
     // These two exist after `addTroubles`.
-    'sagas show': '?instance=shipment/order-11',
+    'sagas show': '?instance=place-order/order-10',
     'jobs show': '?id=1',
     'schedules show': '?consumer=delay&key=call-7',
   };
   return new Map([
-    ['lookup-dead-letter', '/desk/lookup?q=order-2'],
-    ['lookup-nothing', '/desk/lookup?q=unknown'],
     ['stack-subscription', `/desk/subscriptions/${project}/dedup-out-sub`],
     ...['publish', 'topics', 'waiting', 'documents', 'faults', 'log'].map(
       (name) => [`stack-${name}`, `/desk/${name}`] as const,
     ),
+    ['lookup-dead-letter', '/desk/lookup?q=order-2'],
+    ['lookup-nothing', '/desk/lookup?q=unknown'],
     ['incident', '/desk/docs/incidents/firestore-restored.md'],
     ...ACTIONS.map((action) => {
       const { name } = action;

@@ -15,7 +15,7 @@ import sagas from './scene-sagas.ts';
 
 /** The toolkit must have jobs, and run the sagas of scene-sagas.ts. */
 export async function addTroubles(toolkit: Toolkit): Promise<void> {
-  for (const add of [refuseOutboxRows, failMessages, parkSagas, failJobs]) await add(toolkit);
+  for (const add of [refuseOutboxRows, failMessages, parkSagas, compensateSaga, failJobs]) await add(toolkit);
 }
 
 async function failMessages(toolkit: Toolkit): Promise<void> {
@@ -55,6 +55,41 @@ async function parkSagas(toolkit: Toolkit): Promise<void> {
     await publish('saga', { country }, attributes);
   }
   await awaited('sagas/list', /("problems".*){3}/);
+}
+
+/** Plays the participants of an order whose card is declined. */
+async function compensateSaga(toolkit: Toolkit): Promise<void> {
+  const { publish, awaited } = callsTo(toolkit);
+  const { control, project } = toolkit.addresses;
+  await fetch(`${control}/v1/projects/${project}/topics/shop`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: '{}',
+  });
+  const order = { cents: 4_900 };
+  await publish('saga', order, sagas[1].start('order-10', order, { topic: 'saga' }).attributes);
+  const replies = [
+    ['reserve-stock', 'do', 'done', { warehouse: 'north' }],
+    ['book-courier', 'do', 'done', { parcel: 'P-204' }],
+    ['charge-card', 'do', 'refused', {}],
+    ['book-courier', 'undo', 'undone', {}],
+    ['reserve-stock', 'undo', 'undone', {}],
+  ] as const;
+  const list = 'sagas/list?state=all&saga=place-order';
+  for (const [sagaStep, sagaAction, sagaOutcome, reply] of replies) {
+    await awaited(list, new RegExp(`(waiting for|Undoing) ${sagaStep}`));
+    await publish('saga', reply, {
+      saga: 'place-order',
+      sagaId: 'order-10',
+      sagaStep,
+      sagaAction,
+      sagaOutcome,
+      sagaAttempt: '1',
+      ...(sagaOutcome === 'refused' && { sagaCode: 'CARD_DECLINED' }),
+      dedupId: `${sagaStep}-${sagaOutcome}`,
+    });
+  }
+  await awaited(list, /"state":"compensated"/);
 }
 
 async function failJobs(toolkit: Toolkit): Promise<void> {

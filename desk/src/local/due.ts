@@ -17,7 +17,7 @@ export function waitingPage(ports: DeskPorts): readonly Html[] {
     stats.givenUp,
   ]);
   return [
-    html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. You can move or cancel a message that has a schedule.</p>`,
+    html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. You can move or cancel a message that has a scheduleKey.</p>`,
     liveSection('tasks', 'Tasks', dueTable(ports, MAX_TASKS, '/desk/waiting')),
     liveSection(
       'queues',

@@ -13,7 +13,7 @@ export const subscriptionPath = (name: string): string => {
 export const EXTERNAL_PUBSUB = html`<p class="empty">This stack uses an external Pub/Sub server, so Desk cannot show its contents.</p>`;
 
 export function deliveries(ended: readonly Ended[], nowMs: number): Html {
-  return table(
+  const list = table(
     'Recent deliveries',
     ['When', 'Subscription', 'Outcome', 'Message'],
     ended.map(({ subscription, message, endedMs, how, by, failures }) => [
@@ -24,6 +24,8 @@ export function deliveries(ended: readonly Ended[], nowMs: number): Html {
     ]),
     'No deliveries yet.',
   );
+  if (ended.length === 0) return list;
+  return html`<p class="quiet">A consumer acknowledges a message whether it handles, drops, holds or dead-letters it, so use <a href="/desk/lookup">Look up</a> or the <a href="/desk/log">log</a> to see what happened.</p>${list}`;
 }
 
 export const describeBacklog = ({ waiting, inFlight }: SubscriptionLook): string =>

@@ -20,6 +20,7 @@ import {
 import { decodeJson } from 'pubsub-guarantees/internal/input';
 import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import { readIncident } from '../incidents.ts';
+import { RUNS_PATH } from '../menu.ts';
 import { type Frame, type Html, live, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
 import { actionOf, addressOf, formOf, inputOf, labelOf, type Reader, valuesOf } from './forms.ts';
@@ -43,6 +44,11 @@ export function operatorApp(ports: OperatorPorts): Hono {
       answerPage(ports, action, context),
     );
   }
+  app.get(RUNS_PATH, async (context) => {
+    const actor = await ports.identify(context.req.raw);
+    const isJobsOnly = await hasOnlyJobs(await ports.desk(), actor);
+    return context.redirect(isJobsOnly ? pathOf('jobs list') : `${pathOf('sagas list')}?state=all`);
+  });
   app.get('/desk/docs/incidents/:name', async (context) => {
     const actor = await ports.identify(context.req.raw);
     const incident = await readIncident(context.req.param('name'));
@@ -58,6 +64,13 @@ export function operatorApp(ports: OperatorPorts): Hono {
 }
 
 const API = '/desk/api/v1';
+
+/** False if the sagas cannot be read, because their page shows the error. */
+async function hasOnlyJobs(desk: Desk, actor: Actor): Promise<boolean> {
+  if (desk.jobs === undefined) return false;
+  const listed = await perform(desk, actor, 'sagas list', { pageSize: 1 }).catch(() => undefined);
+  return listed !== undefined && !(listed.result as Readonly<{ hasSagas: boolean }>).hasSagas;
+}
 
 async function answerApi(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
   const { req: request } = context;

@@ -37,7 +37,7 @@ export function blockHtml(block: Block, reader: Reader): Html {
     case 'data':
       return section(block, html`<pre tabindex="0">${block.text}</pre>`);
     case 'links': {
-      const links = html`<p class="links">${block.links.filter(reader.may).map((link) => linkHtml(link, block.current))}</p>`;
+      const links = html`<p class="links">${block.label && html`<span class="label">${block.label}</span>`}${block.links.filter(reader.may).map((link) => linkHtml(link, block.current))}</p>`;
       if (block.warning === undefined) return links;
       return html`<section><h2 class="warning">${block.warning}</h2>${links}</section>`;
     }

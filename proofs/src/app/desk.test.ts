@@ -72,7 +72,7 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
   const page = await read('../../overview');
   assert.match(
     page,
-    /1 stream of billing is blocked.*Consumers of sorted.*reader.*Consumers of orders.*billing.*bystander/s,
+    /billing: 1 stream is blocked.*Consumers of sorted.*reader.*Consumers of orders.*billing.*bystander/s,
   );
   assert.doesNotMatch(page, /No problems/);
   await shows('outbox/status?consumer=billing', /"retrying":\[\]/);

@@ -84,7 +84,7 @@ test('a gap: names the missing number, by any identifier', async () => {
   await lookUp('c7#2', /^Not received at ledger/);
   assert.match(
     await read('streams/show?consumer=ledger&key=c7'),
-    /Waiting for message 2; 3 and 4 are held\./,
+    /Waiting for message 2; messages 3 and 4 are held\./,
   );
   assert.match(await read('streams/list?consumer=archive'), /stopped streams.*ledger: waiting/s);
 });

@@ -111,7 +111,7 @@ test('the commands and Desk show and unblock a Postgres outbox', { skip }, async
 
   const listed = JSON.parse((await start(t, url, 'list', '--json').result).output);
   assert.deepEqual([listed.streams.length, listed.rows.length], [2, 1]);
-  assert.match(await ask('overview'), /The outbox in Postgres cannot publish some rows/);
+  assert.match(await ask('overview'), /Postgres: the outbox cannot publish some messages/);
   assert.match(await ask('outbox status'), /order-2/);
   assert.match((await start(t, url, 'skip', 'order-1', '1').result).output, /^skipped 1/);
   await ask('outbox resume', { key: 'order-2', reason: 'fixed' });

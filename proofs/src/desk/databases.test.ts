@@ -200,7 +200,7 @@ test('parked sagas in Postgres are listed, settled and retried', { skip }, async
   const { ask, apply, timeline } = deskAt(t, POSTGRES, { publisher: { publish } });
   const parked = async () => (await ask<{ instances: unknown[] }>('sagas list')).instances.length;
   assert.equal(await parked(), 2);
-  assert.match(JSON.stringify(await ask('overview')), /2 sagas of trips are parked/);
+  assert.match(JSON.stringify(await ask('overview')), /trips: 2 saga instances are parked/);
 
   const settle = { instances: ['trip/a'], step: 'ticket', outcome: 'done' };
   assert.equal(await apply(await ask('sagas settle', settle)), '1 done');

@@ -95,7 +95,7 @@ test('a look-up follows a message through claims, streams and schedules', async 
   await comesToShow('api/v1/overview', /"waitingStreams":1/);
   await comesToShow(
     'overview',
-    /<h1>(?:(?!No problems).)*1 stream of fifo is waiting for a missing message.*1 stream held/s,
+    /<h1>(?:(?!No problems).)*fifo: 1 stream is waiting for a missing message.*1 stream held/s,
   );
   await publish('fifo-in', { sequenceKey: 'customer-7', sequenceEpoch: 'e', sequence: '1' });
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: done/);
@@ -142,7 +142,7 @@ test('the overview and the outbox page show a stream that is retried because its
 });
 
 test('the overview says that the outbox is blocked', () =>
-  isToldAtOnce(/The outbox of fifo cannot publish/, async () => {
+  isToldAtOnce(/fifo: the outbox cannot publish/, async () => {
     const store = firestoreOutbox(firestore);
     const refusing = {
       publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'no schema fits')),

@@ -1,24 +1,27 @@
 /** The counts in Desk's menu. A viewer may see all of them. */
 import { countDeadJobs } from './actions/jobs.ts';
+import { countOutboxFailures } from './actions/outbox.ts';
 import { countParkedSagas } from './actions/sagas.ts';
 import type { Desk } from './core/desk.ts';
 import { countOpen } from './dead-letters/lists.ts';
 
 /** Each count is a label such as `3` or `99+`. It is undefined if it is zero or could not be read. */
-export type Attention = Readonly<Partial<Record<'deadLetters' | 'streams' | 'runs', string | undefined>>>;
+export type Attention = Readonly<
+  Partial<Record<'deadLetters' | 'streams' | 'runs' | 'outbox', string | undefined>>
+>;
 
 type Count = number | `${number}+`;
 
 const MAX_SHOWN = 99;
-/** Counting sagas and jobs reads whole records, so it stops early. */
-const MAX_RUNS = 10;
+/** Counting sagas, jobs and outbox failures reads whole records, so it stops early. */
+const MAX_READ = 10;
 
-const markCapped = (count: number): Count => (count < MAX_RUNS ? count : `${count}+`);
+const markCapped = (count: number): Count => (count < MAX_READ ? count : `${count}+`);
 
-/** Counts open dead letters, blocked or waiting streams, and parked sagas plus dead jobs. */
+/** Counts open dead letters, blocked or waiting streams, parked sagas plus dead jobs, and outbox failures. */
 export async function countAttention(desk: Desk): Promise<Attention> {
   const ordered = desk.description.functions.filter(({ streams }) => streams !== undefined);
-  const [deadLetters, streams, runs] = await Promise.all([
+  const [deadLetters, streams, runs, outbox] = await Promise.all([
     toLabel([countOpen(desk.records)]),
     toLabel(
       ordered.flatMap((described) =>
@@ -27,9 +30,10 @@ export async function countAttention(desk: Desk): Promise<Attention> {
         ),
       ),
     ),
-    toLabel([countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_RUNS).then(markCapped))),
+    toLabel([countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_READ).then(markCapped))),
+    toLabel([countOutboxFailures(desk, MAX_READ).then(markCapped)]),
   ]);
-  return { deadLetters, streams, runs };
+  return { deadLetters, streams, runs, outbox };
 }
 
 /** A part that is capped or fails makes the sum a lower bound. */

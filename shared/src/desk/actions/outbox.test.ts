@@ -72,7 +72,7 @@ test('the overview watches the outbox of a subscriber that may run a saga', asyn
   const { view } = await clock.until(
     perform({ ...desk, description: { ...desk.description, functions } }, EDITOR, 'overview', {}),
   );
-  assert.match(JSON.stringify(view), /cannot publish some rows/);
+  assert.match(JSON.stringify(view), /cannot publish some messages/);
 });
 
 test('outbox reopen does not ask the store for an ID that no document can have', async () => {

@@ -51,28 +51,46 @@ export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
 const MIN_REPORTED_ATTEMPTS = 2;
 
 export function outboxWatches(desk: Desk): readonly Watch[] {
-  const sharing = Map.groupBy(desk.description.functions.filter(mayUseOutbox), placeOf);
-  const watch = (name: string, input: Readonly<{ consumer?: string }>): Watch => ({
-    subject: `the outbox ${name}`,
-    link: link(`The outbox ${name} cannot publish some rows.`, 'outbox status', input),
-    async holds() {
-      const outbox = await outboxFor(desk, input.consumer);
-      const [{ streams, rows }, [retrying] = []] = await Promise.all([
-        outbox.listFailures(1),
-        outbox.listRetrying?.(1),
-      ]);
-      if (streams.length + rows.length > 0) return true;
-      return (
-        retrying !== undefined &&
-        retrying.attempts >= MIN_REPORTED_ATTEMPTS &&
-        `The outbox ${name} has failed ${retrying.attempts} times to publish to ${idOf(retrying.topic)}.`
-      );
-    },
+  return listOutboxes(desk).map((input) => {
+    const owner = input.consumer ?? 'Postgres';
+    return {
+      subject: input.consumer === undefined ? 'the outbox in Postgres' : `the outbox of ${owner}`,
+      link: link(`${owner}: the outbox cannot publish some messages.`, 'outbox status', input),
+      async holds() {
+        const outbox = await outboxFor(desk, input.consumer);
+        const [{ streams, rows }, [retrying] = []] = await Promise.all([
+          outbox.listFailures(1),
+          outbox.listRetrying?.(1),
+        ]);
+        if (streams.length + rows.length > 0) return true;
+        return (
+          retrying !== undefined &&
+          retrying.attempts >= MIN_REPORTED_ATTEMPTS &&
+          `${owner}: the outbox has failed ${retrying.attempts} times to publish to ${idOf(retrying.topic)}.`
+        );
+      },
+    };
   });
+}
+
+/** Names each outbox by the first consumer that uses it. The Postgres outbox has no consumer. */
+function listOutboxes(desk: Desk): readonly Readonly<{ consumer?: string }>[] {
+  const sharing = Map.groupBy(desk.description.functions.filter(mayUseOutbox), placeOf);
   const inFirestore = [...sharing.values()]
     .flatMap((all) => all.slice(0, 1))
-    .map((described) => watch(`of ${described.consumer}`, { consumer: described.consumer }));
-  return desk.postgresOutbox ? [...inFirestore, watch('in Postgres', {})] : inFirestore;
+    .map(({ consumer }) => ({ consumer }));
+  return desk.postgresOutbox ? [...inFirestore, {}] : inFirestore;
+}
+
+/** Counts blocked streams and failed rows up to `max`. */
+export async function countOutboxFailures(desk: Desk, max: number): Promise<number> {
+  const failures = await Promise.all(
+    listOutboxes(desk).map(async ({ consumer }) => (await outboxFor(desk, consumer)).listFailures(max)),
+  );
+  return Math.min(
+    max,
+    failures.reduce((sum, { streams, rows }) => sum + streams.length + rows.length, 0),
+  );
 }
 
 const status = action({

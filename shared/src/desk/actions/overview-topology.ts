@@ -62,9 +62,7 @@ function rowOf(
     queues &&
       `${isShared ? 'shared ' : ''}delay queue${queues.length === 1 ? '' : 's'}${tasks === undefined ? '' : ` (${tasks})`} → republisher`,
     cell(counts.pendingSchedules, ['scheduled'], 'schedules list'),
-    counts.deadLetters === 0
-      ? 'no dead letters'
-      : cell(counts.deadLetters, ['dead letter', 'dead letters'], 'dead-letters list', { tone: 'error' }),
+    cell(counts.deadLetters, ['dead letter', 'dead letters'], 'dead-letters list', { tone: 'error' }),
     cell(counts.backlog, ['in backlog'], 'traffic'),
     cell(counts.waitingStreams, ['stream held', 'streams held'], 'streams list', {
       state: 'waiting',

@@ -113,8 +113,8 @@ const findingLink = ({ text, consumers }: Finding): Link =>
 
 function consumerProblems({ consumer, crossed, ...counts }: Counts): readonly Link[] {
   const problem = (count: Count, noun: string, state: string, page: string, input: Values = {}) => {
-    const text = countText(count, `${noun} of ${consumer} is`, `${noun}s of ${consumer} are`);
-    return text === undefined ? [] : [link(`${text} ${state}.`, page, { consumer, ...input })];
+    const text = countText(count, `${noun} is`, `${noun}s are`);
+    return text === undefined ? [] : [link(`${consumer}: ${text} ${state}.`, page, { consumer, ...input })];
   };
   return [
     ...problem(counts.blockedStreams, 'stream', 'blocked by a failed message', 'streams list', {
@@ -167,5 +167,5 @@ function missingDataBlock(result: Overview): Block | false {
     ['Could not run', skipped && link(skipped, 'doctor')],
   ] as const;
   const isMissing = facts.some(([, value]) => value !== undefined);
-  return isMissing && { kind: 'facts', title: 'Data missing from this page', isFolded: true, facts };
+  return isMissing && { kind: 'facts', title: 'What this overview does not cover', isFolded: true, facts };
 }

@@ -4,7 +4,7 @@ import { openAction } from '../../sagas/instance.ts';
 import { SAGA_TIMES } from '../../sagas/saga-store.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../../sagas/view.ts';
 import { type Action, action, seesData } from '../core/action.ts';
-import { CONSUMER, otherConsumerLinks } from '../core/consumers.ts';
+import { CONSUMER, consumerChoice } from '../core/consumers.ts';
 import { type Desk, functionOf, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Block, type Cell, link, links, nextPage, onThisPage } from '../core/view.ts';
@@ -94,12 +94,13 @@ const list = action({
       ],
     };
     return [
+      consumerChoice('sagas list', consumer, otherConsumers, { state }),
       {
         kind: 'links',
+        label: 'State',
         links: STATES.map((one) => link(capitalise(one), 'sagas list', { state: one, consumer, saga })),
         current: capitalise(state),
       },
-      otherConsumerLinks('sagas list', otherConsumers, { state }),
       {
         kind: 'table',
         title: `${capitalise(state)} instances (orchestrator: ${consumer})`,

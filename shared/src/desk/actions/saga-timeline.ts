@@ -65,7 +65,7 @@ function pastRows(history: readonly HistoryEntry[]): readonly Row[] {
   }
   return groups.map(({ event: { text, tone, detail }, firstMs, lastMs, count }) => {
     const repeats =
-      count > 1 ? `${count} times, most recently at ${formatTime(new Date(lastMs))}.` : undefined;
+      count > 1 ? `This happened ${count} times, last at ${formatTime(new Date(lastMs))}.` : undefined;
     return [new Date(firstMs), tone ? { text, tone } : text, [detail, repeats].filter(Boolean).join(' ')];
   });
 }

@@ -47,7 +47,7 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
 
   assert.deepEqual(await parked(), ['trip/a/1', 'trip/b']);
   const overview = async () => JSON.stringify(await ask('overview'));
-  assert.match(await overview(), /2 sagas of shop are parked/);
+  assert.match(await overview(), /shop: 2 saga instances are parked/);
   const instances = ['trip/a/1'];
   assert.deepEqual(await notesOf('sagas cancel', { instances }), [
     'changed: the orchestrator returned tooLate',

@@ -163,12 +163,14 @@ const MAX_COUNTED = 10;
 export const sagaWatches = (desk: Desk): readonly Watch[] =>
   possibleOrchestrators(desk).map((described) => ({
     subject: `the sagas of ${described.consumer}`,
-    link: link(`Sagas of ${described.consumer} are parked`, 'sagas list', { consumer: described.consumer }),
+    link: link(`${described.consumer}: saga instances are parked.`, 'sagas list', {
+      consumer: described.consumer,
+    }),
     async holds() {
       const { sagas: parked } = await sagasOf(desk, described).list({ parked: true, pageSize: MAX_COUNTED });
-      if (parked.length === 1) return `1 saga of ${described.consumer} is parked.`;
+      if (parked.length === 1) return `${described.consumer}: 1 saga instance is parked.`;
       const count = `${parked.length}${parked.length === MAX_COUNTED ? ' or more' : ''}`;
-      return parked.length > 0 && `${count} sagas of ${described.consumer} are parked.`;
+      return parked.length > 0 && `${described.consumer}: ${count} saga instances are parked.`;
     },
   }));
 

@@ -3,7 +3,7 @@ import { type EntryState, entryId } from '../../schedules/entry.ts';
 import { viewOf } from '../../schedules/views.ts';
 import { load } from '../../tasks/claim-check.ts';
 import { type Action, action, seesData } from '../core/action.ts';
-import { CONSUMER, consumersWith, otherConsumerLinks } from '../core/consumers.ts';
+import { CONSUMER, consumersWith, consumerChoice } from '../core/consumers.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
@@ -84,7 +84,7 @@ const list = action({
   ) => [
     (prefix ?? from ?? before) !== undefined &&
       links(...changesOf('all', { consumer, prefix, from, before })),
-    otherConsumerLinks('schedules list', otherConsumers),
+    consumerChoice('schedules list', consumer, otherConsumers),
     {
       kind: 'table',
       title: `Pending schedules of ${consumer}`,

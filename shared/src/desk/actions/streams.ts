@@ -4,14 +4,14 @@ import type { StreamOperations, StreamView } from '../../order/admin.ts';
 import { loadHeld } from '../../order/failure.ts';
 import { orderedDelivery } from '../../order/in-order.ts';
 import { type Action, action, seesData } from '../core/action.ts';
-import { CONSUMER, consumersWith, otherConsumerLinks } from '../core/consumers.ts';
+import { CONSUMER, consumersWith, consumerChoice } from '../core/consumers.ts';
 import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, notFound, streamRefOf } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Cell, link, links, nextPage, type Values } from '../core/view.ts';
-import { describeStream, messagesText, rangeText } from '../diagnosis/stream-text.ts';
+import { describeStream, messagesText } from '../diagnosis/stream-text.ts';
 
 export const ORDERED = consumersWith(({ streams }) => streams !== undefined);
 
@@ -36,6 +36,8 @@ const bulkChanges = (state: string, what: string, input: Values) => [
   ...(state === 'blocked' ? [] : [link(`Repair ${what} from the outbox`, 'streams repair', input)]),
   link(`Skip ahead in ${what}`, 'streams skip', input),
 ];
+
+export const SWEEP_NOTE = 'The stream continues at its next sweep, within a minute by default.';
 
 const FILTERS = {
   any: 'All streams',
@@ -91,12 +93,15 @@ const list = action({
     { consumer, otherConsumers, stoppedElsewhere, streams, ofOtherSources, unreadable, nextPageToken },
     { state, pageSize },
   ) => [
-    links(
-      ...Object.entries(FILTERS).map(
-        ([filter, label]) => filter !== state && link(label, 'streams list', { consumer, state: filter }),
+    consumerChoice('streams list', consumer, otherConsumers, { state }),
+    {
+      kind: 'links',
+      label: 'State',
+      links: Object.entries(FILTERS).map(([filter, text]) =>
+        link(text, 'streams list', { consumer, state: filter }),
       ),
-    ),
-    otherConsumerLinks('streams list', otherConsumers, { state }),
+      ...(state !== 'due' && { current: FILTERS[state] }),
+    },
     stoppedElsewhere.length > 0 && {
       kind: 'links',
       warning: 'Other consumers have stopped streams',
@@ -107,7 +112,7 @@ const list = action({
     {
       kind: 'table',
       title: `Streams of ${consumer}${state === 'any' ? '' : ` that are ${state}`}`,
-      columns: ['Key', 'State', 'Details', 'Done up to', 'Messages held', 'Since'],
+      columns: ['Key', 'State', 'Details', 'Last number done', 'Messages held', 'Since'],
       rows: streams.map((one) => [
         link(one.key, 'streams show', { consumer, key: one.key }),
         stateCell(one),
@@ -188,6 +193,7 @@ const show = action({
         text: 'The stream continues by itself when the missing message arrives. If the message is lost, repair, fill in or skip it.',
       },
       poison && { kind: 'text', text: 'Later messages are held until you retry or skip this message.' },
+      stream.status === 'due' && { kind: 'text', text: SWEEP_NOTE },
       links(
         poison && link(`Retry message ${poison.number}`, 'streams resume', selection),
         poison && link(`Skip message ${poison.number}`, 'streams skip', selection),
@@ -201,12 +207,12 @@ const show = action({
         kind: 'facts',
         title: `Stream ${key} of ${consumer}`,
         facts: [
-          ['State', state],
+          ['State', stream.status],
           ['Since', poison?.at ?? stream.waitingSince],
-          ['Done up to', stream.last || 'none yet'],
-          ['Missing', gap && rangeText(gap)],
-          ['Held', held === 0 ? 'none' : heldNumbers.join(', ') + more],
-          ['Skipped', skipped.map(rangeText).join(', ') || undefined],
+          ['Done up to', stream.last === 0 ? 'none yet' : `message ${stream.last}`],
+          ['Missing', gap && messagesText(gap)],
+          ['Held', held === 0 ? 'none' : `message${held === 1 ? '' : 's'} ${heldNumbers.join(', ')}${more}`],
+          ['Skipped', skipped.map(messagesText).join(', ') || undefined],
           ['Failed attempts', stream.attempts || undefined],
           ['Next attempt', stream.nextTryAt],
           ['Leased until', stream.leasedUntil],

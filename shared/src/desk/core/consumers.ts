@@ -2,10 +2,10 @@
 import type { DescribedFunction } from './description.ts';
 import { type Desk, functionOf } from './desk.ts';
 import * as parameter from './parameters.ts';
-import { link, links, type Values } from './view.ts';
+import { type Block, link, type Values } from './view.ts';
 
 export const CONSUMER = parameter.text(
-  'the function or subscriber, if the deployment has several of this kind',
+  'the name of the function or subscriber; optional if there is only one',
 );
 
 type Named = Readonly<{ consumer: string | undefined }>;
@@ -25,5 +25,16 @@ export function consumersWith(has: (described: DescribedFunction) => boolean) {
   };
 }
 
-export const otherConsumerLinks = (action: string, consumers: readonly string[], filter: Values = {}) =>
-  links(...consumers.map((consumer) => link(`Show ${consumer}`, action, { ...filter, consumer })));
+/** One link per consumer, with the current one marked. Undefined if there is nothing to choose. */
+export function consumerChoice(
+  action: string,
+  current: string | undefined,
+  others: readonly string[],
+  filter: Values = {},
+): Block | undefined {
+  if (current === undefined || others.length === 0) return undefined;
+  const links = [current, ...others]
+    .toSorted()
+    .map((consumer) => link(consumer, action, { ...filter, consumer }));
+  return { kind: 'links', label: 'Consumer', links, current };
+}

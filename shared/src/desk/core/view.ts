@@ -64,8 +64,11 @@ export type Block =
   /** A fact without a value is left out. */
   | (Readonly<{ kind: 'facts'; title: string; facts: readonly (readonly [string, Cell])[] }> & Foldable)
   | (Readonly<{ kind: 'data'; title: string; text: string }> & Foldable)
-  /** `warning` is a heading for links to problems. `current` is the text of the link to the page being shown. */
-  | Readonly<{ kind: 'links'; links: readonly Link[]; warning?: string; current?: string }>
+  /**
+   * `warning` is a heading for links to problems. `current` is the text of the link to the page being shown, and `label`
+   * names the choice that the links offer.
+   */
+  | Readonly<{ kind: 'links'; links: readonly Link[]; warning?: string; current?: string; label?: string }>
   /** A call whose parameters `ask` the operator fills in. */
   | (Readonly<{ kind: 'form'; call: Link; ask: readonly string[] }> & Foldable);
 

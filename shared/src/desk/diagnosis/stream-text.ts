@@ -38,5 +38,5 @@ function heldText(numbers: readonly number[], count: number): string {
   if (numbers.length === 0) return `${count} later message${count === 1 ? '' : 's'}`;
   const named = numbers.slice(0, MAX_NAMED).map(String);
   if (count > named.length) named.push(`${count - named.length} more`);
-  return new Intl.ListFormat('en-GB').format(named);
+  return `message${count === 1 ? '' : 's'} ${new Intl.ListFormat('en-GB').format(named)}`;
 }
