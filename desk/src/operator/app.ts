@@ -18,12 +18,13 @@ import {
   type Values,
 } from 'pubsub-guarantees/desk';
 import { decodeJson } from 'pubsub-guarantees/internal/input';
+import { labelOf } from 'pubsub-guarantees/internal/labels';
 import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import { readIncident } from '../incidents.ts';
 import { RUNS_PATH } from '../menu.ts';
 import { type Frame, type Html, live, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
-import { actionOf, addressOf, formOf, inputOf, labelOf, type Reader, valuesOf } from './forms.ts';
+import { actionOf, addressOf, formOf, inputOf, type Reader, valuesOf } from './forms.ts';
 import type { MenuCounts } from './menu-counts.ts';
 import { searchForm } from './search-form.ts';
 

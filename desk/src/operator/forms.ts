@@ -8,6 +8,7 @@ import {
   type Parameter,
   type Values,
 } from 'pubsub-guarantees/desk';
+import { labelOf } from 'pubsub-guarantees/internal/labels';
 import { type Html, pathOf } from '../page.ts';
 import { visible } from '../show.ts';
 
@@ -49,30 +50,6 @@ export function addressOf({ action, input }: Call): string {
 export const hiddenFields = (input: Values): readonly Html[] =>
   pairsOf(input).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`);
 
-/** For the parameters whose names do not read well as labels. */
-const LABELS: ReadonlyMap<string, string> = new Map([
-  ['ids', 'IDs'],
-  ['id', 'ID'],
-  ['csv', 'CSV'],
-  ['q', 'Message ID or key'],
-  ['set', 'Set attributes'],
-  ['unset', 'Remove attributes'],
-  ['newDedupIds', 'New dedup IDs'],
-  ['rate', 'Items per second'],
-  ['wait', 'Result timeout'],
-  ['maxLiveAge', 'Backlog age limit'],
-  ['maxLateness', 'Lateness limit'],
-  ['unordered', 'Send out of order'],
-  ['force', 'Send anyway'],
-]);
-
-export const labelOf = (name: string): string =>
-  LABELS.get(name) ??
-  name
-    .replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
-    .replace(/ id$/, ' ID')
-    .replace(/^./, (letter) => letter.toUpperCase());
-
 /** A form with a field for each parameter of `ask`. The rest of the call's input is fixed. */
 export function formOf({ action: name, input, text }: Link, ask: readonly string[], reader: Reader): Html {
   const { parameters = {}, outcome } = actionOf(name) ?? {};
@@ -101,8 +78,9 @@ const textOf = (value: Values[string] = ''): string =>
     ? value.map((one) => fieldText(unquoted(one))).join('\n')
     : String(value).replaceAll('\r\n', '\n');
 
+/** A `version` is filled in by the page, and can only prevent a change. */
 const isSet = ({ name, parameter, value }: Field): boolean =>
-  value !== '' && value !== textOf(parameter.parse(name, undefined) as Values[string]);
+  name !== 'version' && value !== '' && value !== textOf(parameter.parse(name, undefined) as Values[string]);
 
 function fieldHtml(field: Field): Html {
   const { kind, help, isRequired } = field.parameter;

@@ -59,12 +59,12 @@ async function applyPlan(path: string, input: object): Promise<void> {
 
 test('a duplicate: reports when the first copy was handled', async () => {
   const first = await app.publish('orders', 'paid', { dedupId: 'order-1' });
-  const handled = /^Done at billing: it was first handled at 20.* UTC, .* dropped as a duplicate/;
+  const handled = /^Done at billing: it was first handled at 20.* UTC\. Later copies .* leave no record/;
   await lookUp('order-1', handled);
   await app.publish('orders', 'paid', { dedupId: 'order-1' });
   const page = await lookUp(' order-1 ', handled);
   assert.ok(page.includes(`Message ID ${first}`));
-  assert.doesNotMatch(page, /no record/);
+  assert.doesNotMatch(page, /(?<!leave )no record/);
   await lookUp(await app.publish('orders', 'unnamed'), handled);
 });
 
@@ -117,6 +117,8 @@ test('a delay: reports the due time, with or without a scheduleKey', async () =>
   await app.publish('reminders', 'b', { deliverAt, dedupId: 'mail-1' });
   await app.publish('reminders', 'c', { deliverAt, dedupId: 'mail-2', scheduleKey: 'call-7' });
   for (const q of [unnamed, 'mail-1', 'mail-2', 'call-7']) await lookUp(q, delayed);
+  await lookUp('mail-1', /Only a message with a scheduleKey can be moved or cancelled/);
+  await lookUp('call-7', /UTC\.$/);
   await app.publish('reminders', 'd', { deliverAt, dedupId: 'mail-3', scheduleKey: 'call-7' });
   await lookUp('mail-2', /^Not delivered at mailer: its schedule was replaced/);
   await dev.advance('61m');

@@ -5,6 +5,7 @@ import { type DeskWorld, deskWorld, EDITOR } from '../../fixtures/desk-world.ts'
 import { latest as newestWins } from '../../policies/latest.ts';
 import { memoryLatest } from '../../policies/latest/memory.ts';
 import type { RetryResult } from '../dead-letters/last-retry.ts';
+import { show as showAction } from '../dead-letters/show.ts';
 import { perform } from '../perform.ts';
 import { progressOf } from '../plans/plan.ts';
 
@@ -70,8 +71,8 @@ test('a retry that no store can confirm ends within a second', async () => {
 });
 
 for (const [wait, expected] of [
-  [undefined, '12 sent (unconfirmed)'],
-  ['3m', '11 pending, 1 sent'],
+  [undefined, '11 pending, 1 sent'],
+  ['2s', '12 sent (unconfirmed)'],
 ] as const) {
   test(`a bulk plan that no store can confirm, with wait ${wait}, has "${expected}" after one sweep`, async () => {
     const world = deskWorld();
@@ -83,6 +84,46 @@ for (const [wait, expected] of [
     assert.equal(progressOf(await world.ask('plans show', { id })), expected);
   });
 }
+
+test('a plan explains its wait between canary steps, and does not wait after the last step', async () => {
+  const world = deskWorld();
+  for (let count = 0; count < 3; count += 1)
+    await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
+  const { id, options } = await world.ask('dead-letters relaunch', { consumer: 'plain' });
+  assert.deepEqual(options, [['Consumer', 'plain']]);
+  const startedAt = world.clock.now();
+  let plan = await world.ask('plans apply', { id, reason: 'fixed' });
+  assert.match(plan.waitsFor ?? '', /waits up to 3m.*--wait/);
+  for (let sweeps = 0; sweeps < 20 && plan.state === 'running'; sweeps += 1) {
+    await world.sweep();
+    plan = await world.ask('plans show', { id });
+  }
+  assert.equal(progressOf(plan), '3 sent (unconfirmed)');
+  assert.equal(Math.floor((world.clock.now() - startedAt) / 60_000), 3);
+});
+
+test('after an edit of the data, Look up and the page lead with the success', async () => {
+  const world = deskWorld();
+  world.state.refuse = () => 'BUG';
+  await world.publish('shop', 'wrong', { dedupId: 'a' });
+  world.state.refuse = () => undefined;
+  const [original] = await world.list();
+  const { id } = await world.ask('dead-letters fix', { id: original!.id, data: btoa('right') });
+  const found = await world.ask<{ verdict: string; deadLetters: unknown[] }>('lookup', { q: 'a' });
+  assert.match(found.verdict, /^Done at shop after it was edited and retried: .*leave no record/);
+  assert.equal(found.deadLetters.length, 1);
+  assert.partialDeepStrictEqual(found.deadLetters, [{ id, changed: { by: EDITOR.name } }]);
+  const [heading] = showAction.view(await show(world, id), { id });
+  assert.partialDeepStrictEqual(heading, { title: 'The retry succeeded in shop' });
+});
+
+test('a malformed attribute is explained, and one dead letter is not a growing group', async () => {
+  const { world, id } = await withDeadLetter('dead', 'a');
+  await assert.rejects(world.ask('dead-letters fix', { id, attributes: ['eu'] }), /Write each attribute as/);
+  assert.partialDeepStrictEqual(await world.ask('dead-letters groups', {}), {
+    groups: [{ isGrowing: false }],
+  });
+});
 
 test('an edit needs an editor who sees data, and an invalid one stores nothing', async () => {
   const { world, id, version } = await withDeadLetter('shop', 'a', { delay: 'soon' });

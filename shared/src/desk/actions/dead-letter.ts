@@ -110,9 +110,7 @@ async function runPlan(
 async function checkRetry(desk: Desk, letter: DeadLetter, message: Message, options: Options) {
   const judged: Judged = await dryRun(desk, letter, message, options);
   if (!isIncluded(judged, options)) throw notPossible(`The message was not sent. ${predictionText(judged)}`);
-  // No other item depends on this one, so there is nothing to wait for. A note means that a store is only down.
-  const isUnconfirmable = judged.class === 'unknown' && judged.note === undefined;
-  return { ...options, ...(isUnconfirmable && { wait: '0s' }) };
+  return options;
 }
 
 const resolve = action({
@@ -150,8 +148,8 @@ const fix = action({
   role: 'editor',
   parameters: {
     id: ID,
-    attributes: parameter.list('all attributes to send, as NAME=VALUE'),
     data: parameter.bytes('the data to send, at most 64 KiB', MAX_EDITABLE_BYTES),
+    attributes: parameter.list('all attributes to send, as NAME=VALUE'),
     ...COMMON,
   },
   async run(desk, { id, attributes, data, reason, version, ...given }, actor): Promise<Result> {

@@ -123,7 +123,8 @@ export const JOB_KINDS: readonly Kind[] = [
     name: 'jobs discard',
     title: 'Discard dead jobs',
     summary: 'Deletes dead jobs permanently.',
-    classes: { dead: 'The job is deleted. This cannot be undone.', ...NOT_DEAD },
+    warning: 'This cannot be undone.',
+    classes: { dead: 'The job is deleted.', ...NOT_DEAD },
     act: async ({ desk }, item) => ((await take(desk, item, 'discard')) ? DONE : GONE),
   }),
 ];

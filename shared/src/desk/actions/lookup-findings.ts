@@ -38,7 +38,7 @@ export const findingsOf = ({ answers, deadLetters }: Found): readonly Finding[] 
     ...deadLetters.map(explainLetter),
     ...answers
       .filter((answer) => isEvidence(answer) && !isDeadLettered(answer, deadLetters))
-      .map(explainAnswer),
+      .map((answer) => explainAnswer(answer, deadLetters)),
   ].toSorted((one, other) => one.rank - other.rank);
 
 /** A stream also moves past a message that it has dead-lettered, so its `done` does not mean success. */
@@ -55,6 +55,26 @@ export const isDeadLettered = (
       letter.number === foundBy.number,
   );
 
+function changeOf({ state, isEdited, isReplaced }: FoundLetter): string {
+  if (state === 'discarded' && !isReplaced) return 'discarded';
+  return isEdited ? 'edited and retried' : 'retried';
+}
+
+/** The dead letter whose retry led to this success. After a conflict, the record belongs to the other message. */
+const findRetried = ({ consumer, state, foundBy }: Answer, letters: readonly FoundLetter[]) =>
+  letters.find(
+    (letter) =>
+      state === 'done' &&
+      letter.consumer === consumer &&
+      (letter.state === 'relaunched' || letter.state === 'settled') &&
+      (foundBy.number === undefined
+        ? (foundBy.dedupId ?? foundBy.messageId) !== undefined && letter.reason !== 'DEDUP_CONFLICT'
+        : letter.number === foundBy.number),
+  );
+
+/** A success after a retry is more relevant than another consumer's plain success. */
+const RECOVERED_RANK = 7.5;
+
 const published = (at: string | undefined): readonly Event[] =>
   at === undefined ? [] : [{ at, title: 'Published' }];
 
@@ -62,7 +82,7 @@ function explainLetter(letter: FoundLetter): Finding {
   const { id, consumer, state, attempts, changed } = letter;
   const error = letter.error === '' ? letter.reason : `${letter.reason}: ${letter.error}`;
   const open = link('Open the dead letter', 'dead-letters show', { id });
-  const change = state === 'discarded' ? 'discarded' : 'retried';
+  const change = changeOf(letter);
   const subject = letter.number === undefined ? 'it' : `message ${letter.number}`;
   const events: Event[] = [
     ...published(letter.publishedAt),
@@ -83,12 +103,12 @@ function explainLetter(letter: FoundLetter): Finding {
     });
   }
   if (state !== 'open') {
-    const title = `${change === 'retried' ? 'Retried' : 'Discarded'}${changed ? ` by ${changed.by}` : ''}`;
+    const title = `${upperFirst(change)}${changed ? ` by ${changed.by}` : ''}`;
     const plan = changed?.plan && link('Open the plan', 'plans show', { id: changed.plan });
     events.push({ at: changed?.at, title, details: [plan] });
   }
   return {
-    rank: LETTER_RANKS[state],
+    rank: LETTER_RANKS[letter.isReplaced ? 'relaunched' : state],
     tone: state === 'open' ? 'error' : 'warning',
     verdict: `Dead-lettered by ${consumer}${state === 'open' ? '' : `, then ${change}`}: ${subject} failed with ${error}`,
     steps: [open],
@@ -96,6 +116,7 @@ function explainLetter(letter: FoundLetter): Finding {
   };
 }
 
+const upperFirst = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 const lowerFirst = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1);
 
 function labelOf({ state, dueAt, missing }: Answer): string {
@@ -104,18 +125,25 @@ function labelOf({ state, dueAt, missing }: Answer): string {
   return missing === undefined ? 'Held' : 'Held behind a gap';
 }
 
-function explainAnswer(answer: Answer): Finding {
+function explainAnswer(answer: Answer, letters: readonly FoundLetter[]): Finding {
   const { consumer, state, text } = answer;
   const [rank, tone] = STATES[state];
   const label = `${labelOf(answer)} at ${consumer}`;
+  const retried = findRetried(answer, letters);
+  const after = retried === undefined ? '' : ` after it was ${changeOf(retried)}`;
   return {
-    rank,
+    rank: retried === undefined ? rank : RECOVERED_RANK,
     tone,
-    verdict: `${STATES[state][2]} at ${consumer}: ${state === 'unknown' ? text : lowerFirst(text)}`,
+    verdict: `${STATES[state][2]} at ${consumer}${after}: ${state === 'unknown' ? text : lowerFirst(text)}${hintFor(answer)}`,
     steps: stepsOf(answer),
     events: [...published(answer.publishedAt), ...eventsOf(answer, { title: label, tone })],
   };
 }
+
+const hintFor = ({ state, dueAt, foundBy }: Answer): string =>
+  state === 'waiting' && dueAt !== undefined && foundBy.scheduleKey === undefined
+    ? ' Only a message with a scheduleKey can be moved or cancelled.'
+    : '';
 
 function stepsOf({ consumer, state, isOverdue, missing, foundBy }: Answer): readonly Link[] {
   const { sequenceKey, scheduleKey, number } = foundBy;

@@ -24,3 +24,14 @@ test('without access to tasks, Look up says that a delayed message needs a sched
   const found = await world.ask('lookup', { q: 'a' });
   assert.match(JSON.stringify(found), /exists only in Cloud Tasks.*Desk found no record/);
 });
+
+test('Look up says what a stream waits for, and when it continues after a skip', async () => {
+  const world = deskWorld();
+  const verdictOf = async (q: string) => (await world.ask<{ verdict: string }>('lookup', { q })).verdict;
+  await world.publish('shop', 'b', { sequenceKey: 'k', sequence: '2' });
+  assert.match(await verdictOf('k#1'), /has not arrived, and the stream is waiting for it/);
+  const { id, warning } = await world.ask('streams skip', { consumer: 'shop', keys: ['k'] });
+  assert.equal(warning, 'This cannot be undone.');
+  await world.ask('plans apply', { id, reason: 'lost' });
+  assert.match(await verdictOf('k#2'), /is next.*within a minute/);
+});

@@ -1,10 +1,13 @@
 /** The report of a plan: its state, its dry run and one page of its items. */
+import { cutText } from '../../dead-letter/cut-text.ts';
 import { type Actor, seesData } from '../core/action.ts';
 import { inputText } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
-import { parseInput } from '../core/parameters.ts';
+import { labelOf } from '../core/labels.ts';
+import { type Parameters, parseInput } from '../core/parameters.ts';
 import { type Block, type Cell, link, links, nextPage, type View } from '../core/view.ts';
-import { isInCanary } from '../plans/decide.ts';
+import { hasNextStep, isInCanary } from '../plans/decide.ts';
+import { DEFAULT_WAIT } from '../plans/kind.ts';
 import { kindOf } from './plan-engine.ts';
 import {
   CHUNK,
@@ -49,6 +52,10 @@ export async function reportOf(desk: Desk, plan: Plan, actor: Actor, page: Page 
   return {
     ...summaryOf(plan, desk.clock.now()),
     input: seesData(actor) ? inputText(input) : 'hidden',
+    title: kind.title,
+    options: seesData(actor) ? listOptions(kind.parameters, input) : [],
+    warning: kind.warning,
+    waitsFor: describeWait(plan),
     remarks: plan.remarks,
     classes: plan.classes.map((one) => ({ ...one, meaning: kind.classes[one.name] })),
     items: items.map((item) => {
@@ -58,6 +65,28 @@ export async function reportOf(desk: Desk, plan: Plan, actor: Actor, page: Page 
     nextSteps: (steps ?? []).filter((step) => typeof step === 'object'),
     nextPageToken: next?.toString(),
   };
+}
+
+/** The options that were set, with their labels. Defaults are left out. */
+function listOptions(parameters: Parameters, input: Plan['input']): readonly (readonly [string, string])[] {
+  return Object.entries(parameters).flatMap(([name, { isAdvanced, parse }]) => {
+    const value = input[name];
+    if (value === undefined || value === false || (isAdvanced && value === parse(name, undefined))) return [];
+    const text = Buffer.isBuffer(value)
+      ? `${value.length} bytes`
+      : [value === true ? 'yes' : value].flat().map(String).join(', ');
+    return text === '' ? [] : [[labelOf(name), cutText(text, 400)] as const];
+  });
+}
+
+function describeWait(plan: Plan): string | undefined {
+  if (plan.state !== 'running' || plan.counts.sent === 0 || !hasNextStep(plan)) return undefined;
+  const { wait } = plan.input;
+  return (
+    `Before it sends more, the plan waits up to ${typeof wait === 'string' ? wait : DEFAULT_WAIT} for the sent items to succeed or come back as dead letters. ` +
+    'If no store can confirm them, it waits the whole time. ' +
+    `To shorten that, stop the plan and draft it again with a lower "${labelOf('wait')}" (--wait 10s).`
+  );
 }
 
 export type Report = Awaited<ReturnType<typeof reportOf>>;
@@ -78,30 +107,33 @@ async function itemsOf({ records }: Desk, plan: Plan, { status, pageSize, pageTo
 
 export function stateCell(plan: ReturnType<typeof summaryOf>): Cell {
   const { state, counts } = plan;
+  if (state === 'void') return `expired: not applied within ${DRAFT_MS / 60_000} minutes`;
   if (state === 'stopped') return { text: state, tone: 'error' };
   if (state === 'done') return { text: state, tone: counts.failed > 0 ? 'warning' : 'good' };
   return state === 'running' && isInCanary(plan) ? 'running its canary' : state;
 }
 
 export function reportView(report: Report, { status, pageSize }: Partial<Page> = {}): View {
-  const { id, state, applied, counts } = report;
+  const { id, state, applied, counts, warning } = report;
+  const canApply = state === 'draft' && counts.pending > 0;
   const only = (one: Status) =>
     counts[one] > 0 && one !== status && link(`Only ${one} items`, 'plans show', { id, status: one });
   return [
     {
       kind: 'facts',
-      title: `Plan ${id}: ${report.action}`,
+      title: `Plan ${id}: ${report.title}`,
       facts: [
-        ['state', stateCell(report)],
-        ['note', report.note],
-        ['items', progressOf(report)],
-        ['input', report.input],
-        ['drafted', new Date(report.draftedAtMs)],
-        ['drafted by', report.draftedBy],
-        ['applied by', applied?.by],
-        ['reason', applied?.reason],
+        ['State', stateCell(report)],
+        ['Note', report.note],
+        ['Items', progressOf(report)],
+        ...report.options,
+        ['Drafted', new Date(report.draftedAtMs)],
+        ['Drafted by', report.draftedBy],
+        ['Applied by', applied?.by],
+        ['Reason', applied?.reason],
       ],
     },
+    report.waitsFor !== undefined && { kind: 'text', text: report.waitsFor },
     links(
       state === 'running' && link('Pause', 'plans pause', { id }),
       state === 'paused' && link('Resume', 'plans resume', { id }),
@@ -110,7 +142,7 @@ export function reportView(report: Report, { status, pageSize }: Partial<Page> =
     {
       kind: 'table',
       title: 'Dry run',
-      columns: ['Class', 'Count', 'In the plan', 'Prediction'],
+      columns: ['Case', 'Count', 'In the plan', 'Prediction'],
       rows: report.classes.map(({ name, count, isIncluded, meaning }) => [
         name,
         count,
@@ -122,16 +154,16 @@ export function reportView(report: Report, { status, pageSize }: Partial<Page> =
     ...report.remarks.map((text): Block => ({ kind: 'text', text })),
     isEmptyDraft(report) && { kind: 'text', text: 'This plan has nothing to apply.' },
     links(...report.nextSteps),
-    state === 'draft' &&
-      counts.pending > 0 && {
-        kind: 'form',
-        call: link('Apply this plan', 'plans apply', { id }),
-        ask: ['reason'],
-      },
+    canApply && warning !== undefined && { kind: 'text', text: { text: warning, tone: 'warning' } },
+    canApply && {
+      kind: 'form',
+      call: link('Apply this plan', 'plans apply', { id }),
+      ask: ['reason'],
+    },
     report.classes.length > 0 && {
       kind: 'table',
       title: 'Items',
-      columns: ['Item', 'Class', 'Status', 'Note'],
+      columns: ['Item', 'Case', 'Status', 'Note'],
       rows: report.items.map((item) => [
         item.page === undefined ? item.id : { ...item.page, text: item.id },
         item.class,

@@ -70,7 +70,7 @@ const list = action({
       columns: ['Plan', 'Action', 'State', 'Items', 'Drafted', 'By', 'Reason'],
       rows: plans.map((plan) => [
         link(plan.id, 'plans show', { id: plan.id }),
-        plan.action,
+        KINDS.find(({ name }) => name === plan.action)?.title ?? plan.action,
         stateCell(plan),
         progressOf(plan),
         new Date(plan.draftedAtMs),

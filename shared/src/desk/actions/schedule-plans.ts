@@ -204,10 +204,10 @@ const cancel = kind({
   ...OF_SCHEDULES,
   name: 'schedules cancel',
   title: 'Cancel schedules',
+  warning: 'This cannot be undone.',
   summary: 'Cancels delayed messages, so that they are never delivered.',
   classes: {
-    cancelled:
-      'Its message is deleted, which cannot be undone. Publishing its key again, even as a duplicate, schedules it again.',
+    cancelled: 'Its message is deleted. Publishing its key again, even as a duplicate, schedules it again.',
     ...NOT_PENDING,
   },
   candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${iso(dueMs)}`),

@@ -18,14 +18,17 @@ import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type R
 import type { Item } from '../plans/plan.ts';
 import { asRepeatable, forecast, type Receipt, send, verdictOn } from '../dead-letters/resend.ts';
 import { rangeText } from '../diagnosis/stream-text.ts';
-import { operationsOf, ORDERED } from './streams.ts';
+import { operationsOf, ORDERED, SWEEP_NOTE } from './streams.ts';
 import { link } from '../core/view.ts';
 
 const SELECTION = {
-  keys: parameter.list('the sequenceKey of each stream, instead of a state'),
+  keys: parameter.list('the sequenceKey of each stream'),
   consumer: CONSUMER,
-  state: parameter.choice('all streams in this state', ['blocked', 'waiting']),
-  error: parameter.text('only blocked streams whose error contains this text'),
+  state: {
+    ...parameter.choice('select all streams in this state, and give no keys', ['blocked', 'waiting']),
+    isAdvanced: true,
+  },
+  error: { ...parameter.text('only blocked streams whose error contains this text'), isAdvanced: true },
 } as const;
 type OfConsumer = Run<Readonly<{ consumer: string | undefined }>>;
 
@@ -104,7 +107,7 @@ const resume = kind({
   title: 'Resume streams',
   summary: 'Retries the failed message of each blocked stream. Fix the cause first.',
   classes: {
-    blocked: 'The next sweep retries the failed message.',
+    blocked: 'The next sweep retries the failed message, within a minute by default.',
     'not-blocked': 'The stream is not blocked.',
     ...NO_STREAM,
   },
@@ -130,9 +133,10 @@ const skip = kind({
   name: 'streams skip',
   title: 'Skip failed or missing messages',
   summary: 'Continues each stream without its failed message or its missing numbers.',
+  warning: 'This cannot be undone.',
   classes: {
-    poison: 'The message becomes a dead letter, and the stream continues after it. This cannot be undone.',
-    gap: 'The stream continues without these numbers. If one arrives later, it becomes a dead letter. This cannot be undone.',
+    poison: 'The message becomes a dead letter, and the stream continues after it.',
+    gap: 'The stream continues without these numbers. If one arrives later, it becomes a dead letter.',
     'not-held-up': 'The stream has no failed or missing message.',
     ...NO_STREAM,
   },
@@ -147,7 +151,7 @@ const skip = kind({
     const stream = await inspect();
     if (stream === undefined || versionOf(stream) !== version) return MOVED;
     return (await operations.skip(ref, stream.poison?.number ?? stream.gap?.to ?? stream.next))
-      ? DONE
+      ? { ...DONE, note: SWEEP_NOTE }
       : MOVED;
   },
 });
@@ -269,6 +273,7 @@ const fill = kind<typeof FILL, Receipt>({
   ...OF_STREAMS,
   name: 'streams fill',
   title: 'Fill in a missing number',
+  warning: 'This cannot be undone.',
   summary: 'Sends a message that you write in place of a lost one.',
   role: 'editor',
   operand: 'key',

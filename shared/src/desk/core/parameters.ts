@@ -2,10 +2,11 @@
  * The parameters of actions. A form, a query and a command line deliver texts, and JSON delivers values of any type; one
  * parser reads both, so that the page, the API and the command accept and refuse the same input.
  */
-import { toMilliseconds } from '../../core/duration.ts';
-import { refused, refusedAs } from '../../core/errors.ts';
+import { parseDuration } from '../../core/duration.ts';
+import { ConfigError } from '../../core/errors.ts';
 import { byteLength } from '../../core/message.ts';
 import * as is from '../../core/options.ts';
+import { shownValue } from '../../core/shown-value.ts';
 import { parseTimestamp } from '../../core/timestamp.ts';
 
 /** One input of an action. */
@@ -40,13 +41,21 @@ export function parseInput(parameters: Parameters, given: unknown): InputOf<Para
   );
 }
 
+function invalid(path: string, given: unknown, accepted: string, text?: string): ConfigError {
+  const value = shownValue(given);
+  const option = { path, value, accepted };
+  return new ConfigError('INVALID_OPTION', text ?? `${path} must be ${accepted}, but is ${value}.`, {
+    option,
+  });
+}
+
 /** Room for the longest attribute with its name, and for a page token that holds the longest key. */
 const TEXT_BYTES = 1_400;
 
 function parseText(name: string, given: unknown): string {
   if (typeof given === 'string' && given !== '' && given.isWellFormed() && byteLength(given) <= TEXT_BYTES)
     return given;
-  throw refused(name, given, `a text of 1 to ${TEXT_BYTES} bytes`);
+  throw invalid(name, given, `text of 1 to ${TEXT_BYTES} bytes`);
 }
 
 const optional = <Value>(help: string, parse: Parameter<Value>['parse']): Parameter<Value | undefined> => ({
@@ -60,7 +69,8 @@ export const required = <Value>(parameter: Parameter<Value | undefined>): Parame
   isRequired: true,
   parse(name, given) {
     const value = parameter.parse(name, given);
-    if (value === undefined) throw refused(name, given, parameter.help);
+    if (value === undefined)
+      throw invalid(name, given, parameter.help, `${name} is required: ${parameter.help}.`);
     return value;
   },
 });
@@ -86,8 +96,9 @@ export const choice = <const Word extends string>(
   choices: readonly Word[],
 ): Parameter<Word | undefined> => ({
   ...optional(help, (name, given) => {
-    is.oneOf(...choices)(name, given);
-    return given as Word;
+    const word = choices.find((one) => one === given);
+    if (word === undefined) throw invalid(name, given, `one of ${choices.join(', ')}`);
+    return word;
   }),
   choices,
 });
@@ -95,14 +106,15 @@ export const choice = <const Word extends string>(
 export const whole = (help: string, from: number, to?: number): Parameter<number | undefined> =>
   optional(help, (name, given) => {
     const value = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
-    is.whole(from, to)(name, value);
-    return value as number;
+    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= from && value <= (to ?? value))
+      return value;
+    throw invalid(name, value, `a whole number from ${from}${to === undefined ? '' : ` to ${to}`}`);
   });
 
 /** The value stays a text, so that a link can pass it on; `toMilliseconds` reads it. */
 export const duration = (help: string): Parameter<string | undefined> =>
   optional(help, (name, given) => {
-    toMilliseconds(parseText(name, given), name);
+    if (parseDuration(given) === undefined) throw invalid(name, given, 'a duration such as 30s, 5m or 2h');
     return given as string;
   });
 
@@ -111,7 +123,7 @@ export const time = (help: string): Parameter<string | undefined> =>
   optional(`${help}, such as 2030-01-31T08:00:00Z`, (name, given) => {
     // An operator may paste a time as the pages print it.
     const milliseconds = parseTimestamp(parseText(name, given).replace(/^(\S+) (\S+) UTC$/, '$1T$2Z'));
-    if (milliseconds === undefined) throw refused(name, given, 'a time such as 2030-01-31T08:00:00Z');
+    if (milliseconds === undefined) throw invalid(name, given, 'a time such as 2030-01-31T08:00:00Z');
     return new Date(milliseconds).toISOString();
   });
 
@@ -121,7 +133,7 @@ export const flag = (help: string): Parameter<boolean> => ({
   parse(name, given = false) {
     if (given === true || given === 'true') return true;
     if (given === false || given === 'false') return false;
-    throw refused(name, given, 'true or false');
+    throw invalid(name, given, 'true or false');
   },
 });
 
@@ -133,7 +145,7 @@ export const list = (help: string): Parameter<readonly string[]> => ({
   help,
   parse(name, given = []) {
     const all: readonly unknown[] = Array.isArray(given) ? given : [given];
-    if (all.length > LARGEST_PAGE) throw refused(name, given, `at most ${LARGEST_PAGE} values`);
+    if (all.length > LARGEST_PAGE) throw invalid(name, given, `at most ${LARGEST_PAGE} values`);
     return [...new Set(all.map((one) => parseText(name, one)))];
   },
 });
@@ -142,7 +154,8 @@ export const bytes = (help: string, most: number): Parameter<Buffer | undefined>
   ...optional(help, (name, given) => {
     const decoded = Buffer.from(typeof given === 'string' ? given : '', 'base64');
     if (decoded.length <= most && decoded.toString('base64') === given) return decoded;
-    throw refused(name, decoded, `at most ${most} bytes, which JSON gives as base64`);
+    const accepted = `at most ${most} bytes (base64 in JSON)`;
+    throw invalid(name, decoded, accepted, `${name} must be ${accepted}.`);
   }),
   kind: 'bytes',
 });
@@ -158,7 +171,11 @@ export const parseAttributes = (name: string, pairs: readonly string[]): Readonl
     pairs.map((pair) => {
       const at = pair.indexOf('=');
       // The error goes into the audit, whose readers may not see attributes.
-      if (at < 1) throw refusedAs(name, 'a list with an entry that lacks a name or "="', 'NAME=VALUE');
+      if (at < 1)
+        throw new ConfigError(
+          'INVALID_OPTION',
+          `Write each attribute as NAME=VALUE, such as region=eu. An entry in "${name}" has no name or no "=".`,
+        );
       return [pair.slice(0, at), pair.slice(at + 1)];
     }),
   );

@@ -15,6 +15,20 @@ import { partWrites, readMessage } from '../core/stored-messages.ts';
 /** `relaunched`: it was published again, and no verdict is known. `settled`: it was, and did not come back as itself. */
 export const STATES = ['open', 'relaunched', 'settled', 'discarded'] as const;
 
+export const STATE_LABELS = {
+  open: 'open',
+  relaunched: 'retried',
+  settled: 'resolved',
+  discarded: 'discarded',
+} as const;
+
+/** Whether "Edit and retry" replaced it with a copy that has new data. An operator's discard always has a plan. */
+export const isReplaced = ({
+  state,
+  plan,
+}: Readonly<{ state: string; plan?: string | undefined }>): boolean =>
+  state === 'discarded' && plan === undefined;
+
 export type Edit = Readonly<{ plan: string; set: Attributes; unset: readonly string[] }>;
 
 export type DeadLetter = Readonly<{

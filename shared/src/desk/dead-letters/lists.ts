@@ -11,6 +11,7 @@ import {
   originalOf,
   patternOf,
   readDeadLetter,
+  STATE_LABELS,
   STATES,
   summaryOf,
 } from './dead-letter.ts';
@@ -35,6 +36,9 @@ export async function countOpen(records: Records, consumer?: string): Promise<nu
   return count === MOST_COUNTED ? `${MOST_COUNTED}+` : count;
 }
 
+const countText = (count: number): string =>
+  `${count.toLocaleString('en')}${count === MOST_COUNTED ? '+' : ''}`;
+
 const groups = action({
   name: 'dead-letters groups',
   title: 'Dead letters',
@@ -55,26 +59,25 @@ const groups = action({
   view: ({ groups: found, nextPageToken }, input) => [
     {
       kind: 'table',
-      title: `Groups of ${input.state} dead letters`,
-      columns: ['Reason', 'Latest error', 'Count', 'Consumer', 'Oldest', 'Newest', 'Growing', 'Group'],
+      title: `Groups of ${STATE_LABELS[input.state]} dead letters`,
+      columns: ['Reason', 'Latest error', 'Count', 'Consumer', 'Newest', 'Group'],
       rows: found.map((one) => [
         link(one.reason, 'dead-letters list', { group: one.group, state: input.state }),
         one.latestError,
-        one.count === MOST_COUNTED ? '10,000+' : one.count.toLocaleString('en'),
+        one.isGrowing ? { text: `${countText(one.count)}, growing`, tone: 'warning' } : countText(one.count),
         one.consumer,
-        new Date(one.oldestMs),
         new Date(one.newestMs),
-        one.isGrowing ? { text: 'yes', tone: 'warning' } : 'no',
         one.group,
       ]),
-      empty: `There are no ${input.state} dead letters.`,
+      empty: `There are no ${STATE_LABELS[input.state]} dead letters.`,
     },
     nextPage('dead-letters groups', input, nextPageToken),
     links(
       found[0] &&
         link('Open the largest group', 'dead-letters list', { group: found[0].group, state: input.state }),
       ...STATES.map(
-        (state) => state !== input.state && link(`Show ${state}`, 'dead-letters groups', { state }),
+        (state) =>
+          state !== input.state && link(`Show ${STATE_LABELS[state]}`, 'dead-letters groups', { state }),
       ),
     ),
   ],
@@ -88,7 +91,7 @@ async function groupFrom(records: Records, first: DeadLetter, nowMs: number) {
     records.list<DeadLetter>('dead-letters', { ...range, limit: 1, isDescending: true }),
   ]);
   const newestMs = items[0]?.value.lastSeenMs ?? oldestMs;
-  const isGrowing = first.state === 'open' && nowMs - newestMs < GROWING_MS;
+  const isGrowing = first.state === 'open' && count > 1 && nowMs - newestMs < GROWING_MS;
   return {
     group,
     consumer,
@@ -139,7 +142,7 @@ const list = action({
         ),
       {
         kind: 'table',
-        title: `State: ${state}`,
+        title: `State: ${STATE_LABELS[state]}`,
         columns: ['ID', 'Last seen', 'Consumer', 'Key', 'Attempts', 'Error'],
         rows: deadLetters.map(({ id, lastSeenMs, consumer, source, key, attempts, reason, error }) => [
           link(id, 'dead-letters show', { id }),
@@ -150,7 +153,7 @@ const list = action({
           attempts,
           `${reason}: ${error}`,
         ]),
-        empty: `No ${state} dead letter${onThisPage(input.pageToken, nextPageToken)} matches the filter.`,
+        empty: `No ${STATE_LABELS[state]} dead letter${onThisPage(input.pageToken, nextPageToken)} matches the filter.`,
         select: {
           parameter: 'ids',
           values: deadLetters.map(({ id }) => id),

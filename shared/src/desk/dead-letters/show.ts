@@ -5,7 +5,14 @@ import { action, hasRole, seesData } from '../core/action.ts';
 import type { Desk } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import { type Block, link, links, type Values, type View } from '../core/view.ts';
-import { applyEdit, type DeadLetter, originalOf, readDeadLetter, summaryOf } from './dead-letter.ts';
+import {
+  applyEdit,
+  type DeadLetter,
+  isReplaced,
+  originalOf,
+  readDeadLetter,
+  summaryOf,
+} from './dead-letter.ts';
 import { lastRetryOf, type RetryResult } from './last-retry.ts';
 import { dryRun, FORCED, isIncluded, type Judged, PREDICTIONS } from './relaunch.ts';
 import { ID } from './selection.ts';
@@ -99,15 +106,17 @@ export const show = action({
       ask: [],
     });
     const isOpen = state === 'open';
+    const isRetried = state === 'relaunched' || state === 'settled';
     const mayRetry = isIncluded(relaunch, {}) || relaunch.class === 'delayed-again';
     const prediction =
       relaunch.class === 'delayed-again' ? KEEPS_DUE_TIME : predictionText(relaunch, letter.error);
     return [
       {
         kind: 'facts',
-        title: `${letter.reason} in ${letter.consumer}`,
+        title: isRetried
+          ? `${HEADINGS[lastRetry?.status ?? 'sent']} ${letter.consumer}`
+          : `${letter.reason} in ${letter.consumer}`,
         facts: [
-          ['State', STATE_TEXTS[state]],
           ['Last retry', lastRetry && resultCell(lastRetry)],
           ['Details', lastRetry?.note],
           [
@@ -115,7 +124,8 @@ export const show = action({
             lastRetry?.deadLetter &&
               link('Open the new dead letter', 'dead-letters show', { id: lastRetry.deadLetter }),
           ],
-          ['Error', letter.error],
+          ['State', isReplaced({ state, plan }) ? REPLACED : STATE_TEXTS[state]],
+          isRetried ? ['Earlier error', `${letter.reason}: ${letter.error}`] : ['Error', letter.error],
           [
             'If you retry',
             isOpen ? (mayRetry ? prediction : { text: prediction, tone: 'warning' }) : undefined,
@@ -167,8 +177,7 @@ export const show = action({
       links(
         link('Open dead letters', 'dead-letters list'),
         content && link('Download the data', 'dead-letters data', { id }),
-        (state === 'relaunched' || state === 'settled') &&
-          link('Reopen', 'dead-letters restore', { ids: id, state }),
+        isRetried && link('Reopen', 'dead-letters restore', { ids: id, state }),
         state === 'relaunched' && link('Discard', 'dead-letters discard', { ids: id, state }),
       ),
     ];
@@ -181,9 +190,18 @@ const NOT_EDITABLE =
 
 const STATE_TEXTS = {
   open: 'open',
-  relaunched: 'relaunched: sent again, and kept because no result is recorded',
-  settled: 'settled: sent again, and deleted after 90 days',
-  discarded: 'discarded: deleted after 90 days',
+  relaunched: 'retried: Desk keeps this record because no result is confirmed',
+  settled: 'resolved: Desk keeps this record for 90 days',
+  discarded: 'discarded: Desk keeps this record for 90 days',
+} as const;
+
+const REPLACED = 'edited and retried as a copy: Desk keeps this original for 90 days';
+
+const HEADINGS = {
+  succeeded: 'The retry succeeded in',
+  sent: 'Sent again to',
+  waiting: 'Sent again to',
+  failed: 'The retry failed in',
 } as const;
 
 const RESULTS = {

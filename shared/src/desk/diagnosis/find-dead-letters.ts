@@ -5,7 +5,8 @@ import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import type { AuditRecord } from '../core/audit.ts';
 import { rangeOf, type Records } from '../core/records.ts';
-import { type DeadLetter, originalOf, STATES } from '../dead-letters/dead-letter.ts';
+import { type DeadLetter, isReplaced, originalOf, STATES } from '../dead-letters/dead-letter.ts';
+import type { Plan } from '../plans/plan.ts';
 import { isoTime, publishTimeOf } from './lookup.ts';
 import type { IsWanted } from './scans.ts';
 
@@ -16,6 +17,9 @@ export type FoundLetter = Pick<DeadLetter, 'id' | 'consumer' | 'state' | 'reason
     lastSeenAt: string;
     /** Its number, if it belongs to a stream. */
     number: number | undefined;
+    isEdited: boolean;
+    /** Whether a copy with edited data was retried in its place. */
+    isReplaced: boolean;
     /** The last change by an operator, if the audit still links it to the dead letter. */
     changed: Readonly<{ at: string; by: string; plan: string | undefined }> | undefined;
   }>;
@@ -80,6 +84,8 @@ async function describe(
     firstSeenAt: isoTime(letter.firstSeenMs),
     lastSeenAt: isoTime(letter.lastSeenMs),
     number: Number(message?.attributes[ATTRIBUTE.sequence]) || undefined,
+    isEdited: letter.edits.length > 0 || isReplaced(letter),
+    isReplaced: isReplaced(letter),
     changed: state === 'open' ? undefined : await readLastChange(records, letter),
   };
 }
@@ -92,5 +98,23 @@ async function readLastChange(records: Records, { id, plan }: DeadLetter): Promi
     const record = items.find(({ value }) => target === id || value.action === 'plans apply')?.value;
     if (record !== undefined) return { at: isoTime(record.atMs), by: record.actor, plan };
   }
-  return undefined;
+  // An edited copy has no audit record of its own.
+  const stored = plan === undefined ? undefined : (await records.get<Plan>('plans', plan))?.value;
+  return stored && { at: isoTime(stored.draftedAtMs), by: stored.draftedBy, plan };
 }
+
+const isCopyOf = (copy: FoundLetter, original: FoundLetter): boolean =>
+  original.isReplaced &&
+  !copy.isReplaced &&
+  copy.consumer === original.consumer &&
+  copy.firstSeenAt === original.firstSeenAt &&
+  copy.publishedAt === original.publishedAt &&
+  copy.number === original.number;
+
+/** An edited copy and its original are one message to the user, and only the copy has its current state. */
+export const mergeEditedCopies = (letters: readonly FoundLetter[]): readonly FoundLetter[] =>
+  letters
+    .filter((original) => !letters.some((copy) => isCopyOf(copy, original)))
+    .map((copy) =>
+      letters.some((original) => isCopyOf(copy, original)) ? { ...copy, isEdited: true } : copy,
+    );

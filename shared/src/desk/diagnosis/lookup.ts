@@ -118,6 +118,9 @@ export const publishTimeOf = ({ attributes, publishTime }: Message): string =>
 export const retentionOf = (described: DescribedFunction): number =>
   toMilliseconds(settingOf(described, 'DEDUP_RETENTION'));
 
+const DUPLICATES =
+  'Later copies are dropped and leave no record; they appear only in the log, at debug level.';
+
 async function readClaim(
   { storesOf, clock }: Deployment,
   described: DescribedFunction,
@@ -147,7 +150,7 @@ async function readClaim(
   const handled = `It was first handled at ${timeText(handledMs)}`;
   const done = { doneAt: isoTime(handledMs), ...facts };
   return leftMs > 0
-    ? { state: 'done', text: `${handled}, so any later copy is dropped as a duplicate.`, ...done }
+    ? { state: 'done', text: `${handled}. ${DUPLICATES}`, ...done }
     : {
         state: 'expired',
         text: `${handled}, but the record has expired, so a copy would run again.`,
@@ -213,8 +216,7 @@ async function readNumber(
     };
   if (isSkipped(state, number) || number < Number(described.environment['ORDER_START']))
     return { state: 'not delivered', text: `${subject} was skipped.` };
-  if (number <= last)
-    return { state: 'done', text: `${subject} is done, so any later copy is dropped as a duplicate.` };
+  if (number <= last) return { state: 'done', text: `${subject} is done. ${DUPLICATES}` };
   if (blocked !== null && number === next) {
     const text = `${subject} failed with ${blocked.code}: ${blocked.text}`;
     return { state: 'blocked', text, since: isoTime(blocked.atMs) };
@@ -228,7 +230,7 @@ async function readNumber(
   if (held?.number !== number)
     return {
       state: 'no record',
-      text: `${subject} has not arrived, and the stream expects message ${next}.`,
+      text: `${subject} has not arrived, and the stream is waiting for ${number === next ? 'it' : `message ${next}`}.`,
       missing: next,
     };
   if (blocked !== null)
@@ -238,6 +240,11 @@ async function readNumber(
     };
   const [first = held] = number === next ? [] : await streams.held(ref, next, 1);
   if (first.number === next || lease !== null) {
+    if (number === next && attempts === 0 && lease === null)
+      return {
+        state: 'waiting',
+        text: `${subject} is next. It runs at the consumer's next sweep, normally within a minute.`,
+      };
     const why = attempts > 0 ? `message ${next} failed and will be retried` : 'it runs in its turn';
     return { state: 'waiting', text: `${subject} is held; ${why}.` };
   }

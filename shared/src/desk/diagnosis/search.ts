@@ -5,7 +5,13 @@ import { refusedAs } from '../../core/errors.ts';
 import { functionsOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
-import { type FoundLetter, findLettersByKey, SCANNED_LETTERS, scanLetters } from './find-dead-letters.ts';
+import {
+  type FoundLetter,
+  findLettersByKey,
+  mergeEditedCopies,
+  SCANNED_LETTERS,
+  scanLetters,
+} from './find-dead-letters.ts';
 import {
   type Answer,
   IDENTIFIERS,
@@ -159,7 +165,7 @@ async function findLetters(
     ),
     isWanted === undefined ? [] : scanLetters(records, isWanted),
   ]);
-  return [...new Map(found.flat().map((letter) => [letter.id, letter])).values()];
+  return mergeEditedCopies([...new Map(found.flat().map((letter) => [letter.id, letter])).values()]);
 }
 
 function limitsOf({ cloud }: Desk, consumers: readonly DescribedFunction[]): Found['limits'] {

@@ -14,6 +14,12 @@ const canaryEnd = (counts: Plan['counts']): number | undefined => CANARY.find((e
 
 export const isInCanary = ({ counts }: Pick<Plan, 'counts'>): boolean => canaryEnd(counts) !== undefined;
 
+/** Whether the current canary step holds back further items. */
+export function hasNextStep({ counts }: Pick<Plan, 'counts'>): boolean {
+  const size = passed(counts) + counts.sent + counts.started + counts.pending;
+  return size > (canaryEnd(counts) ?? Infinity);
+}
+
 /**
  * `stored` has the counts of the commit before; `known` has the outcomes since. Starts at most `batch` items, less those
  * that are started and still without an answer.

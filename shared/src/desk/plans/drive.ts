@@ -15,7 +15,7 @@ import { auditWrite } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
 import { parseInput } from '../core/parameters.ts';
 import type { Write } from '../core/records.ts';
-import { advance } from './decide.ts';
+import { advance, hasNextStep } from './decide.ts';
 import { noteOf } from './draft.ts';
 import {
   DEFAULT_WAIT,
@@ -76,7 +76,7 @@ export async function drive(desk: Desk, kind: Kind, id: string, { deadline, sign
     stored = items;
     const lengthMs = (plan.counts.started / rate) * 1_000;
     const isOver = (): boolean => signal.aborted || clock.monotonic() > beganAt + ROUND_MS;
-    round = await work(items, { state: plan.state, beganAt, lengthMs, isOver });
+    round = await work(items, { state: plan.state, watch: watchOf(plan), beganAt, lengthMs, isOver });
     const isHeldUp = live.mustWait || round.obstacle !== undefined;
     const pauseMs = isHeldUp ? 1_000 : lengthMs || LOOK_AGAIN_MS;
     await sleep(clock, beganAt + pauseMs - clock.monotonic(), signal);
@@ -98,7 +98,19 @@ const hasEnded = (plan: Plan): boolean => ['done', 'stopped'].includes(plan.stat
 /** `obstacle`: the last error for which an item is tried again. */
 type Round = Readonly<{ items: readonly Item[]; obstacle: string | undefined }>;
 
-type Pace = Readonly<{ state: Plan['state']; beganAt: number; lengthMs: number; isOver(): boolean }>;
+/** How long an item that no store can confirm is watched for a new dead letter. That only protects unsent items. */
+function watchOf(plan: Plan): string {
+  if (plan.state === 'stopped' || plan.counts.pending === 0) return '0s';
+  return hasNextStep(plan) ? DEFAULT_WAIT : UNCONFIRMED_WAIT;
+}
+
+type Pace = Readonly<{
+  state: Plan['state'];
+  watch: string;
+  beganAt: number;
+  lengthMs: number;
+  isOver(): boolean;
+}>;
 
 const INTERRUPTED: Outcome = {
   status: 'unknown',
@@ -132,13 +144,17 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
     });
   };
 
-  const confirm = async (item: Item, { atMs, receipt }: NonNullable<Item['sent']>): Promise<Item> => {
+  const confirm = async (
+    item: Item,
+    { atMs, receipt }: NonNullable<Item['sent']>,
+    watch: string,
+  ): Promise<Item> => {
     const ageMs = clock.now() - atMs;
     const isOverdue = ageMs >= toMilliseconds(wait);
     if (!isOverdue && clock.monotonic() < (lookAt.get(item.id) ?? 0)) return item;
     // Each look is a read that is paid for, so the pauses grow with the wait.
     lookAt.set(item.id, clock.monotonic() + ageMs / 2);
-    const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? UNCONFIRMED_WAIT);
+    const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? watch);
     const verdict = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (verdict !== undefined) return end(item, verdict);
     return isOverdue
@@ -146,12 +162,15 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
       : item;
   };
 
-  return async (before: readonly Item[], { state, beganAt, lengthMs, isOver }: Pace): Promise<Round> => {
+  return async (
+    before: readonly Item[],
+    { state, watch, beganAt, lengthMs, isOver }: Pace,
+  ): Promise<Round> => {
     const items = [...before];
     let obstacle: string | undefined;
     const visit = async ([index, item]: readonly [number, Item]): Promise<void> => {
       try {
-        if (item.sent !== undefined) items[index] = await confirm(item, item.sent);
+        if (item.sent !== undefined) items[index] = await confirm(item, item.sent, watch);
         else if (state === 'running') items[index] = await act(item);
         else if (state === 'stopped') items[index] = await giveUp(item, INTERRUPTED);
       } catch (error) {

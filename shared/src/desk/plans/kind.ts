@@ -37,6 +37,8 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
   Readonly<{
     /** What each class of the dry run means. */
     classes: Readonly<Record<string, string>>;
+    /** Shown next to Apply, for a change that cannot be undone. */
+    warning?: string;
     /** Whether a finished item leaves the selection, so that a second plan takes what the first had no room for. */
     isRepeatable: boolean;
     /** The dry run, which changes nothing that a function sees. `remark` adds a sentence about the whole plan. */
@@ -82,14 +84,14 @@ export const RATE = {
 
 /** Two ack deadlines, and three sweeps. */
 export const DEFAULT_WAIT = '3m';
-/** If no store can confirm an item, only a new dead letter could change its result. The canary gives that a moment. */
+/** After the canary, an item that no store can confirm gets this long to come back, so that fast failures stop the plan. */
 export const UNCONFIRMED_WAIT = '2s';
 
 /** For the kinds that send work to a consumer. */
 export const WAITS = {
   wait: parameter.advanced(
     parameter.duration(
-      `how long to wait for each result (default: ${DEFAULT_WAIT}, or ${UNCONFIRMED_WAIT} if no store can confirm it)`,
+      `how long to wait for each result (default: ${DEFAULT_WAIT}; if no store can confirm it, only between canary steps)`,
     ),
   ),
   maxLiveAge: parameter.advanced(
