@@ -1,0 +1,91 @@
+/** Every code block of the README and the guides is compiled, loaded or run. `PAGES=docs/a.md,docs/b.md` checks only those. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { checkConfig, loadConfig } from '../../emulator/src/config/index.ts';
+import { codeBlocks } from './code-blocks.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+const GUIDES = [
+  'README.md',
+  'docs/{first-project,local,deduplication,delayed-delivery,ordering,policies,app,library}.md',
+  'docs/{transactions,sagas,jobs,testing,guarantees,config-file}.md',
+  'docs/recipes/*.md',
+];
+/** Output and diagrams. */
+const NOT_CODE = new Set(['text', 'mermaid']);
+
+/** The names that a block may use without declaring them. */
+const GIVEN = `
+declare const app: import('pubsub-guarantees/app').Guarantees;
+declare const claims: import('pubsub-guarantees/dedup').ClaimStore;
+declare const firestore: import('@google-cloud/firestore').Firestore;
+declare const handler: import('pubsub-guarantees').Handler;
+declare const ledger: import('pubsub-guarantees/schedules').Ledger;
+declare const pool: import('pg').Pool;
+declare const publisher: import('pubsub-guarantees').Publisher;
+declare const pubsub: import('@google-cloud/pubsub').PubSub;
+declare const queue: import('pubsub-guarantees/tasks').TaskQueue;
+`;
+
+const pages = process.env['PAGES']?.split(',') ?? globSync(GUIDES, { cwd: ROOT });
+const blocks = pages.flatMap(codeBlocks);
+const unmarked = (language: string) =>
+  blocks.filter((block) => block.language === language && (block.marker ?? 'continues') === 'continues');
+const fileName = (location: string): string => location.replaceAll(/\W/g, '-');
+
+/** The folder is inside the workspace, so that imports resolve. Git ignores it. */
+function createFolder(t: TestContext): string {
+  mkdirSync(join(ROOT, 'examples/dist'), { recursive: true });
+  const folder = mkdtempSync(join(ROOT, 'examples/dist/code-blocks-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+test('every block has a check', () => {
+  assert.notDeepEqual(blocks, []);
+  const unchecked = blocks.filter(({ location, language, marker, argument = '' }) => {
+    if (marker === 'quote') return false;
+    if (marker !== 'run') return !NOT_CODE.has(language) && language !== 'ts' && language !== 'yaml';
+    const [page = ''] = location.split(':');
+    const file = join(ROOT, argument);
+    return !existsSync(file) || !readFileSync(file, 'utf8').includes(page);
+  });
+  assert.deepEqual(
+    unchecked.map(({ location }) => location),
+    [],
+  );
+});
+
+test('every YAML block is a valid config file', async (t) => {
+  const folder = createFolder(t);
+  for (const { location, code } of unmarked('yaml')) {
+    const file = join(folder, `${fileName(location)}.yaml`);
+    writeFileSync(file, code);
+    await assert.doesNotReject(async () => checkConfig(loadConfig(file)), location);
+  }
+});
+
+test('every TypeScript block compiles', (t) => {
+  const folder = createFolder(t);
+  const files = ['given.d.ts'];
+  writeFileSync(join(folder, 'given.d.ts'), GIVEN);
+  let source = '';
+  for (const { location, code, marker } of unmarked('ts')) {
+    source = marker === 'continues' ? source + code : code;
+    const file = `${fileName(location)}.ts`;
+    files.push(file);
+    writeFileSync(join(folder, file), `${source}export {};\n`);
+  }
+  const compilerOptions = { rootDir: ROOT, composite: false, noEmit: true, noUnusedLocals: false };
+  const config = { extends: '../../../tsconfig.base.json', compilerOptions, files };
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
+  const args = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', folder];
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, {
+    encoding: 'utf8',
+    timeout: 280_000,
+  });
+  assert.equal(status, 0, stdout + stderr);
+});
