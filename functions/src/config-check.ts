@@ -1,6 +1,6 @@
 /** Runs a function's start-up checks without starting it. `dev` and `deploy` load this module to check a config file. */
 import { ConfigError } from 'pubsub-guarantees/internal';
-import { checkWindows, type SubscriptionWindows } from 'pubsub-guarantees/dedup';
+import { checkTimeouts, type SubscriptionWindows } from 'pubsub-guarantees/dedup';
 import type { Environment } from 'pubsub-guarantees/internal/environment';
 import { readConfig } from './config.ts';
 import { checkSelectors } from './selector-check.ts';
@@ -26,7 +26,7 @@ export function checkFunction(
   try {
     const config = readConfig(environment, kind);
     if (config.policies !== undefined) checkSelectors(config.policies);
-    return checkWindows(windowsOf(config, subscription)).map(({ code, text }) => {
+    return checkTimeouts(windowsOf(config, subscription)).map(({ code, text }) => {
       const variables = CAUSES[code] ?? [];
       return { variables, text: `${code}: ${text} (${variables.join(', ')})` };
     });

@@ -8,7 +8,7 @@
  */
 import type { Middleware } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
-import { checkWindows, type SubscriptionWindows, type Windows } from 'pubsub-guarantees/dedup';
+import { checkTimeouts, type SubscriptionWindows, type Windows } from 'pubsub-guarantees/dedup';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { Ports } from './clients.ts';
 import type { Config } from './config.ts';
@@ -28,7 +28,7 @@ export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
       ports.log.warn('the windows could not be checked', { error: describeError(error) }),
     );
   const warn = (windows: Windows): void => {
-    for (const { code, text } of checkWindows(windows)) {
+    for (const { code, text } of checkTimeouts(windows)) {
       ports.log.warn(text, { event: 'windows_do_not_fit', code });
     }
   };
@@ -74,7 +74,7 @@ export async function enforceWindows(
   if (config.checkWindows !== 'enforce') return;
   const read = config.source === undefined ? undefined : await ports.subscriptionWindows(config.source);
   // A warning may assume Pub/Sub's default retention; a refusal may not.
-  const problems = checkWindows(windowsOf(config, { messageRetentionMs: 0, ...read }));
+  const problems = checkTimeouts(windowsOf(config, { messageRetentionMs: 0, ...read }));
   if (problems.length === 0) return;
   const texts = problems.map(({ code, text }) => `${code}: ${text}`);
   throw bad('CHECK_WINDOWS', 'enforce', `only with windows that fit. ${texts.join('. ')}`);

@@ -193,10 +193,11 @@ const MADE: Readonly<Record<string, Made>> = {
       dead: [options],
       relaunch: [[['1']]],
       discard: [[['1']]],
+      counts: [['r', 'undefined', 'text']],
       look: [['r', 'undefined', 'text']],
       health: [options],
     },
-    without: ['tidy'],
+    without: ['deleteExpired', 'tidy'],
   },
   'what answers a sweep': {
     object: {

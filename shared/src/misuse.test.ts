@@ -137,6 +137,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
     near: ['bodys', 'bodies'],
   },
   checkAttributes: { before: [], valid: { applied: [] }, near: ['applies', 'applied'] },
+  checkTimeouts: { before: [], valid: {}, near: ['handlerTimout', 'handlerTimeout'] },
   checkWindows: { before: [], valid: {}, near: ['handlerTimout', 'handlerTimeout'] },
   deadLettering: { before: [publisher, 'dead'], valid: {}, near: ['maxbytes', 'maxBytes'] },
   dedup: { before: [memoryClaims({ clock })], valid: {}, near: ['leese', 'lease'] },

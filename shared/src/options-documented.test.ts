@@ -9,7 +9,7 @@ import { before, test } from 'node:test';
 const SOURCES = new URL('./', import.meta.url);
 /** Made in one file of the library and given in another: no caller writes them. */
 const INTERNAL = ['BatchingOptions', 'CollectorOptions', 'InboxRunOptions', 'LeaseOptions', 'UpgradeOptions'];
-/** What is known of a subscription and a platform, for `checkWindows`: their limits are Google's. */
+/** What is known of a subscription and a platform, for `checkTimeouts`: their limits are Google's. */
 const OF_OTHERS = ['Windows', 'SubscriptionWindows'];
 
 type Option = Readonly<{ path: string; type: string; comment: string; isOptional: boolean; kind: string }>;

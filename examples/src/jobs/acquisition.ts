@@ -55,7 +55,7 @@ await ask('console', [900]);
 const running = worker(store, roles, { drainOnSigterm: false });
 await queue.wake('ingest');
 for (;;) {
-  const { ready, waiting, running: now, dead } = await queue.look();
+  const { ready, waiting, running: now, dead } = await queue.counts();
   if (ready + waiting + now === 0) {
     console.log(`done, and ${dead} dead`);
     break;

@@ -317,7 +317,7 @@ test('what counts no more is deleted, and nothing else', { skip }, async () => {
   }
   await own.pass(5);
   // Claims may have deleted some of it by then.
-  assert.ok((await store.tidy()) <= 2);
+  assert.ok((await store.deleteExpired()) <= 2);
   assert.equal(await store.tidy(), 0);
   const { rows } = await own.pool.query<{ key: string }>(
     'select key from inbox.inbox_message where key = any ($1)',

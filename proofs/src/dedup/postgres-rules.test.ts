@@ -159,7 +159,7 @@ if (binaries === undefined) {
         lines.every((line) => !line.includes('Seq Scan')),
         lines.join('\n'),
       );
-      assert.equal(await store.tidy(), 2_499, 'three batches');
+      assert.equal(await store.deleteExpired(), 2_499, 'three batches');
       assert.equal(await store.tidy(), 0);
       assert.equal(await count(`key like 'many %'`), 17_501);
       await database.pool.query(`delete from claims.claim where key like 'many %'`);

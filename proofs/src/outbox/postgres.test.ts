@@ -158,6 +158,6 @@ if (binaries === undefined) {
     );
     assert.equal(publisher.published[0]?.topic, 'projects/shop/topics/scenes');
     assert.equal(await store.tidy(), 0);
-    assert.equal(await postgresOutbox(pool, { ...PROJECT, retention: '0ms' }).tidy(), 3);
+    assert.equal(await postgresOutbox(pool, { ...PROJECT, retention: '0ms' }).deleteExpired(), 3);
   });
 }

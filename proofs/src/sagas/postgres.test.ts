@@ -96,7 +96,7 @@ if (first !== undefined) {
     });
     assert.equal(await store.tidy(), 0);
     await pass(91 * 86_400_000);
-    assert.equal(await store.tidy(), 1);
+    assert.equal(await store.deleteExpired(), 1);
     assert.equal(await records.change(record.ref, (found) => ({ answer: found })), undefined);
     await pass(10 * 86_400_000);
     assert.equal(await store.tidy(), 1);

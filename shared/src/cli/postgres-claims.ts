@@ -9,7 +9,7 @@ import type { Printed } from './usage.ts';
 export async function tidyClaims(line: Database): Promise<Printed> {
   const { pool, close } = await openDatabase(line, 2);
   const tidy = async (): Promise<Printed> => {
-    const deleted = await postgresClaims(pool, { schema: line.schema }).tidy();
+    const deleted = await postgresClaims(pool, { schema: line.schema }).deleteExpired();
     return { object: { deleted }, lines: [`deleted rows: ${deleted}`] };
   };
   return closeAfter(tidy(), close);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { ConfigError } from '../core/errors.ts';
-import { checkWindows, type Windows } from './windows.ts';
+import { checkTimeouts, type Windows } from './windows.ts';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
@@ -19,20 +19,20 @@ const GOOD: Windows = {
   },
   evictionPolicy: 'noeviction',
 };
-const codes = (windows: Windows): string[] => checkWindows(windows).map(({ code }) => code);
+const codes = (windows: Windows): string[] => checkTimeouts(windows).map(({ code }) => code);
 const within = (subscription: Windows['subscription']): Windows => ({
   ...GOOD,
   subscription: { ...GOOD.subscription, ...subscription },
 });
 
 test('windows that fit, and windows that are not known, are not mentioned', () => {
-  assert.deepEqual(checkWindows(GOOD), []);
-  assert.deepEqual(checkWindows({}), []);
-  assert.deepEqual(checkWindows({ dedup: {} }), []);
+  assert.deepEqual(checkTimeouts(GOOD), []);
+  assert.deepEqual(checkTimeouts({}), []);
+  assert.deepEqual(checkTimeouts({ dedup: {} }), []);
 });
 
 test('each line says what, its value, the consequence and what to change', () => {
-  const [problem] = checkWindows({ ...GOOD, dedup: { retention: '10m' } });
+  const [problem] = checkTimeouts({ ...GOOD, dedup: { retention: '10m' } });
   assert.deepEqual(problem, {
     code: 'RETENTION_TOO_SHORT',
     text: 'retention is 10m, but the subscription keeps messages for 7d: one that comes back later than its record runs again; set retention to more than 7d',
@@ -41,7 +41,7 @@ test('each line says what, its value, the consequence and what to change', () =>
 });
 
 const everything = () =>
-  checkWindows({
+  checkTimeouts({
     dedup: { retention: '1s', lease: '2s', minimumHandlerTime: '70s' },
     handlerTimeout: '60s',
     functionTimeout: '30s',
@@ -50,7 +50,7 @@ const everything = () =>
   });
 
 test('a seek that brings back what has no record any more: by the topic’s retention, or by a snapshot', () => {
-  assert.deepEqual(checkWindows(within({ topicRetentionMs: 31 * DAY })), [
+  assert.deepEqual(checkTimeouts(within({ topicRetentionMs: 31 * DAY })), [
     {
       code: 'SEEK_OUTLIVES_RECORDS',
       text: 'retention is 8d, but a seek can bring back messages of up to 31d (the topic keeps them): those whose record has ended run again; set retention to more than 31d, or seek no further back than 8d',
@@ -61,7 +61,7 @@ test('a seek that brings back what has no record any more: by the topic’s rete
   const short = { ...GOOD, dedup: { retention: '1h' } } as const;
   const subscription = { ...GOOD.subscription, messageRetentionMs: 30 * MINUTE };
   assert.deepEqual(codes({ ...short, subscription }), []);
-  const [problem, ...others] = checkWindows({
+  const [problem, ...others] = checkTimeouts({
     ...short,
     subscription: { ...subscription, hasSnapshots: true },
   });
@@ -71,7 +71,7 @@ test('a seek that brings back what has no record any more: by the topic’s rete
   const kept = within({ topicRetentionMs: 7 * DAY });
   assert.deepEqual(codes({ ...kept, dedup: { retention: '1h' } }), ['RETENTION_TOO_SHORT']);
   const { dedup: _, ...without } = within({ topicRetentionMs: 31 * DAY });
-  assert.deepEqual(checkWindows(without), []);
+  assert.deepEqual(checkTimeouts(without), []);
 });
 
 test('everything at once is one line each', () => {
@@ -137,6 +137,6 @@ test('B44: any policy that evicts is reported', () => {
 });
 
 test('a value that is not a duration is refused', () => {
-  assert.throws(() => checkWindows({ handlerTimeout: 'soon' as never }), ConfigError);
-  assert.throws(() => checkWindows({ dedup: { lease: '1.5s' } }), ConfigError);
+  assert.throws(() => checkTimeouts({ handlerTimeout: 'soon' as never }), ConfigError);
+  assert.throws(() => checkTimeouts({ dedup: { lease: '1.5s' } }), ConfigError);
 });

@@ -8,7 +8,7 @@ import type { SubscriptionWindows } from '../core/subscription-windows.ts';
 import { type DedupOptions, dedupWindows, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
 import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../core/options.ts';
 
-/** The time limits of one consumer, which `checkWindows` compares. */
+/** The time limits of one consumer, which `checkTimeouts` compares. */
 export type Windows = Readonly<{
   /** Of the middleware: `{}` stands for its defaults. Absent: there is no such middleware. */
   dedup?: Pick<DedupOptions, 'lease' | 'retention' | 'waitBudget' | 'minimumHandlerTime'>;
@@ -32,7 +32,7 @@ export type Windows = Readonly<{
   republisherOutage?: Duration;
 }>;
 
-/** Settings that do not fit each other, as `checkWindows` reports them. */
+/** Settings that do not fit each other, as `checkTimeouts` reports them. */
 export type ConfigurationProblem = Readonly<{
   /** Stable: what programs branch on. */
   code: string;
@@ -96,15 +96,23 @@ const OUTAGE_MS = 60_000;
  * One entry for each thing that does not fit. Throws ConfigError for a value that is not a duration.
  *
  * @example
- * for (const { code, text } of checkWindows({ dedup: {}, handlerTimeout: '60s', subscription: { ackDeadlineMs: 30_000 } })) {
+ * for (const { code, text } of checkTimeouts({ dedup: {}, handlerTimeout: '60s', subscription: { ackDeadlineMs: 30_000 } })) {
  *   log.warn(text, { code }); // ACK_DEADLINE_TOO_SHORT
  * }
  */
-export function checkWindows(windows: Windows): readonly ConfigurationProblem[] {
+export function checkTimeouts(windows: Windows): readonly ConfigurationProblem[] {
   return compareWindows(windows).flatMap(({ code, text, holds }) => (holds ? [] : [{ code, text }]));
 }
 
-/** Every comparison that the known values allow, also those that hold. Throws as `checkWindows` does. */
+/**
+ * @deprecated Use `checkTimeouts`, which is the same function.
+ *
+ * @example
+ * const problems = checkWindows({ dedup: {}, handlerTimeout: '60s' });
+ */
+export const checkWindows: typeof checkTimeouts = checkTimeouts;
+
+/** Every comparison that the known values allow, also those that hold. Throws as `checkTimeouts` does. */
 export function compareWindows(windows: Windows): readonly Comparison[] {
   checkOptions<Windows>(
     windows,

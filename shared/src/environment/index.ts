@@ -208,7 +208,7 @@ export function redisNames(environment: Environment): Readonly<{ prefix: string;
   return { prefix, marker: `since:${prefix}` };
 }
 
-/** What only the deployer can know, for `checkWindows`. `isDelayed`: whether `once` stands behind `later`. */
+/** What only the deployer can know, for `checkTimeouts`. `isDelayed`: whether `once` stands behind `later`. */
 export function declaredWindows(
   environment: Environment,
   isDelayed: boolean,

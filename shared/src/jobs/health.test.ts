@@ -43,7 +43,7 @@ test('the backlog is judged by the last hour alone, and jobs that no worker take
     ),
   );
   for (let minute = 0; minute < 40; minute += 1) {
-    await queue.tidy();
+    await queue.deleteExpired();
     await clock.advance(60_000);
   }
   const behind = await queue.health();

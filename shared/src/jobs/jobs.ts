@@ -53,13 +53,22 @@ export type Jobs<Tx> = Readonly<{
   relaunch(ids: readonly string[]): Promise<number>;
   /** Dead jobs are gone for good. Answers how many were dead. */
   discard(ids: readonly string[]): Promise<number>;
-  /** How many jobs stand where, of one role or of all; a count of 10,001 means "or more". */
+  /** Another name for `counts`. */
   look(role?: string): Promise<Depths>;
   /** Whether the queue keeps up, by the database's own figures. */
   health(options?: HealthOptions): Promise<Health>;
-  /** What workers do each minute by themselves: deletes what has expired, in small batches. */
+  /** Another name for `deleteExpired`. */
   tidy(): Promise<Tidied>;
 }>;
+
+/** The queue that `jobs` returns. These methods are not part of `Jobs`, so that your own implementations of it stay valid. */
+type JobQueue<Tx> = Jobs<Tx> &
+  Readonly<{
+    /** Returns the number of jobs in each state, for one role or for all roles. A count of 10,001 means "more than 10,000". */
+    counts(role?: string): Promise<Depths>;
+    /** Deletes expired job keys and log entries in small batches. Workers also do this once a minute. */
+    deleteExpired(): Promise<Tidied>;
+  }>;
 
 const PAGE = 100;
 const MOST_PAGE = 1_000;
@@ -74,7 +83,7 @@ const MOST_PAGE = 1_000;
  * );
  * await ingest.wake('ingest');
  */
-export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): Jobs<Tx> {
+export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQueue<Tx> {
   port(
     ['write', 'submit', 'wake', 'cancel', 'dead', 'relaunch', 'discard', 'look', 'vitals', 'tidy'],
     EXAMPLE,
@@ -85,6 +94,11 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): Jobs<T
   });
   const { clock = systemClock(), wakeEvery = '100ms' } = options;
   const wake = coalesced(clock, toMilliseconds(wakeEvery, 'wakeEvery'), (role) => store.wake(role));
+  const counts = async (role?: string): Promise<Depths> => {
+    if (role !== undefined) checkName('role', role);
+    return store.look(role);
+  };
+  const deleteExpired = (): Promise<Tidied> => store.tidy();
   return {
     async enqueue(tx, list) {
       const answers = await store.write(tx, list);
@@ -119,15 +133,14 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): Jobs<T
     async discard(ids) {
       return store.discard(checkIds(ids));
     },
-    async look(role) {
-      if (role !== undefined) checkName('role', role);
-      return store.look(role);
-    },
+    counts,
+    look: counts,
     async health(thresholds = {}) {
       const checked = thresholdsOf(thresholds);
       return judge(await store.vitals(checked.backlogForMs), checked);
     },
-    tidy: () => store.tidy(),
+    deleteExpired,
+    tidy: deleteExpired,
   };
 }
 

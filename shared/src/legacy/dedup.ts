@@ -45,6 +45,6 @@ export function memoryInbox(
 /** @deprecated Import it from `pubsub-guarantees/dedup`, where `door` is `deliveryType`. */
 export type Windows = windows.Windows & Readonly<{ door?: 'push' | 'pull' }>;
 
-/** @deprecated Import it from `pubsub-guarantees/dedup`. */
-export const checkWindows: (settings: Windows) => ReturnType<typeof windows.checkWindows> =
-  withRenamedOptions(windows.checkWindows, 0, { door: 'deliveryType' });
+/** @deprecated Use `checkTimeouts` from `pubsub-guarantees/dedup`. */
+export const checkWindows: (settings: Windows) => ReturnType<typeof windows.checkTimeouts> =
+  withRenamedOptions(windows.checkTimeouts, 0, { door: 'deliveryType' });

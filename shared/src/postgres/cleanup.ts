@@ -20,9 +20,18 @@ export type CleanupPorts = Readonly<{
   statements: readonly string[];
 }>;
 
+/** The method that every Postgres store has for deleting its expired rows on request. */
+export type DeletesExpired = Readonly<{
+  /**
+   * Deletes all expired rows in batches and returns the number deleted. The store also does this automatically, so call
+   * it only to clear a large backlog. Any number of processes may call it at once.
+   */
+  deleteExpired(): Promise<number>;
+}>;
+
 export type Cleanup = Readonly<{
   /** Deletes all expired rows and returns their number. */
-  tidy(): Promise<number>;
+  deleteExpired(): Promise<number>;
   /** Counts written rows, and deletes a batch in the background when enough have been written. */
   wrote(rows?: number): void;
   /** For sweeps, which also run when nothing is written. Deletes a batch once a minute, or each time while there is a backlog. Never rejects. */
@@ -47,7 +56,7 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
   };
 
   return {
-    async tidy() {
+    async deleteExpired() {
       let total = 0;
       for (const statement of statements) {
         for (let count = BATCH; count === BATCH; total += count) count = await deleteBatch(statement);

@@ -1,5 +1,5 @@
 /**
- * What a subscription is set to, for `checkWindows`. It is only looked at to say what does not fit: a subscription that
+ * What a subscription is set to, for `checkTimeouts`. It is only looked at to say what does not fit: a subscription that
  * may not be read (`pubsub.subscriptions.get`, in roles/pubsub.viewer) or does not answer is simply not known, and so are
  * its topic's snapshots (`pubsub.snapshots.list` in the project).
  */
@@ -18,7 +18,7 @@ type ProtoDuration = Readonly<{ seconds?: unknown; nanos?: unknown }>;
  *
  * @example
  * const subscription = await subscriptionWindows(pubsub, 'orders-sub', { callTimeout: '2s' });
- * const problems = checkWindows({ dedup: {}, ...(subscription !== undefined && { subscription }) });
+ * const problems = checkTimeouts({ dedup: {}, ...(subscription !== undefined && { subscription }) });
  */
 export async function subscriptionWindows(
   client: PubSub,

@@ -13,7 +13,7 @@ import { TERRAFORM_FOLDER } from './terraform.ts';
 
 type Environment = Readonly<Record<string, string>>;
 type ReadConfig = (environment: Environment, target?: string) => Readonly<Record<string, unknown>>;
-type CheckWindows = (windows: object) => readonly Readonly<{ code: string }>[];
+type CheckTimeouts = (windows: object) => readonly Readonly<{ code: string }>[];
 
 /** By its place: the workspaces of what is deployed are no dependencies of the checks. */
 const imported = async (path: string): Promise<unknown> =>
@@ -24,7 +24,7 @@ const { readConfig: readFunction } = (await imported('functions/src/config.ts'))
 const { readConfig: readRepublisher } = (await imported('appengine/src/config.ts')) as {
   readConfig: ReadConfig;
 };
-const { checkWindows } = (await imported('shared/src/dedup/windows.ts')) as { checkWindows: CheckWindows };
+const { checkTimeouts } = (await imported('shared/src/dedup/windows.ts')) as { checkTimeouts: CheckTimeouts };
 
 const resources = (await Promise.all(KEPT.map(async (name) => (await readPlan(name)).resources))).flat();
 const ofType = (type: string): readonly Planned[] =>
@@ -68,7 +68,7 @@ describe('the variables of', () => {
       );
       const seconds = (value: Json | undefined): number => Number.parseInt(text(value), 10) * 1000;
       const lease = environment['DEDUP_LEASE'];
-      const problems = checkWindows({
+      const problems = checkTimeouts({
         ...(lease !== undefined && { dedup: { lease, retention: environment['DEDUP_RETENTION'] } }),
         handlerTimeout: environment['HANDLER_TIMEOUT'],
         functionTimeout: environment['FUNCTION_TIMEOUT'],

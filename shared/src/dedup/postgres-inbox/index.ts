@@ -21,7 +21,7 @@ import {
   whole,
 } from '../../core/options.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
-import { expiryCleanup } from '../../postgres/cleanup.ts';
+import { type DeletesExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool, Statement } from '../../postgres/connection.ts';
 import { isSerializationFailure } from '../../postgres/errors.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
@@ -73,10 +73,7 @@ export type OrmInboxOptions<Tx> = PostgresInboxOptions &
 /** The store that `postgresInbox` makes for `inbox`. */
 export type PostgresInbox = InboxStore<PostgresTransaction> &
   Readonly<{
-    /**
-     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
-     * only to clear a large backlog. Any number of processes may call it at once.
-     */
+    /** Another name for `deleteExpired`. */
     tidy(): Promise<number>;
   }>;
 
@@ -107,7 +104,7 @@ export async function migrateInbox(pool: PostgresPool, options: MigrateStoreOpti
 export function postgresInbox<Tx>(
   pool: PostgresPool,
   options: OrmInboxOptions<Tx>,
-): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'>;
+): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'> & DeletesExpired;
 /**
  * A store for `inbox`. The pool stays the caller's, and needs a connection for each handler that runs at once, and one more.
  * Throws ConfigError for an option that is not valid.
@@ -122,11 +119,14 @@ export function postgresInbox<Tx>(
  *   return ack('handled', [{ topic: 'deposited', data: message.data, attributes: {} }]);
  * });
  */
-export function postgresInbox(pool: PostgresPool, options: PostgresInboxOptions): PostgresInbox;
+export function postgresInbox(
+  pool: PostgresPool,
+  options: PostgresInboxOptions,
+): PostgresInbox & DeletesExpired;
 export function postgresInbox<Tx>(
   pool: PostgresPool,
   options: PostgresInboxOptions & Partial<OrmInboxOptions<Tx>>,
-): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'> {
+): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'> & DeletesExpired {
   checkPool(pool);
   checkOptions<typeof options>(options, {
     outbox: required(
@@ -211,6 +211,7 @@ export function postgresInbox<Tx>(
       cleanup.wrote();
       return answer;
     },
-    tidy: cleanup.tidy,
+    deleteExpired: cleanup.deleteExpired,
+    tidy: cleanup.deleteExpired,
   };
 }

@@ -3,7 +3,7 @@
  *
  * State of a record: 0 claimed, 1 done. `expires_ms` is written with the claim and not with a renewal or the completion, and
  * no other column that those change stands in an index: they leave no dead entries behind (heap-only tuples). What has
- * expired is deleted by `tidy` only where it does not count any more.
+ * expired is deleted by `deleteExpired` only where it does not count any more.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';

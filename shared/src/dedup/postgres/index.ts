@@ -9,7 +9,7 @@ import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
 import { checkOptions, clock as aClock, durationFrom, log as aLog } from '../../core/options.ts';
-import { expiryCleanup } from '../../postgres/cleanup.ts';
+import { type DeletesExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore } from '../../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../../postgres/names.ts';
@@ -43,10 +43,7 @@ export type MigrateClaimsOptions = Readonly<{
 /** The store that `postgresClaims` makes for `dedup`. */
 export type PostgresClaims = ClaimStore &
   Readonly<{
-    /**
-     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
-     * only to clear a large backlog. Any number of processes may call it at once.
-     */
+    /** Another name for `deleteExpired`. */
     tidy(): Promise<number>;
   }>;
 
@@ -71,7 +68,10 @@ export async function migrateClaims(pool: PostgresPool, options: MigrateClaimsOp
  * @example
  * const once = dedup(postgresClaims(new Pool({ max: 20 }), { callTimeout: '2s' }));
  */
-export function postgresClaims(pool: PostgresPool, options: PostgresClaimsOptions = {}): PostgresClaims {
+export function postgresClaims(
+  pool: PostgresPool,
+  options: PostgresClaimsOptions = {},
+): PostgresClaims & DeletesExpired {
   checkPool(pool);
   checkOptions<PostgresClaimsOptions>(options, {
     schema: checkIdentifier,
@@ -100,6 +100,7 @@ export function postgresClaims(pool: PostgresPool, options: PostgresClaimsOption
       cleanup.wrote();
       return answer;
     },
-    tidy: cleanup.tidy,
+    deleteExpired: cleanup.deleteExpired,
+    tidy: cleanup.deleteExpired,
   };
 }

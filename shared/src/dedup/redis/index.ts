@@ -109,7 +109,7 @@ export async function evictionWarning(
 }
 
 /**
- * Reads `maxmemory-policy` from `INFO memory`, for `checkWindows`. On a cluster, a primary that evicts takes precedence.
+ * Reads `maxmemory-policy` from `INFO memory`, for `checkTimeouts`. On a cluster, a primary that evicts takes precedence.
  * Returns undefined if the policy cannot be read within `callTimeout`. Rejects only with ConfigError, for an invalid option.
  *
  * @example

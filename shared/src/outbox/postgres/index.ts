@@ -9,7 +9,7 @@ import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
 import { checkOptions, clock as aClock, duration, log as aLog, required, text } from '../../core/options.ts';
-import { expiryCleanup } from '../../postgres/cleanup.ts';
+import { type DeletesExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../../postgres/names.ts';
@@ -55,10 +55,7 @@ export type PostgresOutbox = OutboxStore<PostgresTransaction> &
      * such an error is logged as `outbox_write_failed`. `send` includes it.
      */
     written(tx: PostgresTransaction): Promise<void>;
-    /**
-     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
-     * only to clear a large backlog. Any number of processes may call it at once.
-     */
+    /** Another name for `deleteExpired`. */
     tidy(): Promise<number>;
   }>;
 
@@ -82,7 +79,10 @@ export async function migrateOutbox(pool: PostgresPool, options: MigrateStoreOpt
  * const paid = { topic: 'orders', data: Buffer.from('paid'), attributes: {} };
  * await inTransaction(pool, (tx) => outbox(store).send(tx, paid, { sequenceKey: 'order-42' }));
  */
-export function postgresOutbox(pool: PostgresPool, options: PostgresOutboxOptions): PostgresOutbox {
+export function postgresOutbox(
+  pool: PostgresPool,
+  options: PostgresOutboxOptions,
+): PostgresOutbox & DeletesExpired {
   checkPool(pool);
   checkOptions<PostgresOutboxOptions>(options, {
     projectId: required(text),
@@ -122,6 +122,7 @@ export function postgresOutbox(pool: PostgresPool, options: PostgresOutboxOption
     neverReruns: true,
     project: () => projectId,
     ...postgresWriter({ schema, shards, log, onWrite: cleanup.wrote }),
-    tidy: cleanup.tidy,
+    deleteExpired: cleanup.deleteExpired,
+    tidy: cleanup.deleteExpired,
   };
 }

@@ -5,6 +5,7 @@
  * Two events of one instance, or two commands of one step, follow each other: the second one waits for the first, also where
  * there is no row yet.
  */
+import type { DeletesExpired } from '../../postgres/cleanup.ts';
 import { type Growth, pauseAfter } from '../../async/backoff.ts';
 import { sleep } from '../../core/clock.ts';
 import { storeUnavailable, TransientError } from '../../core/errors.ts';
@@ -29,10 +30,7 @@ export { postgresTraces } from './traces.ts';
 /** The store that `postgresSagas` makes for an orchestrator. */
 export type PostgresSagas = SagaStore<PostgresTransaction> &
   Readonly<{
-    /**
-     * Deletes all expired rows in batches and returns their number. The store also does this by itself, so you need it
-     * only to clear a large backlog. Any number of processes may call it at once.
-     */
+    /** Another name for `deleteExpired`. */
     tidy(): Promise<number>;
   }>;
 
@@ -65,7 +63,10 @@ const STORED = `json_build_object('id', t.id, 'v', t.v, 'writtenMs', t.written_m
  * const rows = postgresOutbox(pool, { projectId: 'shop' });
  * const handle = inbox(postgresInbox(pool, { outbox: rows }), { publisher })(orchestrator(store, [placeOrder], { topic: 'saga' }));
  */
-export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions = {}): PostgresSagas {
+export function postgresSagas(
+  pool: PostgresPool,
+  options: PostgresSagasOptions = {},
+): PostgresSagas & DeletesExpired {
   const { schema, s, projectId, query, cleanup } = sagaCalls(pool, options);
   // As a subquery the server computes it once, so that it can bound the scan of an index.
   const now = `(select ${s}.saga_now_ms())`;
@@ -154,7 +155,8 @@ export function postgresSagas(pool: PostgresPool, options: PostgresSagasOptions 
       const next = found.length === asked.limit ? found.at(-1)?.key : undefined;
       return { items, ...(next !== undefined && { next }) };
     },
-    tidy: cleanup.tidy,
+    deleteExpired: cleanup.deleteExpired,
+    tidy: cleanup.deleteExpired,
   };
 }
 
