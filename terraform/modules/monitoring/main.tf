@@ -1,5 +1,5 @@
-# Alerts on what an operator has to act on, and a dashboard. What each alert means and what to do is in
-# docs/operations.md, which the alert's own text says in short.
+# Alert policies and a dashboard. Each alert names the section of docs/operations.md that says what to do.
+# deploy/monitoring.bash creates the same policies and finds them by display name, so those names must not change.
 
 locals {
   queues = {
@@ -14,55 +14,55 @@ locals {
 
   pull_subscriptions = flatten([for subscriber in var.subscribers : [subscriber.subscription, subscriber.return_subscription]])
 
-  # Where the republisher's lines come from.
+  # The services that write the republisher's log.
   republisher = {
     services = var.republisher == null ? [] : compact([var.republisher.app_engine, var.republisher.cloud_run])
     is_gae   = try(var.republisher.app_engine, null) != null
   }
 
-  # What the exporter of OpenTelemetry puts before a metric's name, as PromQL has it:
+  # The prefix that the OpenTelemetry exporter adds to metric names, in PromQL form:
   # https://cloud.google.com/monitoring/promql/promql-mapping
   job_domain = try(var.jobs.metric_domain, "")
   job_metric = "${replace(local.job_domain, "/[^A-Za-z0-9]/", "_")}${local.job_domain == "" ? "" : ":"}pubsub_guarantees_jobs_"
   # A query on a user-defined metric must name its resource type. Managed Service for Prometheus has only one.
   job_selector = local.job_domain == "" ? "" : "{monitored_resource=\"${try(var.jobs.monitored_resource, "")}\"}"
 
-  # Each worker says the same of one database, so the largest is as good as any.
+  # All workers of a database report the same values, so the queries take the maximum.
   job_alerts = {
     backlog = {
       title     = "backlog of jobs"
-      condition = "On the average of an hour more than ${try(var.jobs.backlog, 0)} jobs waited"
+      condition = "The job backlog averaged more than ${try(var.jobs.backlog, 0)} over the last hour"
       query     = "max(${local.job_metric}backlog_mean${local.job_selector}) > ${try(var.jobs.backlog, 0)}"
       severity  = "ERROR"
-      content   = "More jobs are enqueued than are worked, for an hour now. `npx pubsub-guarantees jobs health`, then `jobs list --state ready` says of which role. More workers of that role, or less work. See \"Jobs that wait\" in docs/operations.md."
+      content   = "Jobs are being enqueued faster than workers finish them. Run `npx pubsub-guarantees jobs list --state ready` to find the role, then add workers for that role. See docs/operations.md#waiting-or-dead-jobs."
     }
     pick_up = {
       title     = "pick-up of jobs"
-      condition = "Of an hour's jobs more than 5 % waited longer than ${try(var.jobs.pick_up_seconds, 0)} s for their start"
+      condition = "More than 5% of jobs in the last hour waited over ${try(var.jobs.pick_up_seconds, 0)} s to start"
       query     = "max(${local.job_metric}pick_up_percentile${local.job_selector}) > ${try(var.jobs.pick_up_seconds, 0)}"
       severity  = "WARNING"
-      content   = "Jobs wait for a worker. Where the backlog is small, the workers have too few places for jobs that run long, or claims are slow: `npx pubsub-guarantees jobs health` names a snapshot that holds back vacuum. See \"Jobs that wait\" in docs/operations.md."
+      content   = "Jobs wait too long for a worker. Run `npx pubsub-guarantees jobs health`. If it reports an old snapshot, end that transaction. Otherwise add workers or raise their concurrency. See docs/operations.md#waiting-or-dead-jobs."
     }
     absent = {
       title     = "workers of jobs"
-      condition = "No worker of jobs has said anything for 15 minutes"
+      condition = "No job worker has exported metrics for 15 minutes"
       query     = "absent_over_time(${local.job_metric}backlog${local.job_selector}[15m])"
       severity  = "ERROR"
-      content   = "No worker runs, or none exports its metrics: jobs wait, and the two other alerts on jobs are silent. Nothing is lost. See \"Jobs that wait\" in docs/operations.md."
+      content   = "Either no worker is running or no worker exports metrics. The job backlog and pick-up alerts cannot fire without those metrics. No job is lost. See docs/operations.md#waiting-or-dead-jobs."
     }
   }
 
-  # By the `event` that a line has, and the services that write it, on Cloud Run or (`is_gae`) on App Engine.
+  # Each alert matches the `event` field, never the text, in the logs of Cloud Run or (`is_gae`) App Engine services.
   log_alerts = {
     blocked = {
       services   = sort(tolist(var.streams))
       is_gae     = false
       events     = ["order_blocked"]
       title      = "blocked streams"
-      condition  = "A stream is blocked at a message that failed for good"
+      condition  = "A stream is blocked by a message that failed permanently"
       severity   = "ERROR"
       auto_close = "604800s"
-      content    = "The log line names the source, the key and the number. Remove the cause, then let the stream go on or skip the message: `npx pubsub-guarantees streams resume KEY --source SOURCE` or `skip`."
+      content    = "Later messages with the same key are held. Run `npx pubsub-guarantees desk streams list --consumer NAME --state blocked`. Fix the cause and run `desk streams resume`, or run `desk streams skip` to dead-letter the message. See docs/operations.md#blocked-streams."
     }
     gaps = {
       services   = sort(tolist(var.streams))
@@ -72,67 +72,67 @@ locals {
       condition  = "A stream has waited for a missing number for longer than ORDER_GAP_TIMEOUT"
       severity   = "WARNING"
       auto_close = "3600s"
-      content    = "The log line names the stream that has waited longest, and the number. Look for it in the dead letters, or at its publisher, and publish it again; or skip it: `npx pubsub-guarantees streams skip KEY NUMBER --source SOURCE`. The line comes with every sweep until none waits."
+      content    = "Later messages with the same key are held. Run `npx pubsub-guarantees desk streams list --consumer NAME --state waiting`. Find the missing message in the dead letters or at its publisher and send it again, or run `desk streams skip`. See docs/operations.md#blocked-streams."
     }
     outbox = {
       services   = sort(tolist(var.outboxes))
       is_gae     = false
       events     = ["outbox_blocked", "outbox_failed"]
       title      = "outbox"
-      condition  = "A row of the outbox could not be published, and what is behind it waits"
+      condition  = "An outbox row could not be published"
       severity   = "ERROR"
       auto_close = "604800s"
-      content    = "`npx pubsub-guarantees outbox list` lists the streams that are blocked, and the rows without order that were set aside, each with the reason. Remove the cause, then `npx pubsub-guarantees outbox resume KEY`, pass the row with `skip KEY NUMBER`, or put a row without order back with `reopen ROW`; what the inbox left behind is among them."
+      content    = "Run `npx pubsub-guarantees outbox list` to see the failed rows and their errors. Fix the cause, then run `outbox resume KEY`, or `outbox reopen ROW` for an unordered row. To continue a stream without the row, run `outbox skip KEY NUMBER`. See docs/operations.md#outbox-failures."
     }
     parked = {
       services   = sort(tolist(var.sagas))
       is_gae     = false
       events     = ["saga_parked"]
       title      = "parked sagas"
-      condition  = "A saga waits for an operator"
+      condition  = "A saga instance is parked and needs an operator"
       severity   = "ERROR"
       auto_close = "604800s"
-      content    = "The log line names the saga, its instance as a hash, and the problem; `npx pubsub-guarantees sagas list --parked` lists the instances. The saga goes on being tried. Mend the cause, then `npx pubsub-guarantees sagas retry SAGA ID`; where no participant can tell the outcome any more, `sagas settle`. See \"A saga that waits\" in docs/operations.md."
+      content    = "Run `npx pubsub-guarantees desk sagas list` to see the parked instances and their problems. Fix the cause, then run `desk sagas retry SAGA/ID`. If the participant will never reply, run `desk sagas settle`. See docs/operations.md#parked-sagas."
     }
     stored = {
       services   = var.desk[*].function
       is_gae     = false
       events     = ["dead_letter_stored"]
       title      = "new dead letters"
-      condition  = "The desk has stored a dead letter"
+      condition  = "Desk stored a new dead letter"
       severity   = "ERROR"
       auto_close = "604800s"
-      content    = "The log line names the function and the reason. Find the dead letter's group in the desk, remove the cause, then relaunch or discard the group. See docs/desk.md."
+      content    = "The log line names the consumer and the reason. Open Dead letters in Desk, fix the cause, then retry or discard the messages. See docs/operations.md#dead-letters."
     }
     memory = {
       services   = sort(keys(var.functions))
       is_gae     = false
       events     = ["memory_full"]
       title      = "memory"
-      condition  = "A function refuses deliveries, because too many bytes are in flight"
+      condition  = "A function is rejecting deliveries because too many bytes are in flight"
       severity   = "WARNING"
       auto_close = "3600s"
-      content    = "Refused deliveries come again, and each refusal counts as a delivery attempt: where this goes on, messages become dead letters. Raise `service.memory`, or lower `service.concurrency` so that there are more instances. See \"Too many bytes at once\" in docs/operations.md."
+      content    = "Pub/Sub redelivers the rejected messages, but each rejection counts as a delivery attempt, so they can become dead letters. Raise `service.memory`, or lower `service.concurrency` to spread the load over more instances. See docs/operations.md#memory-limit."
     }
     republisher_memory = {
       services   = local.republisher.services
       is_gae     = local.republisher.is_gae
       events     = ["memory_full"]
       title      = "memory of the republisher"
-      condition  = "The republisher refuses tasks, because too many bytes are in flight"
+      condition  = "The republisher is rejecting tasks because too many bytes are in flight"
       severity   = "WARNING"
       auto_close = "3600s"
-      content    = "Nothing is lost: the queue sends each task again, and its message is late. Give the republisher a larger instance class, or more memory. See \"Too many bytes at once\" in docs/operations.md."
+      content    = "Cloud Tasks retries the rejected tasks, so delayed messages are late but not lost. Give the republisher a larger instance class or more memory. See docs/operations.md#memory-limit."
     }
     refused = {
       services   = local.republisher.services
       is_gae     = local.republisher.is_gae
       events     = ["topic_not_allowed", "caller_refused"]
       title      = "refused tasks"
-      condition  = "The republisher refuses a task for its topic, or for its caller"
+      condition  = "The republisher rejected a task because its topic or caller is not allowed"
       severity   = "ERROR"
       auto_close = "3600s"
-      content    = "Nothing is lost: the queue sends each task again, and its message is late until the list is corrected. `topic_not_allowed`: the log line names the topic; add it to `allowed_topics` of the module republisher, or delete the task if none of your services made it. `caller_refused`: the line says why; the audience or the account is not the one that the functions make their tasks with."
+      content    = "Cloud Tasks retries the rejected tasks, so delayed messages are late but not lost. For `topic_not_allowed`, add the logged topic to `allowed_topics` of the republisher module, or delete the task if none of your services created it. For `caller_refused`, check that the republisher expects the audience and service account that the functions use. See docs/operations.md#late-delayed-messages."
     }
   }
 }
@@ -165,7 +165,7 @@ resource "google_monitoring_alert_policy" "backlog" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "Messages of ${each.value.subscription} are refused, or come faster than they are handled. Look at the warnings and errors in the log of ${each.value.function == null ? "the subscriber" : "the function ${each.value.function}"}: a store or a target that is down, or a handler that fails. Nothing is lost until the subscription's retention ends."
+    content   = "Messages in ${each.value.subscription} are failing, or are arriving faster than they are handled. Check the log of ${each.value.function == null ? "the subscriber" : "the function ${each.value.function}"} for store, topic or handler errors. No message is lost until the subscription's retention ends. See docs/operations.md#backlog."
   }
 }
 
@@ -197,7 +197,7 @@ resource "google_monitoring_alert_policy" "dead_letters" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "Messages that could not be processed are kept in ${each.value} for 31 days. Their attribute `deadLetterReason` says why; without it, Pub/Sub dead-lettered the message after the last attempt. Remove the cause and publish them again."
+    content   = "The subscription ${each.value} keeps failed messages for 31 days. The attribute `deadLetterReason` gives the cause. If it is missing, the message used up its Pub/Sub delivery attempts. Fix the cause, then publish the messages again. See docs/operations.md#dead-letters."
   }
 }
 
@@ -212,7 +212,7 @@ resource "google_monitoring_alert_policy" "lateness" {
   user_labels           = var.labels
 
   conditions {
-    display_name = "Of 100 calls one is more than ${var.lateness_seconds} s late"
+    display_name = "More than 1% of tasks are dispatched over ${var.lateness_seconds} s late"
 
     condition_threshold {
       filter          = "resource.type = \"cloud_tasks_queue\" AND resource.labels.queue_id = \"${each.value.name}\" AND resource.labels.location = \"${each.value.location}\" AND metric.type = \"cloudtasks.googleapis.com/queue/task_attempt_delays\""
@@ -229,13 +229,13 @@ resource "google_monitoring_alert_policy" "lateness" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The queue ${each.value.name} does not keep up: tasks are called later than they should be. Look at the queue's depth and at the republisher's instances; where these are few and well, the queue's rate is too low: add a queue. Calls that the republisher refuses do not count here: each comes again at a time of its own."
+    content   = "The queue ${each.value.name} dispatches tasks late, so delayed messages are late. If the republisher is healthy and below its instance limit, add a queue. See docs/operations.md#late-delayed-messages."
   }
 }
 
-# A republisher that is dead, or that refuses everything: source messages are acknowledged already, an answer of 5xx is
-# no line of the log, and the delays above do not count what is tried again. The label response_code holds canonical
-# code names, not HTTP statuses.
+# Detects a republisher that is down or rejects every task. No other alert does: the source messages are already
+# acknowledged, a 5xx response writes no log line, and the lateness metric ignores retries.
+# The label response_code holds canonical code names, not HTTP statuses.
 resource "google_monitoring_alert_policy" "attempts" {
   for_each = local.queues
 
@@ -247,7 +247,7 @@ resource "google_monitoring_alert_policy" "attempts" {
   user_labels           = var.labels
 
   conditions {
-    display_name = "Calls of the queue have failed in each of five minutes"
+    display_name = "Task attempts have been failing for 5 minutes"
 
     condition_threshold {
       filter          = "resource.type = \"cloud_tasks_queue\" AND resource.labels.queue_id = \"${each.value.name}\" AND resource.labels.location = \"${each.value.location}\" AND metric.type = \"cloudtasks.googleapis.com/queue/task_attempt_count\" AND metric.labels.response_code != \"ok\""
@@ -264,11 +264,11 @@ resource "google_monitoring_alert_policy" "attempts" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The republisher does not take what the queue ${each.value.name} sends: delayed messages are late, and none is lost while its task is in the queue. Check the response codes in the dashboard, and the republisher's log. permission_denied: the topic or the caller is not allowed. not_found: the service is missing. aborted: single tasks fail, for example because a topic was deleted. unavailable: the instances are full or down, or the App Engine application is disabled. See \"A republisher that does not answer\" in docs/operations.md."
+    content   = "Requests from the queue ${each.value.name} to the republisher are failing. Cloud Tasks retries them, so delayed messages are late but not lost. Check the response codes in the dashboard, then the republisher's log. See docs/operations.md#late-delayed-messages."
   }
 }
 
-# Of all tasks, those included that wait for their time: there is no metric of those that are due.
+# Counts all tasks, because Cloud Tasks has no metric for only the tasks that are due.
 resource "google_monitoring_alert_policy" "depth" {
   for_each = var.depth_tasks == null ? {} : local.queues
 
@@ -280,7 +280,7 @@ resource "google_monitoring_alert_policy" "depth" {
   user_labels           = var.labels
 
   conditions {
-    display_name = "The queue holds more than ${var.depth_tasks} tasks"
+    display_name = "The queue has more than ${var.depth_tasks} tasks"
 
     condition_threshold {
       filter          = "resource.type = \"cloud_tasks_queue\" AND resource.labels.queue_id = \"${each.value.name}\" AND resource.labels.location = \"${each.value.location}\" AND metric.type = \"cloudtasks.googleapis.com/queue/depth\""
@@ -297,11 +297,11 @@ resource "google_monitoring_alert_policy" "depth" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The queue ${each.value.name} holds more tasks than expected: more messages wait for their time, or what is due is not called (a paused queue, a republisher that does not answer). Where so many wait on purpose, raise `depth_tasks`."
+    content   = "The queue ${each.value.name} has more tasks than expected. Check that the queue is not paused and that the republisher is running. The count includes tasks that are not due yet, so raise `depth_tasks` if this volume is normal. See docs/operations.md#late-delayed-messages."
   }
 }
 
-# Only sweeps find failed messages of streams, lost tasks and gaps: without them the alerts on streams are silent as well.
+# Sweeps find failed stream messages, lost tasks and gaps. Without sweeps, the stream alerts may never fire.
 resource "google_monitoring_alert_policy" "sweep_failures" {
   count = length(var.sweeps) == 0 ? 0 : 1
 
@@ -334,7 +334,7 @@ resource "google_monitoring_alert_policy" "sweep_failures" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "What a sweep would have found waits for the next one: failed messages of streams, lost tasks, rows of an outbox, and the alerts on streams and gaps. The log of the job has the code that it was answered, the log of the function has `the sweep failed` with the reason. See \"A sweep that fails or does not run\" in docs/operations.md."
+    content   = "Stream retries, recovery of lost tasks, outbox rows and gap alerts wait until a sweep succeeds. The Cloud Scheduler log has the response code. Search the function's log for `sweep failed` to find the cause. See docs/operations.md#failing-sweeps."
   }
 }
 
@@ -349,7 +349,7 @@ resource "google_monitoring_alert_policy" "sweep_absent" {
   user_labels           = var.labels
 
   conditions {
-    display_name = "The job has not run for 15 minutes"
+    display_name = "The sweep has not run for 15 minutes"
 
     condition_absent {
       # Each run writes a line when it begins.
@@ -365,12 +365,11 @@ resource "google_monitoring_alert_policy" "sweep_absent" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The job ${each.value} of Cloud Scheduler is paused, deleted, or its region is down. `gcloud scheduler jobs resume ${each.value} --location=REGION`, or apply again. See \"A sweep that fails or does not run\" in docs/operations.md."
+    content   = "The Cloud Scheduler job ${each.value} is paused or deleted, or its region is down. Run `gcloud scheduler jobs resume ${each.value} --location=REGION`, or deploy again. See docs/operations.md#failing-sweeps."
   }
 }
 
-# A disabled application refuses every call of the queue and says so nowhere else. The line of the audit log comes with
-# every change, by a person or a program.
+# A disabled application rejects every task and logs nothing. The audit log records every change to the application.
 resource "google_monitoring_alert_policy" "app" {
   count = local.republisher.is_gae ? 1 : 0
 
@@ -382,7 +381,7 @@ resource "google_monitoring_alert_policy" "app" {
   user_labels           = var.labels
 
   conditions {
-    display_name = "The App Engine application was changed: it may be disabled"
+    display_name = "The App Engine application was changed and may be disabled"
 
     condition_matched_log {
       filter = join(" AND ", [
@@ -403,11 +402,11 @@ resource "google_monitoring_alert_policy" "app" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The App Engine application was changed. Where `gcloud app describe --format='value(servingStatus)'` says other than SERVING, the republisher is not called, and delayed messages wait in their queue: enable the application in its settings."
+    content   = "Run `gcloud app describe --format='value(servingStatus)'`. If the result is not SERVING, delayed messages are stuck in their queue until you enable the application in the App Engine settings. See docs/operations.md#late-delayed-messages."
   }
 }
 
-# By lines of the log: no metric has to be made of them, which an alert would not accept for minutes.
+# These match log lines directly, because an alert policy rejects a new log-based metric for several minutes.
 resource "google_monitoring_alert_policy" "log" {
   for_each = { for key, alert in local.log_alerts : key => alert if length(alert.services) > 0 }
 
@@ -501,7 +500,7 @@ resource "google_monitoring_alert_policy" "dead_jobs" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "A job failed permanently or used all its attempts. `npx pubsub-guarantees jobs dead` lists the dead jobs with their reasons. Fix the cause, then run `jobs relaunch` or `jobs discard`."
+    content   = "A job failed permanently or used all its attempts. Run `npx pubsub-guarantees jobs dead` to see the errors. Fix the cause, then run `jobs relaunch` or `jobs discard`. See docs/operations.md#waiting-or-dead-jobs."
   }
 }
 
@@ -538,7 +537,7 @@ resource "google_monitoring_alert_policy" "subscribers" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "The log line names the stream or the saga. Look up its `event` in docs/reference.md for the command that continues it."
+    content   = "The log line names the stream or the saga. Open the overview in Desk, or run `npx pubsub-guarantees desk overview`. Depending on the logged `event`, see docs/operations.md#blocked-streams, #outbox-failures or #parked-sagas."
   }
 }
 
