@@ -93,7 +93,7 @@ test('on Cloud Run the headers of App Engine prove nothing, whatever else is set
   const alone = { ...onAppEngine, K_SERVICE: 'republisher' };
   assert.throws(
     () => readConfig(alone),
-    /^ConfigError: OIDC_AUDIENCE is not set; accepted: .*off App Engine/,
+    /^ConfigError: OIDC_AUDIENCE is not set\. Expected: .*off App Engine/,
   );
 });
 
@@ -115,7 +115,7 @@ test('an instance on App Engine or Cloud Run is not led to an emulator', () => {
     assert.throws(
       () => readConfig({ ...environment, ...emulator }),
       new RegExp(
-        `PUBSUB_EMULATOR_HOST is "127.0.0.1:8085"; accepted: not set on a deployed .*${variable} is "i-1"`,
+        `PUBSUB_EMULATOR_HOST is "127.0.0.1:8085". Expected: not set on a deployed .*${variable} is "i-1".`,
       ),
     );
   }
@@ -125,47 +125,47 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
   [
     'no project',
     { ...onAppEngine, GOOGLE_CLOUD_PROJECT: '' },
-    /^GOOGLE_CLOUD_PROJECT is not set; accepted: /,
+    /^GOOGLE_CLOUD_PROJECT is not set\. Expected: /,
   ],
   [
     'no allowed topic',
     { ...onAppEngine, ALLOWED_TOPICS: undefined },
-    /^ALLOWED_TOPICS is not set; accepted: /,
+    /^ALLOWED_TOPICS is not set\. Expected: /,
   ],
-  ['an empty name', { ...onAppEngine, ALLOWED_TOPICS: 'out,' }, /^ALLOWED_TOPICS is ""; accepted: /],
-  ['a pattern', { ...onAppEngine, ALLOWED_TOPICS: '*' }, /^ALLOWED_TOPICS is "\*"; accepted: /],
+  ['an empty name', { ...onAppEngine, ALLOWED_TOPICS: 'out,' }, /^ALLOWED_TOPICS is ""\. Expected: /],
+  ['a pattern', { ...onAppEngine, ALLOWED_TOPICS: '*' }, /^ALLOWED_TOPICS is "\*"\. Expected: /],
   [
     'no dead letters',
     { ...onAppEngine, DEAD_LETTER_TOPIC: ' ' },
-    /^DEAD_LETTER_TOPIC is not set; accepted: /,
+    /^DEAD_LETTER_TOPIC is not set\. Expected: /,
   ],
-  ['a bad queue', { ...onAppEngine, DELAY_QUEUE: 'a/b' }, /^DELAY_QUEUE is "a\/b"; accepted: /],
+  ['a bad queue', { ...onAppEngine, DELAY_QUEUE: 'a/b' }, /^DELAY_QUEUE is "a\/b"\. Expected: /],
   [
     'queues twice over',
     { ...onAppEngine, DELAY_QUEUES: 'a,b' },
-    /^DELAY_QUEUE is "delay-queue"; accepted: not together with DELAY_QUEUES/,
+    /^DELAY_QUEUE is "delay-queue"\. Expected: not together with DELAY_QUEUES/,
   ],
   [
     'one queue twice',
     { ...onAppEngine, DELAY_QUEUE: '', DELAY_QUEUES: 'a,b,a' },
-    /^DELAY_QUEUES is "a,b,a"; accepted: each queue once/,
+    /^DELAY_QUEUES is "a,b,a"\. Expected: each queue once/,
   ],
   [
     'a queue without a name',
     { ...onAppEngine, DELAY_QUEUE: '', DELAY_QUEUES: 'a,' },
-    /^DELAY_QUEUES is ""; accepted: /,
+    /^DELAY_QUEUES is ""\. Expected: /,
   ],
   [
     'no queue at all',
     { ...onAppEngine, DELAY_QUEUE: '' },
-    /^DELAY_QUEUE is not set; accepted: .*DELAY_QUEUES/,
+    /^DELAY_QUEUE is not set\. Expected: .*DELAY_QUEUES/,
   ],
-  ['another GAE_ENV', { ...common, GAE_ENV: 'local' }, /^OIDC_AUDIENCE is not set; accepted: /],
+  ['another GAE_ENV', { ...common, GAE_ENV: 'local' }, /^OIDC_AUDIENCE is not set\. Expected: /],
   ['an empty audience', { ...elsewhere, OIDC_AUDIENCE: 'https://r.example,' }, /^OIDC_AUDIENCE is "/],
-  ['no location', { ...onAppEngine, TASKS_LOCATION: undefined }, /^TASKS_LOCATION is not set; accepted: /],
-  ['a port in words', { ...onAppEngine, PORT: 'http' }, /^PORT is "http"; accepted: /],
-  ['a port too high', { ...onAppEngine, PORT: '65536' }, /^PORT is "65536"; accepted: /],
-  ['no attempts', { ...onAppEngine, QUEUE_MAX_ATTEMPTS: '0' }, /^QUEUE_MAX_ATTEMPTS is "0"; accepted: /],
+  ['no location', { ...onAppEngine, TASKS_LOCATION: undefined }, /^TASKS_LOCATION is not set\. Expected: /],
+  ['a port in words', { ...onAppEngine, PORT: 'http' }, /^PORT is "http"\. Expected: /],
+  ['a port too high', { ...onAppEngine, PORT: '65536' }, /^PORT is "65536"\. Expected: /],
+  ['no attempts', { ...onAppEngine, QUEUE_MAX_ATTEMPTS: '0' }, /^QUEUE_MAX_ATTEMPTS is "0"\. Expected: /],
   [
     'an emulator URL',
     { ...onAppEngine, CLOUD_TASKS_EMULATOR_HOST: 'http://x' },
@@ -174,12 +174,12 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
   [
     'a Pub/Sub emulator without a port',
     { ...onAppEngine, PUBSUB_EMULATOR_HOST: 'something' },
-    /^PUBSUB_EMULATOR_HOST is "something"; accepted: host:port/,
+    /^PUBSUB_EMULATOR_HOST is "something"\. Expected: host:port/,
   ],
   [
     'a Firestore emulator without brackets',
     { ...onAppEngine, FIRESTORE_EMULATOR_HOST: '::1:21000' },
-    /^FIRESTORE_EMULATOR_HOST is "::1:21000"; accepted: /,
+    /^FIRESTORE_EMULATOR_HOST is "::1:21000"\. Expected: /,
   ],
   [
     'an emulator without such a port',
@@ -194,37 +194,37 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
   [
     'a service that is none',
     { ...onAppEngine, REPUBLISHER_SERVICE: 'a b' },
-    /^REPUBLISHER_SERVICE is "a b"; accepted: /,
+    /^REPUBLISHER_SERVICE is "a b"\. Expected: /,
   ],
   [
     'an account that nothing uses',
     { ...onAppEngine, REPUBLISHER_SERVICE_ACCOUNT: 'a@b' },
-    /^REPUBLISHER_SERVICE_ACCOUNT is "a@b"; accepted: on App Engine only with/,
+    /^REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: on App Engine only with/,
   ],
-  ['nothing that proves the caller', common, /^OIDC_AUDIENCE is not set; accepted: .*off App Engine/],
-  ['ALLOW_UNAUTH does nothing', { ...common, ALLOW_UNAUTH: '1' }, /^OIDC_AUDIENCE is not set; accepted: /],
+  ['nothing that proves the caller', common, /^OIDC_AUDIENCE is not set\. Expected: .*off App Engine/],
+  ['ALLOW_UNAUTH does nothing', { ...common, ALLOW_UNAUTH: '1' }, /^OIDC_AUDIENCE is not set\. Expected: /],
   [
     'an audience alone',
     { ...elsewhere, OIDC_SERVICE_ACCOUNT: '' },
-    /^OIDC_SERVICE_ACCOUNT is not set; accepted: /,
+    /^OIDC_SERVICE_ACCOUNT is not set\. Expected: /,
   ],
   [
     'no e-mail',
     { ...elsewhere, OIDC_SERVICE_ACCOUNT: 'caller' },
-    /^OIDC_SERVICE_ACCOUNT is "caller"; accepted: /,
+    /^OIDC_SERVICE_ACCOUNT is "caller"\. Expected: /,
   ],
-  ['no URL', { ...elsewhere, OIDC_AUDIENCE: 'later' }, /^REPUBLISHER_URL is not set; accepted: /],
-  ['half of OIDC', { ...onAppEngine, OIDC_AUDIENCE: 'x' }, /^OIDC_SERVICE_ACCOUNT is not set; accepted: /],
+  ['no URL', { ...elsewhere, OIDC_AUDIENCE: 'later' }, /^REPUBLISHER_URL is not set\. Expected: /],
+  ['half of OIDC', { ...onAppEngine, OIDC_AUDIENCE: 'x' }, /^OIDC_SERVICE_ACCOUNT is not set\. Expected: /],
   [
     'a URL that Cloud Tasks never calls',
     { ...elsewhere, REPUBLISHER_URL: 'http://r.example' },
-    /^REPUBLISHER_URL is "http:\/\/r.example"; accepted: an https URL/,
+    /^REPUBLISHER_URL is "http:\/\/r.example"\. Expected: an https URL/,
   ],
   ['a URL without tokens', { ...onAppEngine, REPUBLISHER_URL: 'https://r.example' }, /^REPUBLISHER_URL is "/],
   [
     'a service elsewhere',
     { ...elsewhere, REPUBLISHER_SERVICE: 's' },
-    /^REPUBLISHER_SERVICE is "s"; accepted: /,
+    /^REPUBLISHER_SERVICE is "s"\. Expected: /,
   ],
   [
     'another account',

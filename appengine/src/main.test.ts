@@ -54,7 +54,7 @@ const portOf = ({ text }: Process): Promise<number> =>
 test('a variable that is wrong ends it with 1 and one line that names it', async (t) => {
   const started = run(t, { ALLOWED_TOPICS: '' });
   assert.equal(await started.ended, 1);
-  assert.match(started.text.err, /^cannot start: ALLOWED_TOPICS is not set; accepted: [^\n]+\n$/);
+  assert.match(started.text.err, /^cannot start: ALLOWED_TOPICS is not set\. Expected: [^\n]+\n$/);
 });
 
 test('a port that is taken ends it with 1 and one line that names it', async (t) => {

@@ -54,7 +54,7 @@ test('the bytes in flight are a whole number of at least a mebibyte, and by defa
   const bytes = (value: string) => readConfig({ ...BASE, MAX_BYTES_IN_FLIGHT: value }, 'pipeline');
   for (const wrong of ['0', '1000', '-1', '20MB', '1e9']) {
     assert.throws(() => bytes(wrong), {
-      message: `MAX_BYTES_IN_FLIGHT is "${wrong}"; accepted: a whole number of bytes, at least 1048576`,
+      message: `MAX_BYTES_IN_FLIGHT is "${wrong}". Expected: a whole number of bytes, at least 1048576.`,
     });
   }
   assert.ok(readConfig(BASE, 'pipeline').maxBytesInFlight >= 14 * 1_048_576);
@@ -110,7 +110,7 @@ const REFUSED: readonly (readonly [
   ['no project', 'dedup', { GOOGLE_CLOUD_PROJECT: '' }, /GOOGLE_CLOUD_PROJECT is not set/],
   ['no target topic', 'dedup', { TARGET_TOPIC: ' ' }, /TARGET_TOPIC is not set/],
   ['no dead-letter topic', 'fifo', { DEAD_LETTER_TOPIC: '' }, /DEAD_LETTER_TOPIC is not set/],
-  ['a topic that is none', 'fifo', { TARGET_TOPIC: 'a b' }, /TARGET_TOPIC is "a b"; accepted:/],
+  ['a topic that is none', 'fifo', { TARGET_TOPIC: 'a b' }, /TARGET_TOPIC is "a b"\. Expected:/],
   ['no queue', 'delay', { DELAY_QUEUE: '' }, /DELAY_QUEUE is not set/],
   ['a queue without its location', 'delay', { TASKS_LOCATION: '' }, /TASKS_LOCATION is not set/],
   ['no topic to come back in', 'pipeline', { SOURCE_TOPIC: '' }, /SOURCE_TOPIC is not set/],
@@ -118,22 +118,22 @@ const REFUSED: readonly (readonly [
     'an unknown store',
     'dedup',
     { DEDUP_STORE: 'mysql' },
-    /DEDUP_STORE is "mysql"; accepted: firestore, redis or postgres/,
+    /DEDUP_STORE is "mysql"\. Expected: firestore, redis or postgres/,
   ],
   ['Redis without its URL', 'dedup', { DEDUP_STORE: 'redis' }, /REDIS_URL is not set/],
-  ['a duration without a unit', 'dedup', { DEDUP_LEASE: '30' }, /DEDUP_LEASE is "30"; accepted:/],
+  ['a duration without a unit', 'dedup', { DEDUP_LEASE: '30' }, /DEDUP_LEASE is "30"\. Expected:/],
   [
     'a policy that is none',
     'dedup',
     { DEDUP_ON_CONFLICT: 'drop' },
-    /is "drop"; accepted: deadLetter or ack or/,
+    /is "drop"\. Expected: deadLetter or ack or/,
   ],
-  ['another that is none', 'dedup', { DEDUP_ON_STORE_UNAVAILABLE: 'ack' }, /accepted: retry or process/],
+  ['another that is none', 'dedup', { DEDUP_ON_STORE_UNAVAILABLE: 'ack' }, /Expected: retry or process/],
   [
     'a lease as long as the record',
     'dedup',
     { DEDUP_LEASE: '8d' },
-    /DEDUP_LEASE is "8d"; accepted: less than DEDUP_RETENTION \(8d\)/,
+    /DEDUP_LEASE is "8d"\. Expected: less than DEDUP_RETENTION \(8d\)/,
   ],
   ['no time at all', 'fifo', { HANDLER_TIMEOUT: '0s' }, /HANDLER_TIMEOUT is "0s"/],
   [
@@ -146,7 +146,7 @@ const REFUSED: readonly (readonly [
     'a republisher that Cloud Tasks never calls',
     'delay',
     { REPUBLISHER_URL: 'http://r.example', REPUBLISHER_SERVICE_ACCOUNT: 'a@b' },
-    /REPUBLISHER_URL is "http:\/\/r.example"; accepted: an https URL/,
+    /REPUBLISHER_URL is "http:\/\/r.example"\. Expected: an https URL/,
   ],
   ['a Tasks address without a port', 'delay', { CLOUD_TASKS_EMULATOR_HOST: 'localhost' }, /host:port/],
   [
@@ -180,31 +180,31 @@ const REFUSED: readonly (readonly [
     { SOURCE_TOPIC: 'dead' },
     /SOURCE_TOPIC is .*than DEAD_LETTER_TOPIC/,
   ],
-  ['a lease without time', 'dedup', { DEDUP_LEASE: '1ms' }, /DEDUP_LEASE is "1ms"; accepted: at least 1s/],
+  ['a lease without time', 'dedup', { DEDUP_LEASE: '1ms' }, /DEDUP_LEASE is "1ms"\. Expected: at least 1s/],
   [
     'a lease of a key without time',
     'fifo',
     { ORDER_LEASE: '1ms' },
-    /ORDER_LEASE is "1ms"; accepted: at least 1s/,
+    /ORDER_LEASE is "1ms"\. Expected: at least 1s/,
   ],
   [
     'more time than a delivery has',
     'dedup',
     { HANDLER_TIMEOUT: '11m' },
-    /HANDLER_TIMEOUT is "11m"; accepted: at most the longest ack deadline \(600s\)/,
+    /HANDLER_TIMEOUT is "11m"\. Expected: at most the longest ack deadline \(600s\)/,
   ],
   ['a database that is none', 'fifo', { FIRESTORE_DATABASE: 'a/b' }, /FIRESTORE_DATABASE is "a\/b"/],
   [
     'two republishers',
     'delay',
     { REPUBLISHER_URL: 'https://r.example', REPUBLISHER_SERVICE: 's' },
-    /REPUBLISHER_SERVICE is "s"; accepted: not together/,
+    /REPUBLISHER_SERVICE is "s"\. Expected: not together/,
   ],
   [
     'an account for no URL',
     'delay',
     { REPUBLISHER_SERVICE_ACCOUNT: 'a@b' },
-    /REPUBLISHER_SERVICE_ACCOUNT is "a@b"; accepted: only with/,
+    /REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: only with/,
   ],
   [
     'an account that is none',
@@ -253,17 +253,20 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
     connections: 3,
   });
   const refused: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
-    [{ POSTGRES_URL: '' }, /^POSTGRES_URL is not set; accepted: postgresql:/],
+    [{ POSTGRES_URL: '' }, /^POSTGRES_URL is not set\. Expected: postgresql:/],
     [{ POSTGRES_URL: 'secret@host' }, /^POSTGRES_URL is not a URL of Postgres/],
     [{ POSTGRES_SCHEMA: 'a;b' }, /^POSTGRES_SCHEMA is "a;b"/],
     [{ POSTGRES_IAM: 'on', POSTGRES_URL: 'postgresql://u:secret@/d?host=/s' }, /is a URL with a password/],
-    [{ POSTGRES_IAM: 'yes' }, /^POSTGRES_IAM is "yes"; accepted: off or on$/],
+    [{ POSTGRES_IAM: 'yes' }, /^POSTGRES_IAM is "yes"\. Expected: off or on\.$/],
     [
       { POSTGRES_IAM: 'on', POSTGRES_URL: 'postgresql://u:secret@h/d' },
       /^POSTGRES_URL is a URL with a password/,
     ],
-    [{ POSTGRES_CONNECTIONS: '0' }, /^POSTGRES_CONNECTIONS is "0"; accepted: a whole number from 1 to 100$/],
-    [{ REDIS_PREFIX: 'a:' }, /^REDIS_PREFIX is "a:"; accepted: only with DEDUP_STORE=redis$/],
+    [
+      { POSTGRES_CONNECTIONS: '0' },
+      /^POSTGRES_CONNECTIONS is "0"\. Expected: a whole number from 1 to 100\.$/,
+    ],
+    [{ REDIS_PREFIX: 'a:' }, /^REDIS_PREFIX is "a:"\. Expected: only with DEDUP_STORE=redis\.$/],
   ];
   for (const [variables, message] of refused) {
     assert.throws(
@@ -274,7 +277,7 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
   for (const DEDUP_STORE of ['firestore', 'redis']) {
     assert.throws(
       () => readConfig({ ...given, DEDUP_STORE, REDIS_URL: 'redis://r:6379' }, 'dedup'),
-      /^ConfigError: POSTGRES_URL is set; accepted: only with DEDUP_STORE=postgres$/,
+      /^ConfigError: POSTGRES_URL is set\. Expected: only with DEDUP_STORE=postgres\.$/,
     );
   }
 });
@@ -285,11 +288,11 @@ test('keys in Redis may have a prefix of their own', () => {
   assert.equal(readConfig({ ...redis, REDIS_PREFIX: 'run-1:' }, 'dedup').dedup?.redisPrefix, 'run-1:');
   assert.throws(
     () => readConfig({ ...redis, REDIS_PREFIX: 'a b' }, 'dedup'),
-    /REDIS_PREFIX is "a b"; accepted: at most 100 characters without a space/,
+    /REDIS_PREFIX is "a b"\. Expected: at most 100 characters without a space/,
   );
   assert.throws(
     () => readConfig({ ...BASE, REDIS_PREFIX: 'run-1:' }, 'dedup'),
-    /REDIS_PREFIX is "run-1:"; accepted: only with DEDUP_STORE=redis/,
+    /REDIS_PREFIX is "run-1:"\. Expected: only with DEDUP_STORE=redis/,
   );
 });
 
@@ -306,6 +309,6 @@ test('wake-ups and the outbox are read where they mean something, and refused el
   assert.equal(readConfig({ ...BASE, ...scope }, 'fifo').outbox.counterScope, 's');
   assert.throws(
     () => readConfig({ ...BASE, ...scope }, 'delay'),
-    /COUNTER_SCOPE is "s"; accepted: only with/,
+    /COUNTER_SCOPE is "s"\. Expected: only with/,
   );
 });

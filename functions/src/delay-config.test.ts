@@ -27,27 +27,27 @@ test('the ledger keeps what has a key unless all is asked for or nothing; the pa
 });
 
 const REFUSED: readonly (readonly [what: string, variables: Record<string, string>, says: RegExp])[] = [
-  ['no queue', {}, /^DELAY_QUEUE is not set; accepted: .*DELAY_QUEUES/],
-  ['both', { DELAY_QUEUE: 'a', DELAY_QUEUES: 'b,c' }, /^DELAY_QUEUE is "a"; accepted: not together/],
-  ['one of them twice', { DELAY_QUEUES: 'a,b,a' }, /^DELAY_QUEUES is "a,b,a"; accepted: each queue once/],
+  ['no queue', {}, /^DELAY_QUEUE is not set\. Expected: .*DELAY_QUEUES/],
+  ['both', { DELAY_QUEUE: 'a', DELAY_QUEUES: 'b,c' }, /^DELAY_QUEUE is "a"\. Expected: not together/],
+  ['one of them twice', { DELAY_QUEUES: 'a,b,a' }, /^DELAY_QUEUES is "a,b,a"\. Expected: each queue once/],
   [
     'one of them twice in two forms',
     { DELAY_QUEUES: `a,${full('a')}` },
     /^DELAY_QUEUES is .* each queue once/,
   ],
-  ['an empty one', { DELAY_QUEUES: 'a,,b' }, /^DELAY_QUEUES is ""; accepted: a queue ID/],
-  ['one that is none', { DELAY_QUEUES: 'a,b/c' }, /^DELAY_QUEUES is "b\/c"; accepted: a queue ID/],
-  ['spaces for commas', { DELAY_QUEUES: 'a b' }, /^DELAY_QUEUES is "a b"; accepted: a queue ID/],
+  ['an empty one', { DELAY_QUEUES: 'a,,b' }, /^DELAY_QUEUES is ""\. Expected: a queue ID/],
+  ['one that is none', { DELAY_QUEUES: 'a,b/c' }, /^DELAY_QUEUES is "b\/c"\. Expected: a queue ID/],
+  ['spaces for commas', { DELAY_QUEUES: 'a b' }, /^DELAY_QUEUES is "a b"\. Expected: a queue ID/],
   ['an ID without its location', { DELAY_QUEUES: 'a', TASKS_LOCATION: '' }, /^TASKS_LOCATION is not set/],
   [
     'a ledger that is none',
     { DELAY_QUEUE: 'a', DELAY_LEDGER: 'on' },
-    /^DELAY_LEDGER is "on"; accepted: keys or all or off/,
+    /^DELAY_LEDGER is "on"\. Expected: keys or all or off/,
   ],
   [
     'another word for no',
     { DELAY_QUEUE: 'a', DELAY_PAYLOADS: 'no' },
-    /^DELAY_PAYLOADS is "no"; accepted: on or off/,
+    /^DELAY_PAYLOADS is "no"\. Expected: on or off/,
   ],
 ];
 for (const [what, variables, says] of REFUSED) {

@@ -16,7 +16,7 @@ const policies = (environment: Readonly<Record<string, string>>): readonly strin
 test('ORDER_POISON and ORDER_GAP set the policies', () => {
   assert.deepEqual(policies({ ORDER_POISON: 'skip', ORDER_GAP: 'wait' }), ['skip', 'wait']);
   assert.deepEqual(policies({ ORDER_POISON: 'halt', ORDER_GAP: 'skip' }), ['block', 'skip']);
-  assert.throws(() => policies({ ORDER_POISON: 'drop' }), /ORDER_POISON is "drop"; accepted: halt or skip/);
+  assert.throws(() => policies({ ORDER_POISON: 'drop' }), /ORDER_POISON is "drop"\. Expected: halt or skip/);
 });
 
 test('a deprecated variable and its replacement must agree', () => {

@@ -31,20 +31,20 @@ async function start(
 test('a function without its variables does not start, and names the first one in one line', async () => {
   const { code, err } = await start('dedup', {});
   assert.equal(code, 1);
-  assert.equal(err, 'cannot start: GOOGLE_CLOUD_PROJECT is not set; accepted: the project ID\n');
+  assert.equal(err, 'cannot start: GOOGLE_CLOUD_PROJECT is not set. Expected: the project ID.\n');
 });
 
 test('a function without a dead-letter topic does not start', async () => {
   const { code, err } = await start('fifo', { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out' });
   assert.equal(code, 1);
-  assert.match(err, /^cannot start: DEAD_LETTER_TOPIC is not set; accepted: [^\n]+\n$/);
+  assert.match(err, /^cannot start: DEAD_LETTER_TOPIC is not set\. Expected: [^\n]+\n$/);
 });
 
 test('a function that is led to an emulator which no client can reach does not start', async () => {
   const env = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead' };
   const { code, err } = await start('dedup', { ...env, PUBSUB_EMULATOR_HOST: '::1:21000' });
   assert.equal(code, 1);
-  assert.match(err, /^cannot start: PUBSUB_EMULATOR_HOST is "::1:21000"; accepted: host:port[^\n]+\n$/);
+  assert.match(err, /^cannot start: PUBSUB_EMULATOR_HOST is "::1:21000"\. Expected: host:port[^\n]+\n$/);
 });
 
 test('a function that enforces its windows does not start where one is broken', async () => {
@@ -58,7 +58,7 @@ test('a function that enforces its windows does not start where one is broken', 
 test('an unknown target does not start, and the known ones are named', async () => {
   const { code, err } = await start('nonsense', { GOOGLE_CLOUD_PROJECT: 'p' });
   assert.equal(code, 1);
-  assert.match(err, /FUNCTION_TARGET is "nonsense"; accepted: one of dedup, delay, fifo, pipeline, saga/);
+  assert.match(err, /FUNCTION_TARGET is "nonsense"\. Expected: one of dedup, delay, fifo, pipeline, saga/);
 });
 
 test('a body that is none is refused by the function itself, and not by the parsers in front of it', async (context) => {

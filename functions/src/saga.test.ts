@@ -42,16 +42,19 @@ test('saga has a topic and a module of its own, its inbox’s rows in the outbox
 
 test('saga refuses what is missing, and what it would not obey', () => {
   const wrong: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
-    [{ SAGA_TOPIC: '' }, /^SAGA_TOPIC is not set; accepted: /],
-    [{ SAGA_MODULE: '' }, /^SAGA_MODULE is not set; accepted: a file whose default export/],
-    [{ DELAY_QUEUE: '' }, /^DELAY_QUEUE is not set; accepted: /],
-    [{ TARGET_TOPIC: 'out' }, /^TARGET_TOPIC is "out"; accepted: not for saga/],
-    [{ DEDUP_STORE: 'redis' }, /^DEDUP_STORE is "redis"; accepted: firestore$/],
-    [{ DEDUP_ON_CONFLICT: 'process' }, /^DEDUP_ON_CONFLICT is "process"; accepted: deadLetter or ack$/],
-    [{ DEDUP_ON_STORE_UNAVAILABLE: 'process' }, /^DEDUP_ON_STORE_UNAVAILABLE is "process"; accepted: retry$/],
-    [{ OUTBOX: 'off' }, /^OUTBOX is "off"; accepted: on$/],
-    [{ WAKE_QUEUE: 'wake' }, /^WAKE_QUEUE is "wake"; accepted: only for fifo and pipeline$/],
-    [{ SAGA_TOPIC: 'dead' }, /^SAGA_TOPIC is .*; accepted: another topic than DEAD_LETTER_TOPIC$/],
+    [{ SAGA_TOPIC: '' }, /^SAGA_TOPIC is not set\. Expected: /],
+    [{ SAGA_MODULE: '' }, /^SAGA_MODULE is not set\. Expected: a file whose default export/],
+    [{ DELAY_QUEUE: '' }, /^DELAY_QUEUE is not set\. Expected: /],
+    [{ TARGET_TOPIC: 'out' }, /^TARGET_TOPIC is "out"\. Expected: not for saga/],
+    [{ DEDUP_STORE: 'redis' }, /^DEDUP_STORE is "redis"\. Expected: firestore\.$/],
+    [{ DEDUP_ON_CONFLICT: 'process' }, /^DEDUP_ON_CONFLICT is "process"\. Expected: deadLetter or ack\.$/],
+    [
+      { DEDUP_ON_STORE_UNAVAILABLE: 'process' },
+      /^DEDUP_ON_STORE_UNAVAILABLE is "process"\. Expected: retry\.$/,
+    ],
+    [{ OUTBOX: 'off' }, /^OUTBOX is "off"\. Expected: on\.$/],
+    [{ WAKE_QUEUE: 'wake' }, /^WAKE_QUEUE is "wake"\. Expected: only for fifo and pipeline\.$/],
+    [{ SAGA_TOPIC: 'dead' }, /^SAGA_TOPIC is .*\. Expected: another topic than DEAD_LETTER_TOPIC\.$/],
   ];
   for (const [variables, message] of wrong)
     assert.throws(() => readConfig({ ...ENVIRONMENT, ...variables }, 'saga'), { message });
@@ -81,7 +84,7 @@ test('a module that is not there, or exports no list, is named with what is acce
   for (const text of ['export const sagas = [];', 'export default {};', 'export default [];']) {
     const file = await moduleOf(t, text);
     await assert.rejects(load(file), {
-      message: /^SAGA_MODULE is .*; accepted: a file whose default export is a list/,
+      message: /^SAGA_MODULE is .*\. Expected: a file whose default export is a list/,
     });
   }
 });

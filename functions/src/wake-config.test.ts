@@ -28,15 +28,15 @@ test('a queue, this function’s address and an account make wake-ups', () => {
 test('what is missing, wrong or without effect is refused by its name', () => {
   const { WAKE_QUEUE: _, ...withoutQueue } = ALL;
   const wrong: [object, boolean, RegExp][] = [
-    [withoutQueue, true, /^WAKE_URL is "https.*; accepted: only with WAKE_QUEUE/],
-    [ALL, false, /^WAKE_QUEUE is "wake"; accepted: only for fifo and pipeline/],
-    [{ ...ALL, TASKS_LOCATION: '' }, true, /^TASKS_LOCATION is not set; accepted: .*WAKE_QUEUE/],
-    [{ ...ALL, WAKE_QUEUE: 'a/b' }, true, /^WAKE_QUEUE is "a\/b"; accepted: a queue ID/],
-    [{ ...ALL, WAKE_URL: '' }, true, /^WAKE_URL is not set; accepted: the https URL/],
-    [{ ...ALL, WAKE_URL: 'fifo' }, true, /^WAKE_URL is "fifo"; accepted/],
-    [{ ...ALL, WAKE_URL: 'https://host/fifo' }, true, /^WAKE_URL is .*; accepted: .* without a path/],
-    [{ ...ALL, WAKE_SERVICE_ACCOUNT: '' }, true, /^WAKE_SERVICE_ACCOUNT is not set; accepted: the e-mail/],
-    [{ ...ALL, WAKE_SERVICE_ACCOUNT: 'me' }, true, /^WAKE_SERVICE_ACCOUNT is "me"; accepted/],
+    [withoutQueue, true, /^WAKE_URL is "https.*\. Expected: only with WAKE_QUEUE/],
+    [ALL, false, /^WAKE_QUEUE is "wake"\. Expected: only for fifo and pipeline/],
+    [{ ...ALL, TASKS_LOCATION: '' }, true, /^TASKS_LOCATION is not set\. Expected: .*WAKE_QUEUE/],
+    [{ ...ALL, WAKE_QUEUE: 'a/b' }, true, /^WAKE_QUEUE is "a\/b"\. Expected: a queue ID/],
+    [{ ...ALL, WAKE_URL: '' }, true, /^WAKE_URL is not set\. Expected: the https URL/],
+    [{ ...ALL, WAKE_URL: 'fifo' }, true, /^WAKE_URL is "fifo"\. Expected/],
+    [{ ...ALL, WAKE_URL: 'https://host/fifo' }, true, /^WAKE_URL is .*\. Expected: .* without a path/],
+    [{ ...ALL, WAKE_SERVICE_ACCOUNT: '' }, true, /^WAKE_SERVICE_ACCOUNT is not set\. Expected: the e-mail/],
+    [{ ...ALL, WAKE_SERVICE_ACCOUNT: 'me' }, true, /^WAKE_SERVICE_ACCOUNT is "me"\. Expected/],
   ];
   for (const [environment, hasStreams, message] of wrong) {
     assert.throws(() => wakeConfig(environment as Record<string, string>, 'p', hasStreams), { message });
@@ -53,10 +53,10 @@ test('the outbox is off unless it is turned on, and the counters have no scope',
   assert.deepEqual(outboxConfig({ OUTBOX: 'on', OUTBOX_SHARDS: '32' }, false), { isOn: true, shards: 32 });
   for (const value of ['0', '257', '1.5', 'x'])
     assert.throws(() => outboxConfig({ OUTBOX: 'on', OUTBOX_SHARDS: value }, false), /from 1 to 256/);
-  assert.throws(() => outboxConfig({ OUTBOX_SHARDS: '32' }, false), /accepted: only with OUTBOX=on/);
-  assert.throws(() => outboxConfig({ OUTBOX: 'yes' }, false), /OUTBOX is "yes"; accepted: off or on/);
+  assert.throws(() => outboxConfig({ OUTBOX_SHARDS: '32' }, false), /Expected: only with OUTBOX=on/);
+  assert.throws(() => outboxConfig({ OUTBOX: 'yes' }, false), /OUTBOX is "yes"\. Expected: off or on/);
   assert.throws(
     () => outboxConfig({ COUNTER_SCOPE: 'orders' }, false),
-    /COUNTER_SCOPE is "orders"; accepted: only with OUTBOX=on or ORDER_START=counter/,
+    /COUNTER_SCOPE is "orders"\. Expected: only with OUTBOX=on or ORDER_START=counter/,
   );
 });

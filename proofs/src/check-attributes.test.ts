@@ -124,7 +124,7 @@ test('a sequence that is expected and not applied is refused at the start: each 
     () => checkAttributes({ applied: ['later'], expectsSequence: true }),
     refusal(
       'expectsSequence',
-      /^expectsSequence is true and applied \["later"\]; accepted: applied with inOrder/,
+      /^expectsSequence is true and applied \["later"\]\. Expected: applied with inOrder/,
     ),
   );
 });

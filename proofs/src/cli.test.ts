@@ -150,7 +150,10 @@ test('a command line is refused by the name of what is wrong', () => {
     [['streams', 'list', '--state', 'sad'], /--state is "sad"/],
     [['streams', 'list', 'k'], /Expected: streams list/],
     [['streams', 'inspect', 'k'], /Missing --source.* or --scope consumer/],
-    [['streams', 'inspect', 'k', '--scope', 'topic'], /--scope is "topic"\. Expected: source, consumer/],
+    [
+      ['streams', 'inspect', 'k', '--scope', 'topic'],
+      /--scope is "topic"\. Expected: one of source, consumer/,
+    ],
     [['order', 'list'], /^Unknown command "order".* Commands: init, .*desk, streams, outbox, inbox, sagas/],
     [['streams', 'inspect'], /^Missing KEY/],
     [['streams', 'inspect', ''], /Expected: streams inspect KEY/],

@@ -175,7 +175,7 @@ test('what can never work is refused when the handler is made', () => {
     ['publisher is ', async () => ack(), { ...options(), publisher: {} }],
     ['deadLetterTopic is ""', async () => ack(), { ...options(), deadLetterTopic: '' }],
     ['once is ', async () => ack(), { ...options(), once: memoryClaims({ clock }) }],
-    ['onse is no option; accepted: once', async () => ack(), { ...options(), onse: once() }],
+    ['Unknown option "onse". Did you mean "once"', async () => ack(), { ...options(), onse: once() }],
   ];
   for (const [text, handler, given] of refusals) {
     assert.throws(

@@ -371,8 +371,8 @@ for (const [path, call] of tested) {
     const made = await call(...before, valid);
     await end?.(made);
     for (const [name, says] of [
-      [near[0], new RegExp(`^(windows\\.)?${near[0]} is no option; accepted: ${near[1]} \\(the nearest\\)`)],
-      ['thisIsNothingLikeIt', /^(windows\.)?thisIsNothingLikeIt is no option; accepted: \w+/],
+      [near[0], new RegExp(`^Unknown option "(windows\\.)?${near[0]}"\\. Did you mean "${near[1]}"\\?$`)],
+      ['thisIsNothingLikeIt', /^Unknown option "(windows\.)?thisIsNothingLikeIt"\. Known options: \w+/],
     ] as const) {
       await assert.rejects(
         async () => call(...before, { ...valid, [name]: 1 }),
@@ -384,7 +384,7 @@ for (const [path, call] of tested) {
       await assert.rejects(async () => call(...before, wrong), {
         name: 'ConfigError',
         code: 'INVALID_OPTION',
-        message: /^options is .+; accepted: an object with |^windows is .+; accepted: an object with /,
+        message: /^options is .+\. Expected: an object with |^windows is .+\. Expected: an object with /,
       });
     }
     // The machine's clock and the console are the default everywhere.
@@ -403,40 +403,44 @@ test('what was seen in use: a wrong argument names itself, its value and what is
     [
       './receive/pubsub receive',
       ['sub', handler, { consumer: 'c' }],
-      /^subscription is "sub"; accepted: a subscription of Google/,
+      /^subscription is "sub"\. Expected: a subscription of Google/,
     ],
-    ['./testing memoryClaims', [null], /^options is null; accepted: an object with clock$/],
-    ['./testing memoryClaims', [{ clock: {} }], /^clock is an object; accepted: a clock/],
+    ['./testing memoryClaims', [null], /^options is null\. Expected: an object with clock\.$/],
+    [
+      './testing memoryClaims',
+      [{ clock: {} }],
+      /^clock is an object, which has no "now" method\. Expected: a clock/,
+    ],
     [
       './dedup/redis redisClaims',
       ['redis://host'],
-      /^redis is "redis:\/\/host"; accepted: a client of ioredis/,
+      /^redis is "redis:\/\/host"\. Expected: a client of ioredis/,
     ],
     [
       './dedup dedup',
       [redis],
-      /^store is an object; accepted: what an adapter makes.*; it has no method claim/,
+      /^store is an object, which has no "claim" method\. Expected: .*firestoreClaims/,
     ],
     [
       './dedup dedup',
       [memoryClaims({ clock }), { lease: 30 }],
-      /^lease is 30; accepted: a whole number and a unit/,
+      /^lease is 30\. Expected: a duration such as "30s"/,
     ],
-    ['. compose', [handler, [undefined]], /^middleware\[0\] is undefined; accepted: a function/],
+    ['. compose', [handler, [undefined]], /^middleware\[0\] is undefined\. Expected: a function/],
     [
       '. compose',
       [handler, [() => undefined]],
-      /^what a middleware makes is undefined; accepted: a function/,
+      /^The return value of a middleware is undefined\. Expected: a function/,
     ],
     [
       './dead-letters deadLettering',
       [pubsub, 'dead'],
-      /^publisher is an object of PubSub; accepted: a publisher.*no method publish/,
+      /^publisher is an instance of PubSub, which has no "publish" method\. Expected: a publisher/,
     ],
     [
       './tasks/cloud-tasks cloudTasksQueue',
       [tasks, { queue: 'projects/p/locations/l/queues/q', target: {} }],
-      /^target.url is undefined; accepted: a text/,
+      /^target.url is undefined\. Expected: a non-empty string/,
     ],
   ];
   for (const [path, values, message] of cases) {
@@ -452,7 +456,7 @@ test('what was seen in use: a wrong argument names itself, its value and what is
     sweep(context: unknown): Promise<unknown>;
   };
   const { signal } = new AbortController();
-  const says = { name: 'ConfigError', message: /^signal is an object; accepted: an AbortSignal/ };
+  const says = { name: 'ConfigError', message: /^signal is an object\. Expected: an AbortSignal/ };
   await assert.rejects(own.run({ signal }), says);
   await assert.rejects(own.sweep(signal), { name: 'ConfigError', message: /^context.signal is undefined/ });
 });

@@ -45,7 +45,7 @@ export const cases = (takenPort: string): readonly Mistake[] => [
     env: { PUBSUB_EMULATOR_HOST: NOWHERE },
     says: /start the local stack/,
   },
-  { name: 'wrong store', edit: [STORE, STREAMS], says: /accepted: .*firestoreClaims/ },
+  { name: 'wrong store', edit: [STORE, STREAMS], says: /Expected: .*firestoreClaims/ },
   { name: 'two Firestore copies', edit: [/^import \{ Firestore.*/m, SECOND_COPY], says: /npm ls/ },
   {
     name: 'port taken',
@@ -62,5 +62,5 @@ export const cases = (takenPort: string): readonly Mistake[] => [
   },
   { name: 'unknown flag', args: [STACK, '--prot', '9000'], says: /--help lists/ },
   { name: 'unknown bench', args: ['bench/src/cli.ts', 'redy'], says: /accepted: --list/ },
-  { name: 'old Node', args: [STACK], onOldNode: true, says: /accepted: 22 or later/ },
+  { name: 'old Node', args: [STACK], onOldNode: true, says: /Expected: 22 or later/ },
 ];

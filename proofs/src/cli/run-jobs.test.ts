@@ -316,7 +316,7 @@ if (binaries === undefined) {
       assert.equal(code, 1);
       assert.match(
         err,
-        /^error: MODULE is .*, which exports no roles; accepted: a file .* \(INVALID_OPTION\)\n$/,
+        /^error: MODULE is .*, which exports no roles\. Expected: a file .* \(INVALID_OPTION\)\n$/,
       );
     });
   });

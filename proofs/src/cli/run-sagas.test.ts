@@ -179,16 +179,19 @@ test('a wrong command line is one line that names the option and what is accepte
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', CONSUMER: 'trips' };
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [['sagas'], /Commands: list, inspect, cancel, retry, settle/],
-    [['sagas', 'list', '--state', 'parked'], /--state is "parked"\. Expected: running, compensating/],
+    [['sagas', 'list', '--state', 'parked'], /--state is "parked"\. Expected: one of running, compensating/],
     [['sagas', 'list', '--version', '0'], /--version is "0"/],
-    [['sagas', 'list', '--older-than', '1'], /--older-than is "1"\. Expected: a whole number and a unit/],
+    [['sagas', 'list', '--older-than', '1'], /--older-than is "1"\. Expected: a duration such as "30s"/],
     [['sagas', 'list', '--call', 'c'], /^Unknown option "--call"/],
     [['sagas', 'list', '--rate', '1'], /^Unknown option "--rate"/],
     [['sagas', 'inspect', 'trip'], /^Missing ID/],
     [['sagas', 'cancel', 'trip', 't1'], /Missing --topic/],
     [['sagas', 'cancel', 'trip', 't1', '--topic', 'a/b'], /--topic is "a\/b"/],
     [['sagas', 'retry', 'trip', 't1', '--topic', 'saga', '--wait', 'long'], /--wait is "long"/],
-    [['sagas', 'settle', 'trip', 't1', 's', 'lost', '--topic', 'saga'], /OUTCOME is "lost"\. Expected: done/],
+    [
+      ['sagas', 'settle', 'trip', 't1', 's', 'lost', '--topic', 'saga'],
+      /OUTCOME is "lost"\. Expected: one of done/,
+    ],
     [['sagas', 'settle', 'trip', 't1', 's', 'done', '--topic', 'saga'], /Missing --reason/],
     [
       ['sagas', 'settle', 'trip', 't1', 's', 'done', '--reason', 'r', '--reply', '{'],

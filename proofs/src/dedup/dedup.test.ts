@@ -146,14 +146,14 @@ describe('once', () => {
     const refused: [Partial<DedupOptions>, RegExp][] = [
       [
         { lease: '60s', retention: '60s' },
-        /^lease is "60s"; accepted: below retention \("60s"\), because a record would end/,
+        /^lease is "60s"\. Expected: less than retention \("60s"\), because a record would end/,
       ],
-      [{ retention: '20s' }, /^retention is "20s"; accepted: more than lease \("30s"\)/],
-      [{ lease: '10ms' }, /^lease is "10ms"; accepted: at least 1s$/],
+      [{ retention: '20s' }, /^retention is "20s"\. Expected: more than lease \("30s"\)/],
+      [{ lease: '10ms' }, /^lease is "10ms"\. Expected: at least 1s\.$/],
       [{ retention: '1.5h' as '1h' }, /retention is "1.5h"/],
       [{ onConflict: 'drop' as 'ack' }, /onConflict is "drop"/],
-      [{ retention: '40000d' }, /retention is "40000d"; accepted: at most 36500d/],
-      [{ newId: 'me' as unknown as () => string }, /newId is "me"; accepted: a function/],
+      [{ retention: '40000d' }, /retention is "40000d"\. Expected: at most 36500d/],
+      [{ newId: 'me' as unknown as () => string }, /newId is "me"\. Expected: a function/],
     ];
     for (const [options, text] of refused) {
       assert.throws(() => dedup(store, { clock, ...options }), refusal(Object.keys(options)[0] ?? '', text));

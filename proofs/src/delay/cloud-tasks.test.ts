@@ -127,7 +127,7 @@ test('what could never be called is refused at the start', () => {
   assert.throws(make({ target: { ...HTTP, url: 'ftp://r.example' } }), refusal('target.url'));
   assert.throws(
     make({ target: { ...HTTP, url: 'http://r.example' } }),
-    refusal('target.url', /accepted: an https URL/),
+    refusal('target.url', /Expected: an https URL/),
   );
   assert.throws(make({ target: { ...HTTP, serviceAccount: 'caller' } }), refusal('target.serviceAccount'));
   assert.throws(make({ callTimeout: 'soon' }), refusal('callTimeout'));

@@ -155,8 +155,8 @@ test('answers unknown for a store that it cannot reach, and refuses what is no q
   assert.match(`${state} ${text}`, /^unknown .*REDIS_URL/);
   await assert.rejects(
     lookUp(desk, { dedupId: 'a', messageId: 'b' }),
-    /is dedupId and messageId; accepted: one of/,
+    /is dedupId and messageId\. Expected: one of/,
   );
   await assert.rejects(lookUp(desk, { sequenceKey: 'a' }), /number is missing/);
-  await assert.rejects(lookUp(desk, { dedupId: 'a', consumer: 'other' }), /accepted: dedup/);
+  await assert.rejects(lookUp(desk, { dedupId: 'a', consumer: 'other' }), /Expected: dedup/);
 });

@@ -281,9 +281,9 @@ function suites(): void {
     assert.match((await ended).stdout, /^stopped: /);
   });
 
-  test('the example of docs/jobs-in-mongodb.md works its job', async (t) => {
-    const page = await readFile(new URL('../../../docs/jobs-in-mongodb.md', import.meta.url), 'utf8');
-    const [, example = ''] = /```ts\n(.*?)```/s.exec(page) ?? [];
+  test('the MongoDB example in docs/jobs.md runs its job', async (t) => {
+    const page = await readFile(new URL('../../../docs/jobs.md', import.meta.url), 'utf8');
+    const [, example = ''] = /## MongoDB\n.*?```ts\n(.*?)```/s.exec(page) ?? [];
     const { written } = await untilWritten(t, 'results', '--input-type=module', '--eval', example);
     assert.deepEqual(written, { scene: 42 });
   });
@@ -292,7 +292,7 @@ function suites(): void {
     const standalone = await startMongod();
     const db = connect(t, standalone.port);
     t.after(() => standalone.close());
-    const refusal = { code: 'INVALID_OPTION', message: /standalone server.*accepted: a replica set/ };
+    const refusal = { code: 'INVALID_OPTION', message: /standalone server.*Expected: a replica set/ };
     await assert.rejects(migrateMongodbJobs(db), refusal);
     const { numbers } = database();
     await db.collection<{ _id: string }>(numbers.collectionName).insertMany(await numbers.find().toArray());

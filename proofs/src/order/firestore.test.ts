@@ -242,7 +242,7 @@ test('invalid settings are refused by name', async () => {
   const firestore = clientOf('127.0.0.1:1');
   assert.throws(() => firestoreStreams(firestore, { maxAttempts: 0 }), /maxAttempts is 0/);
   for (const shards of [0, 1.5, 101, '4' as never]) {
-    assert.throws(() => firestoreStreams(firestore, { shards }), /shards is .*; accepted: .*1 to 100/);
+    assert.throws(() => firestoreStreams(firestore, { shards }), /shards is .*\. Expected: .*1 to 100/);
   }
   await firestore.terminate();
 });

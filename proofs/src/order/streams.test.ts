@@ -207,18 +207,14 @@ test('so is what is remembered of commits whose outcome is not known', async () 
 test('misuse from JavaScript is refused with a ConfigError that says what is accepted', () => {
   const { store, clock } = bench();
   const refused: readonly (readonly [unknown, unknown, RegExp])[] = [
-    [undefined, undefined, /store is undefined; accepted: .*no method read/],
-    [{ read() {} }, {}, /store is .*no method held/],
-    [store, { leese: '10s' }, /leese is no option; accepted: lease \(the nearest\)/],
-    [
-      store,
-      { retry: { attempts: 3 } },
-      /retry\.attempts is no option; accepted: maxAttempts \(the nearest\)/,
-    ],
-    [store, { clock: {} }, /clock is .*; accepted: /],
-    [store, { retry: 3 }, /retry is 3; accepted: an object/],
-    [store, { wake: 'soon' }, /wake is "soon"; accepted: a function/],
-    [store, { streamScope: 'topic' }, /streamScope is "topic"; accepted: source, consumer/],
+    [undefined, undefined, /store is undefined\. Expected: .*firestoreStreams/],
+    [{ read() {} }, {}, /store is .*no "held" method/],
+    [store, { leese: '10s' }, /Unknown option "leese"\. Did you mean "lease"\?/],
+    [store, { retry: { attempts: 3 } }, /Unknown option "retry\.attempts"\. Did you mean "maxAttempts"\?/],
+    [store, { clock: {} }, /clock is .*\. Expected: /],
+    [store, { retry: 3 }, /retry is 3\. Expected: an object/],
+    [store, { wake: 'soon' }, /wake is "soon"\. Expected: a function/],
+    [store, { streamScope: 'topic' }, /streamScope is "topic"\. Expected: one of source, consumer/],
     [store, { payloads: {} }, /payloads/],
     [store, { clock, lease: 5 }, /lease is 5/],
   ];
@@ -239,7 +235,7 @@ test('a handler with a stage that needs more time than a lease is refused when i
   for (const put of [short.middleware, short.sweep, short.wake]) {
     assert.throws(
       () => put(compose(once, [])),
-      refusal('lease', /^lease is "5s"; accepted: more than minimumHandlerTime .*\(5000 ms\)/),
+      refusal('lease', /^lease is "5s"\. Expected: more than minimumHandlerTime .*\(5000 ms\)/),
     );
   }
   under('6s').middleware(once);

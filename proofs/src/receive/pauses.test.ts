@@ -227,13 +227,13 @@ test('the memory of failures is bounded', () => {
 
 test('options of the pauses are checked', () => {
   const wrong: readonly [Partial<ReceiveOptions>, RegExp][] = [
-    [{ retry: { min: '0s' } }, /^retry.min is "0s"; accepted: at least 1ms/],
-    [{ retry: { min: '10s', max: '9s' } }, /^retry.min is "10s"; accepted: at most retry.max \("9s"\)/],
-    [{ retry: { min: '2m' } }, /^retry.min is "2m"; accepted: at most retry.max \("60s"\)/],
-    [{ retry: { max: '50ms' } }, /^retry.max is "50ms"; accepted: at least retry.min \("100ms"\)/],
-    [{ retry: { max: '1h' } }, /^retry.max is "1h"; accepted: at most what maxExtension leaves/],
-    [{ maxWaiting: -1 }, /^maxWaiting is -1; accepted: a whole number from 0/],
-    [{ maxWaiting: 0.5 }, /^maxWaiting is 0.5; accepted: /],
+    [{ retry: { min: '0s' } }, /^retry.min is "0s"\. Expected: at least 1ms/],
+    [{ retry: { min: '10s', max: '9s' } }, /^retry.min is "10s"\. Expected: at most retry.max \("9s"\)/],
+    [{ retry: { min: '2m' } }, /^retry.min is "2m"\. Expected: at most retry.max \("60s"\)/],
+    [{ retry: { max: '50ms' } }, /^retry.max is "50ms"\. Expected: at least retry.min \("100ms"\)/],
+    [{ retry: { max: '1h' } }, /^retry.max is "1h"\. Expected: at most what maxExtension leaves/],
+    [{ maxWaiting: -1 }, /^maxWaiting is -1\. Expected: an integer of 0 or more/],
+    [{ maxWaiting: 0.5 }, /^maxWaiting is 0.5\. Expected: /],
   ];
   for (const [options, message] of wrong) {
     assert.throws(

@@ -327,6 +327,6 @@ test('a receiver and a publisher each say that no emulator answers, and go on on
 });
 
 test('a Node before 22 is refused by name', () => {
-  assert.throws(() => checkNode('20.19.0'), { message: 'Node is 20.19.0; accepted: 22 or later' });
+  assert.throws(() => checkNode('20.19.0'), { message: 'Node is 20.19.0. Expected: 22 or later.' });
   checkNode('22.0.0');
 });

@@ -66,6 +66,6 @@ test('a body that is always refused, and an undo that refuses, fail the check', 
 });
 
 test('one body alone, and a step without an undo, are refused', async () => {
-  await assert.rejects(check(credit, [10]), /bodies is .*accepted: a list of 2 to 3/);
+  await assert.rejects(check(credit, [10]), /bodies is .*Expected: a list of 2 to 3/);
   await assert.rejects(check({ do: async () => done() }), /step.undo is undefined/);
 });

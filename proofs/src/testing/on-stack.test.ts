@@ -95,5 +95,5 @@ test('a stack that is none, a path in place of a URL and a misspelt option are r
     exploreOnStack(stack, { ...options, module: 'a.ts' as never }),
     /ConfigError: module is/,
   );
-  await assert.rejects(exploreOnStack(stack, { ...options, dept: 2 } as never), /dept is no option/);
+  await assert.rejects(exploreOnStack(stack, { ...options, dept: 2 } as never), /Unknown option "dept"/);
 });

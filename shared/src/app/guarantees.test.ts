@@ -74,7 +74,7 @@ test('options in code work without the variable, and a typo in them is rejected'
   assert.equal(settings.database, '(default)');
   assert.throws(() => readSettings({}, { subscribers }), /projectId is not set.*GOOGLE_CLOUD_PROJECT/);
   const misspelt = { billing: { deadLetterTopic: 'dead', inorder: true } };
-  assert.throws(() => guarantees({ projectId: 'shop', subscribers: misspelt }), /inOrder \(the nearest\)/);
+  assert.throws(() => guarantees({ projectId: 'shop', subscribers: misspelt }), /Did you mean "inOrder"/);
 });
 
 test('later requires a return topic that is not the shared topic', () => {
@@ -96,7 +96,7 @@ test('policies that cannot work are rejected at the start', (t) => {
     /select\.delay is set with debounce/,
   );
   assert.throws(() => app({ later: false, returnTopic: undefined, debounce }), /debounce .* return topic/);
-  assert.throws(() => app({ expire: { aftr: '1m' } }).subscribe('checkout', ignore), /after \(the nearest\)/);
+  assert.throws(() => app({ expire: { aftr: '1m' } }).subscribe('checkout', ignore), /Did you mean "after"/);
   for (const policy of [{ latest }, { debounce }]) {
     assert.throws(() => app({ ...policy, inOrder: true }).subscribe('checkout', ignore), /inOrder/);
   }
@@ -142,7 +142,7 @@ test('publish rejects a body that its schema or JSON cannot hold, and a misspelt
   });
   await assert.rejects(app.publish('orders', { items: new Map() }), /body\.items is a Map/);
   // @ts-expect-error The option is misspelt.
-  await assert.rejects(app.publish('orders', 1, { dedupID: 'a' }), /dedupId \(the nearest\)/);
+  await assert.rejects(app.publish('orders', 1, { dedupID: 'a' }), /Did you mean "dedupId"/);
 });
 
 test('a schema types the body of a subscriber', (t) => {

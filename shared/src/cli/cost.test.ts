@@ -75,7 +75,7 @@ test('a line is read, and refused by the name of what is wrong', () => {
     [[], /Missing --rate/],
     [['--rate=0'], /--rate is "0"\. Expected: a number from/],
     [['--rate=1', '--size=20mb'], /--size is "20mb"/],
-    [['--rate=1', '--once=always'], /Expected: off, firestore, redis/],
+    [['--rate=1', '--once=always'], /Expected: one of off, firestore, redis/],
   ] as const) {
     assert.throws(
       () => readCommandLine(['cost', ...values], {}),

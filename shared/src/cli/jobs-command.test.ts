@@ -67,7 +67,7 @@ test('a wrong command line of jobs names what is wrong and what is accepted, and
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /Commands: list, show, cancel, dead, relaunch, discard, health, tidy, migrate, work\.$/],
     [['list', 'x'], /Expected: jobs list\. See/],
-    [['list', '--state', 'dead'], /^--state is "dead"\. Expected: ready, running, waiting\. See/],
+    [['list', '--state', 'dead'], /^--state is "dead"\. Expected: one of ready, running, waiting\. See/],
     [['list', '--page', 'x'], /^--page is "x"\. Expected: a job ID/],
     [['list', '--page-size', '501'], /^--page-size is "501"/],
     [['list', '--grant', 'a=b'], /^Unknown option "--grant"/],
@@ -80,7 +80,7 @@ test('a wrong command line of jobs names what is wrong and what is accepted, and
     [['cancel', '9223372036854775808'], /^ID is "9223372036854775808"/],
     [['discard', '0'], /^ID is "0"/],
     [['health', '--backlog', '-1'], /^--backlog needs a value/],
-    [['health', '--pick-up-p95', '5'], /^--pick-up-p95 is "5"\. Expected: a whole number and a unit/],
+    [['health', '--pick-up-p95', '5'], /^--pick-up-p95 is "5"\. Expected: a duration such as "30s"/],
     [['migrate', '--also', 'inbox,mail'], /^--also is "mail"\. Expected: outbox, inbox, sagas\. See/],
     [['list', '--also', 'inbox'], /^Unknown option "--also"/],
     [['migrate', '--grant', 'app'], /^--grant is "app"\. Expected: ACCOUNT=ROLE,ROLE/],

@@ -82,7 +82,7 @@ export function systemClock(): Clock {
 export function sleep(clock: Clock, milliseconds: number, signal?: AbortSignal): Promise<void> {
   if (typeof clock?.after !== 'function') {
     const accepted = 'a clock, for example systemClock()';
-    return Promise.reject(refusedAs('clock', 'without a method after', accepted));
+    return Promise.reject(refusedAs('clock', 'a value without an "after" method', accepted));
   }
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();

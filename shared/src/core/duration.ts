@@ -7,7 +7,7 @@ import { refused } from './errors.ts';
 export type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-export const DURATION_FORM = 'a whole number and a unit of ms, s, m, h or d, for example "30s"';
+export const DURATION_FORM = 'a duration such as "30s" (an integer followed by ms, s, m, h or d)';
 const FORM = /^(0|[1-9][0-9]{0,11})(ms|s|m|h|d)$/;
 
 /**

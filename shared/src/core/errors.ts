@@ -60,7 +60,13 @@ export const refused = (path: string, value: unknown, accepted: string): ConfigE
 /** As `refused`, for a value that is a secret, or that another text says better. `value` follows on "is". */
 export function refusedAs(path: string, value: string, accepted: string): ConfigError {
   const option = { path, value, accepted };
-  const error = new ConfigError('INVALID_OPTION', `${path} is ${value}; accepted: ${accepted}`, { option });
+  const fullStop = /[.?]$/.test(accepted) ? '' : '.';
+  return invalidOption(`${path} is ${value}. Expected: ${accepted}${fullStop}`, option);
+}
+
+/** Creates an `INVALID_OPTION` error whose stack trace starts in the caller's code. */
+export function invalidOption(message: string, option: RefusedOption): ConfigError {
+  const error = new ConfigError('INVALID_OPTION', message, { option });
   if (typeof error.stack === 'string') error.stack = withCallersOnly(error.stack);
   return error;
 }

@@ -55,13 +55,13 @@ export type Middleware = (next: Handler) => Handler;
  */
 export function compose(handler: Handler, middleware: readonly Middleware[]): Handler {
   callable('handler', handler);
-  listOf(callable, 'a list of middleware, from the outermost to the innermost')('middleware', middleware);
+  listOf(callable, 'an array of middleware, outermost first')('middleware', middleware);
   return middleware.reduceRight<Handler>((next, wrap) => caught(made(wrap(next)), next), caught(handler));
 }
 
 /** A common mistake is `compose(handler, [dedup])` in place of `[dedup(claims)]`. */
 function made(handler: Handler): Handler {
-  callable('what a middleware makes', handler);
+  callable('The return value of a middleware', handler);
   return handler;
 }
 

@@ -28,7 +28,7 @@ export function hashOf(...parts: readonly (string | Uint8Array)[]): string {
  * identifierHash('order-17'); // '#…', as the log lines of that stream have it
  */
 export function identifierHash(identifier: string): string {
-  if (typeof identifier !== 'string') throw refused('identifier', identifier, 'a text');
+  if (typeof identifier !== 'string') throw refused('identifier', identifier, 'a string');
   return `#${hash('sha256', identifier, 'hex').slice(0, 12)}`;
 }
 

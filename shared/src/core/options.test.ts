@@ -44,38 +44,35 @@ const textFor = (options: unknown): string => {
 test('options that are right pass, and what is absent or undefined is not judged unless it is needed', () => {
   assert.equal(textFor({ topic: 't', lease: '1s', tries: 3, retry: { min: '1ms' } }), '');
   assert.equal(textFor({ topic: 't', lease: undefined }), '');
-  assert.equal(textFor({}), 'topic is undefined; accepted: a text');
+  assert.equal(textFor({}), 'topic is undefined. Expected: a non-empty string.');
 });
 
 test('an unknown name is refused with the nearest, at any depth', () => {
-  assert.equal(
-    textFor({ topic: 't', leese: '1s' }),
-    'leese is no option; accepted: lease (the nearest), tries, retry, topic',
-  );
-  assert.equal(
-    textFor({ topic: 't', LEASE: '1s' }),
-    'LEASE is no option; accepted: lease (the nearest), tries, retry, topic',
-  );
+  assert.equal(textFor({ topic: 't', leese: '1s' }), 'Unknown option "leese". Did you mean "lease"?');
+  assert.equal(textFor({ topic: 't', LEASE: '1s' }), 'Unknown option "LEASE". Did you mean "lease"?');
   assert.equal(
     textFor({ topic: 't', nothingLikeIt: 1 }),
-    'nothingLikeIt is no option; accepted: lease, tries, retry, topic',
+    'Unknown option "nothingLikeIt". Known options: lease, tries, retry, topic.',
   );
   assert.equal(
     textFor({ topic: 't', retry: { mim: '1s' } }),
-    'retry.mim is no option; accepted: min (the nearest)',
+    'Unknown option "retry.mim". Did you mean "min"?',
   );
-  assert.match(textFor(JSON.parse('{"topic":"t","__proto__":1}')), /^__proto__ is no option/);
+  assert.match(textFor(JSON.parse('{"topic":"t","__proto__":1}')), /^Unknown option "__proto__"/);
 });
 
 test('a wrong value is refused with its path, itself and what is accepted', () => {
   assert.equal(
     textFor({ topic: 't', lease: 30 }),
-    'lease is 30; accepted: a whole number and a unit of ms, s, m, h or d, for example "30s"',
+    'lease is 30. Expected: a duration such as "30s" (an integer followed by ms, s, m, h or d).',
   );
-  assert.equal(textFor({ topic: 't', tries: 1.5 }), 'tries is 1.5; accepted: a whole number from 1');
-  assert.equal(textFor({ topic: 't', retry: 5 }), 'retry is 5; accepted: an object with min');
-  assert.equal(textFor('t'), 'options is "t"; accepted: an object with lease, tries, retry, topic');
-  assert.equal(textFor([]), 'options is a list of 0; accepted: an object with lease, tries, retry, topic');
+  assert.equal(textFor({ topic: 't', tries: 1.5 }), 'tries is 1.5. Expected: an integer of 1 or more.');
+  assert.equal(textFor({ topic: 't', retry: 5 }), 'retry is 5. Expected: an object with min.');
+  assert.equal(textFor('t'), 'options is "t". Expected: an object with lease, tries, retry, topic.');
+  assert.equal(
+    textFor([]),
+    'options is an array of length 0. Expected: an object with lease, tries, retry, topic.',
+  );
 });
 
 test('each check takes what it is for, and nothing else', () => {
@@ -98,12 +95,12 @@ test('each check takes what it is for, and nothing else', () => {
       if (other === check || (typeof wrong === 'string' && typeof value === 'string')) continue;
       assert.throws(() => check('x', wrong), {
         name: 'ConfigError',
-        message: /^x(\[0\])? is .*; accepted: /,
+        message: /^x(\[0\])? is .*\. Expected: /,
       });
     }
   }
-  assert.throws(() => whole(0, 5)('x', 6), { message: 'x is 6; accepted: a whole number from 0 to 5' });
-  assert.throws(() => listOf(text)('x', ['a', 1]), { message: 'x[1] is 1; accepted: a text' });
+  assert.throws(() => whole(0, 5)('x', 6), { message: 'x is 6. Expected: an integer from 0 to 5.' });
+  assert.throws(() => listOf(text)('x', ['a', 1]), { message: 'x[1] is 1. Expected: a non-empty string.' });
 });
 
 test('a value is shown shortly, whatever it is, and nothing that an object holds', () => {
@@ -132,8 +129,8 @@ test('a value is shown shortly, whatever it is, and nothing that an object holds
     'a symbol',
     'a function',
     'an object',
-    'a list of 2',
-    'an object of Client',
+    'an array of length 2',
+    'an instance of Client',
     'an object',
   ]);
   assert.equal(shownValue('x'.repeat(100)), `"${'x'.repeat(60)}…"`);

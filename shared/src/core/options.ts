@@ -7,8 +7,8 @@
  */
 import { nearest } from '../input/nearest.ts';
 import { type Duration, toMilliseconds } from './duration.ts';
-import { type ConfigError, refused, refusedAs } from './errors.ts';
-import { propertyOf } from './shown-value.ts';
+import { type ConfigError, invalidOption, refused, refusedAs } from './errors.ts';
+import { propertyOf, shownValue } from './shown-value.ts';
 
 export { nearest };
 
@@ -43,9 +43,10 @@ export function checkOptions<Options extends object>(
 
 const unknownName = (path: string, name: string, known: readonly string[]): ConfigError => {
   const near = nearest(name, known);
-  const others = known.filter((one) => one !== near);
-  const listed = near === undefined ? others.join(', ') : [`${near} (the nearest)`, ...others].join(', ');
-  return refusedAs(path, 'no option', listed);
+  const hint =
+    near === undefined ? `Known options: ${known.join(', ') || 'none'}.` : `Did you mean "${near}"?`;
+  const option = { path, value: 'not a known option', accepted: near ?? known.join(', ') };
+  return invalidOption(`Unknown option ${JSON.stringify(path)}. ${hint}`, option);
 };
 
 const needed = new WeakSet<Check>();
@@ -73,18 +74,18 @@ export const durationFrom =
       throw refused(path, value, `at most ${most}`);
   };
 export const text: Check = (path, value) => {
-  if (typeof value !== 'string' || value === '') throw refused(path, value, 'a text');
+  if (typeof value !== 'string' || value === '') throw refused(path, value, 'a non-empty string');
 };
 /** As `text`, and empty too: what the text must be is checked elsewhere. */
 export const anyText: Check = (path, value) => {
-  if (typeof value !== 'string') throw refused(path, value, 'a text');
+  if (typeof value !== 'string') throw refused(path, value, 'a string');
 };
 /** How long something is kept once it is done. A store's times end in the year 9999: beyond, each write would fail. */
 export const keptFor = (least: Duration): Check => durationFrom(least, '36500d');
 /** A consumer, a source. Half a surrogate pair has no bytes of its own: names that differ in it alone would be one. */
 export const name: Check = (path, value) => {
   if (typeof value !== 'string' || value === '' || !value.isWellFormed())
-    throw refused(path, value, 'a name');
+    throw refused(path, value, 'a non-empty string of well-formed Unicode');
 };
 export const fullTopic: Check = (path, value) => {
   if (typeof value !== 'string' || !FULL_TOPIC.test(value))
@@ -112,7 +113,7 @@ export const isObject: Check = (path, value) => {
   if (typeof value !== 'object' || value === null) throw refused(path, value, 'an object');
 };
 export const bytes: Check = (path, value) => {
-  if (!(value instanceof Uint8Array)) throw refused(path, value, 'bytes, as a Buffer or a Uint8Array');
+  if (!(value instanceof Uint8Array)) throw refused(path, value, 'a Buffer or a Uint8Array');
 };
 export const signal: Check = (path, value) => {
   if (!(value instanceof AbortSignal)) throw refused(path, value, 'an AbortSignal');
@@ -121,17 +122,17 @@ export const whole =
   (from: number, to = Number.MAX_SAFE_INTEGER): Check =>
   (path, value) => {
     if (Number.isSafeInteger(value) && Number(value) >= from && Number(value) <= to) return;
-    const upTo = to === Number.MAX_SAFE_INTEGER ? '' : ` to ${to}`;
-    throw refused(path, value, `a whole number from ${from}${upTo}`);
+    const range = to === Number.MAX_SAFE_INTEGER ? `of ${from} or more` : `from ${from} to ${to}`;
+    throw refused(path, value, `an integer ${range}`);
   };
 export const oneOf =
   (...accepted: readonly string[]): Check =>
   (path, value) => {
     if (typeof value !== 'string' || !accepted.includes(value))
-      throw refused(path, value, accepted.join(', '));
+      throw refused(path, value, `${accepted.length > 1 ? 'one of ' : ''}${accepted.join(', ')}`);
   };
 export const listOf =
-  (check: Check, what = 'a list'): Check =>
+  (check: Check, what = 'an array'): Check =>
   (path, value) => {
     if (!Array.isArray(value)) throw refused(path, value, what);
     for (const [index, item] of value.entries()) check(`${path}[${index}]`, item);
@@ -196,7 +197,7 @@ function checkFit(small: Length, large: Length, isBelow: boolean, because = ''):
     const word = isBelow ? 'more than' : 'at least';
     throw refused(large.path, high, `${word} ${small.path} ("${low}")${reason}`);
   }
-  throw refused(small.path, low, `${isBelow ? 'below' : 'at most'} ${large.path} ("${high}")${reason}`);
+  throw refused(small.path, low, `${isBelow ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`);
 }
 
 /** An object with these methods. `example` says where one comes from. */
@@ -205,7 +206,9 @@ export const port =
   (path, value) => {
     const missing = methods.find((method) => typeof propertyOf(value, method) !== 'function');
     if (missing === undefined) return;
-    throw refused(path, value, `${example}; it has no method ${missing}`);
+    if (typeof value !== 'object' || value === null || value instanceof Promise)
+      throw refused(path, value, example);
+    throw refusedAs(path, `${shownValue(value)}, which has no "${missing}" method`, example);
   };
 
 export const clock = port(['now', 'monotonic', 'after'], 'a clock, for example systemClock()');
@@ -218,7 +221,7 @@ export const payloads = port(
   ['put', 'get', 'done', 'sweep'],
   'a payload store, for example firestorePayloads(firestore)',
 );
-export const transaction = port(['get', 'getAll', 'set'], "a transaction of Firestore's `runTransaction`");
+export const transaction = port(['get', 'getAll', 'set'], "the transaction from Firestore's runTransaction");
 export const ledger = port(
   ['change', 'read', 'due', 'pending', 'list'],
   'a ledger, for example firestoreLedger(firestore)',

@@ -39,8 +39,8 @@ const REASONS: readonly string[] = [
  * const forwarded = ack('handled', [{ topic: 'out', data: Buffer.from('x'), attributes: {} }]);
  */
 export function ack(reason: AckReason = 'handled', publish: readonly OutgoingMessage[] = []): Outcome {
-  if (!REASONS.includes(reason)) throw refused('reason', reason, REASONS.join(', '));
-  if (!Array.isArray(publish)) throw refused('publish', publish, 'a list of messages');
+  if (!REASONS.includes(reason)) throw refused('reason', reason, `one of ${REASONS.join(', ')}`);
+  if (!Array.isArray(publish)) throw refused('publish', publish, 'an array of messages');
   return publish.length === 0 ? { kind: 'ack', reason } : { kind: 'ack', reason, publish };
 }
 

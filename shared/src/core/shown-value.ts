@@ -11,10 +11,12 @@ export function shownValue(value: unknown): string {
   }
   if (value === null || ['undefined', 'number', 'boolean'].includes(typeof value)) return String(value);
   if (value instanceof Promise) return 'a promise (is an await missing?)';
-  if (Array.isArray(value)) return `a list of ${value.length}`;
+  if (Array.isArray(value)) return `an array of length ${value.length}`;
   if (typeof value !== 'object') return `a ${typeof value}`;
   const made: unknown = propertyOf(propertyOf(value, 'constructor'), 'name');
-  return typeof made === 'string' && made !== '' && made !== 'Object' ? `an object of ${made}` : 'an object';
+  return typeof made === 'string' && made !== '' && made !== 'Object'
+    ? `an instance of ${made}`
+    : 'an object';
 }
 
 /** Writes out what a terminal would act on, as JSON does. `JSON.stringify` itself leaves C1 controls and bidi overrides. */

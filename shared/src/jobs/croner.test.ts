@@ -60,13 +60,13 @@ test('six fields begin with seconds', () => {
 
 test('what is no expression, never fires or has no time zone is refused with its path', () => {
   const cases = [
-    ['nonsense', 'UTC', /^recurring\.x\.cron is "nonsense"; accepted: a cron expression/],
+    ['nonsense', 'UTC', /^recurring\.x\.cron is "nonsense"\. Expected: a cron expression/],
     ['60 * * * *', 'UTC', /^recurring\.x\.cron/],
-    ['0 0 30 2 *', 'UTC', /^recurring\.x\.cron is "0 0 30 2 \*"; accepted: an expression that ever fires/],
+    ['0 0 30 2 *', 'UTC', /^recurring\.x\.cron is "0 0 30 2 \*"\. Expected: an expression that ever fires/],
     ['0 0 31 4,6 *', 'UTC', /ever fires/],
-    ['2030-01-01T00:00:00', 'UTC', /accepted: a cron expression/],
-    ['0 0 0 1 1 * 2031', 'UTC', /accepted: a cron expression/],
-    ['@reboot', 'UTC', /accepted: a cron expression/],
+    ['2030-01-01T00:00:00', 'UTC', /Expected: a cron expression/],
+    ['0 0 0 1 1 * 2031', 'UTC', /Expected: a cron expression/],
+    ['@reboot', 'UTC', /Expected: a cron expression/],
     ['0 3 * * *', 'Mars/Olympus', /^recurring\.x\.timeZone is "Mars\/Olympus"/],
   ] as const;
   for (const [cron, timeZone, message] of cases) {
@@ -94,13 +94,13 @@ test('steps from a start, ranges that wrap around and full names are accepted', 
 
 test('an invalid expression is rejected with its field and the cause', () => {
   for (const [cron, message] of [
-    ['0 9 *', /it has 3 fields$/],
-    ['0 24 * * *', /hour field, "24" is not a value or range from 0 to 23$/],
-    ['0 0 0 * *', /day-of-month field, "0" is not a value or range from 1 to 31$/],
-    ['0 0 * * 1,Mondy', /day-of-week field, "Mondy" .* or a name such as SUN$/],
-    ['*/90 * * * * *', /second field, the step of "\*\/90" is not an integer from 1 to 60$/],
+    ['0 9 *', /it has 3 fields\.$/],
+    ['0 24 * * *', /hour field, "24" is not a value or range from 0 to 23\.$/],
+    ['0 0 0 * *', /day-of-month field, "0" is not a value or range from 1 to 31\.$/],
+    ['0 0 * * 1,Mondy', /day-of-week field, "Mondy" .* or a name such as SUN\.$/],
+    ['*/90 * * * * *', /second field, the step of "\*\/90" is not an integer from 1 to 60\.$/],
     ['0 22-2/3 * * *', /hour field, schedulers disagree on the meaning of "22-2\/3"/],
-    ['1,,2 * * * *', /minute field, a list has an empty item$/],
+    ['1,,2 * * * *', /minute field, a list has an empty item\.$/],
     ['@every 5m', /the only shortcuts are @hourly/],
   ] as const) {
     assert.throws(() => cronTimes('r', cron, 'UTC'), { code: 'INVALID_OPTION', message });

@@ -90,13 +90,16 @@ test('T35: a claim takes what the limits leave room for, and all of it that ther
 
 test('a limit that is none is refused with its path', () => {
   for (const [given, message] of [
-    [{}, /^limits is an object; accepted: at least one of running/],
-    [{ running: 0 }, /^limits\.running is 0; accepted: a whole number from 1/],
+    [{}, /^limits is an object\. Expected: at least one of running/],
+    [{ running: 0 }, /^limits\.running is 0\. Expected: an integer from 1 to 100000/],
     [{ runningPerKey: 1.5 }, /^limits\.runningPerKey/],
     [{ starts: 5 }, /^limits\.starts/],
     [{ starts: { most: 5 } }, /^limits\.starts\.per/],
-    [{ startsPerKey: { most: 5, per: '25h' } }, /^limits\.startsPerKey\.per is "25h"; accepted: at most 24h/],
-    [{ runing: 1 }, /^limits\.runing is no option; accepted: running/],
+    [
+      { startsPerKey: { most: 5, per: '25h' } },
+      /^limits\.startsPerKey\.per is "25h"\. Expected: at most 24h/,
+    ],
+    [{ runing: 1 }, /^Unknown option "limits\.runing"\. Did you mean "running"/],
   ] as const) {
     assert.throws(() => roleLimits('limits', given), { code: 'INVALID_OPTION', message });
   }

@@ -84,17 +84,17 @@ test('what is no recurrence is refused at the start, with its path', () => {
     [{ cron: '0 0 30 2 *' }, /^recurring\.nightly\.cron is "0 0 30 2 \*"/],
     [{ cron: undefined }, /^recurring\.nightly\.cron/],
     [{ timeZone: 'CET+1' }, /^recurring\.nightly\.timeZone/],
-    [{ missed: 'some' }, /^recurring\.nightly\.missed is "some"; accepted: skip, one, all/],
+    [{ missed: 'some' }, /^recurring\.nightly\.missed is "some"\. Expected: one of skip, one, all/],
     [{ missedLimit: 1_001 }, /^recurring\.nightly\.missedLimit/],
     [{ role: 'no role' }, /^recurring\.nightly\.role/],
     [{ payload: undefined }, /^recurring\.nightly\.payload/],
     [
       { payload: 'x'.repeat(9_000) },
-      /^recurring\.nightly\.payload is no payload; accepted: JSON of at most 8192/,
+      /^recurring\.nightly\.payload is no payload\. Expected: JSON of at most 8192/,
     ],
     [{ payload: throwing }, /no day/],
     [{ priority: 10 }, /^recurring\.nightly\.priority/],
-    [{ tz: 'UTC' }, /^recurring\.nightly\.tz is no option/],
+    [{ tz: 'UTC' }, /^Unknown option "recurring\.nightly\.tz"/],
   ] as const) {
     const given = { nightly: { ...BASE, ...change } };
     assert.throws(() => checkRecurrences('recurring', given), { code: 'INVALID_OPTION', message });

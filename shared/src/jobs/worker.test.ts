@@ -482,11 +482,11 @@ test('a worker refuses options that it does not have', () => {
   const store = memoryJobs();
   const role = { runTimeout: '1m', handle: {} } as const;
   for (const [roles, options, says] of [
-    [{}, {}, /^roles is an object; accepted/],
+    [{}, {}, /^roles is an object\. Expected/],
     [{ r: { ...role, runTimeout: undefined } }, {}, /^roles\.r\.runTimeout is undefined/],
-    [{ r: { ...role, lease: '10ms' } }, {}, /^roles\.r\.lease is "10ms"; accepted: at least 1s/],
+    [{ r: { ...role, lease: '10ms' } }, {}, /^roles\.r\.lease is "10ms"\. Expected: at least 1s/],
     [{ r: { ...role, handle: { k: 1 } } }, {}, /^roles\.r\.handle\.k is 1/],
-    [{ r: { ...role, retri: {} } }, {}, /^roles\.r\.retri is no option; accepted: retry/],
+    [{ r: { ...role, retri: {} } }, {}, /^Unknown option "roles\.r\.retri"\. Did you mean "retry"/],
     [{ 'no role': role }, {}, /^the name of a role is "no role"/],
     [{ r: { ...role, limits: { running: 0 } } }, {}, /^roles\.r\.limits\.running is 0/],
     [{ r: role }, { concurrency: 0 }, /^concurrency is 0/],

@@ -77,7 +77,7 @@ test('poison: skip publishes a dead letter and continues', async () => {
   await send(1);
   await sweep();
   assert.deepEqual([handled, publisher.published.length], [[2], 1]);
-  assert.throws(() => setUp({ poison: 'block' as never }), /poison is "block"; accepted: halt, skip/);
+  assert.throws(() => setUp({ poison: 'block' as never }), /poison is "block"\. Expected: one of halt, skip/);
 });
 
 test('gaps.policy skips a gap after gaps.timeout, and orders skips one on request', async () => {

@@ -122,7 +122,7 @@ test('list pages through the streams of one state, the oldest first, of all sour
   );
   assert.deepEqual([second.nextPageToken, (await list(CONSUMER)).streams.length], [undefined, 4]);
   for (const pageSize of [0, 501, 1.5])
-    await assert.rejects(list(CONSUMER, { pageSize }), refusal('pageSize', /a whole number from 1 to 500$/));
+    await assert.rejects(list(CONSUMER, { pageSize }), refusal('pageSize', /an integer from 1 to 500\.$/));
   await assert.rejects(list(CONSUMER, { state: 'late' as 'due' }), refusal('state'));
 });
 

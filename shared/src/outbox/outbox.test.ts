@@ -10,11 +10,11 @@ test('refuses a slot whose options are misspelt, and writes no row without order
   const store = memoryOutbox({ clock: virtualClock() });
   const box = outbox(store);
   const cases: readonly (readonly [unknown, RegExp])[] = [
-    [{ sequencekey: 'k' }, /^sequencekey is no option; accepted: sequenceKey \(the nearest\), id$/],
-    [{ sequenceKey: null }, /^sequenceKey is null; accepted: a text$/],
-    [{ sequenceKey: 'k', id: 5 }, /^id is 5; accepted: a text$/],
-    ['k', /^options is "k"; accepted: an object with sequenceKey, id$/],
-    [null, /^options is null; accepted: an object with sequenceKey, id$/],
+    [{ sequencekey: 'k' }, /^Unknown option "sequencekey"\. Did you mean "sequenceKey"\?$/],
+    [{ sequenceKey: null }, /^sequenceKey is null\. Expected: a string\.$/],
+    [{ sequenceKey: 'k', id: 5 }, /^id is 5\. Expected: a string\.$/],
+    ['k', /^options is "k"\. Expected: an object with sequenceKey, id\.$/],
+    [null, /^options is null\. Expected: an object with sequenceKey, id\.$/],
   ];
   for (const [slot, text] of cases) {
     const written = store.transact(async (transaction) =>

@@ -120,7 +120,7 @@ test('a row that is gone, or that no trigger tells of, is nothing to do', async 
   assert.equal(await clock.until(relayOf().tailRow('no such row')), 'left');
   await assert.rejects(relayOf().tailRow(''), {
     name: 'ConfigError',
-    message: /^id is ""; accepted: a text/,
+    message: /^id is ""\. Expected: a non-empty string/,
   });
   assert.deepEqual(published, []);
 });

@@ -163,7 +163,7 @@ test('leaves room for the attributes that the toolkit adds on the way', () => {
 });
 
 test('a limit that leaves no room beside what the toolkit adds is refused', () => {
-  assert.throws(() => compose({ data: 'x' }, 2_048), refusal('maxBytes', /a whole number from 2049$/));
+  assert.throws(() => compose({ data: 'x' }, 2_048), refusal('maxBytes', /an integer of 2049 or more\.$/));
 });
 
 test('B10: the caller’s attributes are not written to', () => {

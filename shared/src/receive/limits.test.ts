@@ -64,7 +64,7 @@ for (const [receiver, open] of Object.entries(RECEIVERS)) {
           refusal(
             'handlerTimeout',
             new RegExp(
-              `^handlerTimeout is "${timeout}"; accepted: more than minimumHandlerTime .*\\(5000 ms\\)`,
+              `^handlerTimeout is "${timeout}"\\. Expected: more than minimumHandlerTime .*\\(5000 ms\\)`,
             ),
           ),
         );
@@ -79,7 +79,7 @@ for (const [receiver, open] of Object.entries(RECEIVERS)) {
     open(compose(done, [quick]), '501ms');
     assert.throws(
       () => open(done, '0s'),
-      refusal('handlerTimeout', /^handlerTimeout is "0s"; accepted: at least 1ms$/),
+      refusal('handlerTimeout', /^handlerTimeout is "0s"\. Expected: at least 1ms\.$/),
     );
   });
 }

@@ -138,17 +138,17 @@ test('what a definition says wrongly names itself and what is accepted', () => {
   const many = (count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, index) => [`s${index}`, step]));
   const cases: readonly (readonly [() => unknown, RegExp])[] = [
-    [() => defineSaga('a b', { version: 1 }), /^name is "a b"; accepted: 1 to 100 characters/],
-    [() => defineSaga('s', { version: 0 }), /^version is 0; accepted: a whole number from 1/],
-    [() => defineSaga('s', { version: 1, deadline: '29d' }), /^deadline is "29d"; accepted: at most 28d/],
-    [() => saga().retriable('r', step).retriable('r', step), /^name is "r"; accepted: a name that no other/],
+    [() => defineSaga('a b', { version: 1 }), /^name is "a b"\. Expected: 1 to 100 characters/],
+    [() => defineSaga('s', { version: 0 }), /^version is 0\. Expected: an integer of 1 or more/],
+    [() => defineSaga('s', { version: 1, deadline: '29d' }), /^deadline is "29d"\. Expected: at most 28d/],
+    [() => saga().retriable('r', step).retriable('r', step), /^name is "r"\. Expected: a name that no other/],
     [() => saga().retriable('r', { ...step, replyTimeout: '0s' }), /^r.replyTimeout is "0s"/],
-    [() => saga().retriable('r', { ...step, topic: '' }), /^r.topic is ""; accepted: a text/],
-    [() => saga().retriableGroup(many(11)), /^steps is 11; accepted: 2 to 10 steps in a group/],
-    [() => saga().retriableGroup(many(1)), /^steps is 1; accepted: 2 to 10/],
+    [() => saga().retriable('r', { ...step, topic: '' }), /^r.topic is ""\. Expected: a non-empty string/],
+    [() => saga().retriableGroup(many(11)), /^steps is 11\. Expected: 2 to 10 steps in a group/],
+    [() => saga().retriableGroup(many(1)), /^steps is 1\. Expected: 2 to 10/],
     [
       () => saga().compensable('c', { ...begun, when: () => true }),
-      /^c.do is undefined; accepted: a function/,
+      /^c.do is undefined\. Expected: a function/,
     ],
     [() => saga().compensable('__proto__', begun), /^name is "__proto__"/],
     [
@@ -157,7 +157,7 @@ test('what a definition says wrongly names itself and what is accepted', () => {
           (made, _, index) => (made as ReturnType<typeof saga>).retriable(`s${index}`, step),
           saga(),
         ),
-      /^steps is 65; accepted: at most 64/,
+      /^steps is 65\. Expected: at most 64/,
     ],
   ];
   for (const [make, message] of cases) assert.throws(make, { name: 'ConfigError', message });

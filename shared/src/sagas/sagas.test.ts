@@ -125,7 +125,7 @@ test('what is asked wrongly names itself and what is accepted', async () => {
   await assert.rejects(sagas.list({ pageSize: 0 }), says(/^pageSize is 0/));
   await assert.rejects(
     sagas.list({ state: 'open' as 'running' }),
-    says(/^state is "open"; accepted: running/),
+    says(/^state is "open"\. Expected: one of running/),
   );
   await assert.rejects(sagas.cancel('', 'i'), says(/^saga is ""/));
   const settle = { outcome: 'other' as 'done', reason: 'r' };

@@ -45,7 +45,7 @@ test('refuses a wrong file and names the field', () => {
   assert.throws(() => parseDescription('{'), /description is no JSON/);
   assert.throws(
     () => parse({ retrunTopic: 'x' }),
-    /functions\[0\]\.retrunTopic .*returnTopic \(the nearest\)/,
+    /functions\[0\]\.retrunTopic"\. Did you mean "returnTopic"/,
   );
   assert.throws(() => parse({ environment: {} }), /functions\[0\]: SOURCE_SUBSCRIPTION is not set/);
   assert.throws(() => parse({}, {}), /another name for each function/);

@@ -123,7 +123,7 @@ test('a step that does not come is said, and a name that is none is refused', as
     const refused = asked(name, () => explored(shop));
     await assert.rejects(refused, {
       name: 'ConfigError',
-      message: /^EXPLORE is ".*"; accepted: none, or STEP#N=/,
+      message: /^EXPLORE is ".*"\. Expected: none, or STEP#N=/,
     });
   }
 });
