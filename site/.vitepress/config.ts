@@ -7,7 +7,7 @@ const pages = fileURLToPath(new URL('../build/pages', import.meta.url));
 
 export default defineConfig({
   title: 'Pub/Sub guarantees',
-  description: 'Once, later and in order for Google Cloud Pub/Sub',
+  description: 'Deduplication, delayed delivery and ordering for Google Cloud Pub/Sub',
   srcDir: pages,
   cacheDir: 'build/cache',
   head: [['link', { rel: 'icon', href: '/icon.svg' }]],

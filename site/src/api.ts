@@ -39,6 +39,7 @@ export async function writeApi(folder: string): Promise<number> {
     skipErrorChecking: true,
     disableSources: true,
     excludeExternals: true,
+    excludeInternal: true,
     sort: ['source-order'],
     groupOrder: ['Functions', 'Classes', 'Variables', '*'],
     router: 'module',

@@ -4,35 +4,37 @@ import { join } from 'node:path';
 import type { DefaultTheme } from 'vitepress';
 import { titleOf } from './pages.ts';
 
-/** A page stands in the first section with a pattern that matches it. */
+/** A page appears in the first section that has a matching pattern. */
 const SECTIONS: Readonly<Record<string, readonly string[]>> = {
-  Start: [
-    'index',
-    'docs/first-project',
-    'docs/config-file',
-    'docs/app',
-    'docs/demo',
-    'docs/local',
-    'docs/desk',
-    'emulator/index',
-    'emulator/firebase/index',
+  Start: ['index', 'docs/index', 'docs/first-project', 'docs/local'],
+  Guides: [
+    'docs/deduplication',
+    'docs/delayed-delivery',
+    'docs/ordering',
+    'docs/guarantees',
+    'docs/{app,library,policies}',
+    'docs/transactions',
+    'docs/sagas',
+    'docs/{jobs,testing}',
   ],
   Recipes: ['docs/recipes/index', 'docs/recipes/*'],
-  Guides: [
-    'docs/guarantees',
-    'docs/wire-contract',
-    'docs/policies',
-    'docs/library',
-    'docs/transactions',
-    'docs/{sagas,jobs,testing}*',
-  ],
   Production: [
-    'docs/deploy',
-    'docs/{costs,data,doctor,operations,organisations,performance,scale,upgrades}',
+    'docs/{deploy,upgrades}',
+    'docs/{desk,operations,performance}',
+    'docs/{costs,data}',
     'SECURITY',
   ],
-  Reference: ['api/index', 'docs/{reference,glossary}', 'CHANGELOG'],
-  Contributing: ['CONTRIBUTING', 'docs/{architecture,protocols}'],
+  Reference: [
+    'docs/wire-contract',
+    'docs/{config-file,variables}',
+    'docs/reference',
+    'docs/glossary',
+    'api/index',
+    'emulator/index',
+    'emulator/firebase/index',
+    'CHANGELOG',
+  ],
+  Design: ['docs/architecture', 'docs/decisions/index', 'docs/decisions/*', 'proofs/RULES', 'CONTRIBUTING'],
   More: ['docs/*'],
 };
 

@@ -79,7 +79,7 @@ test('in Chromium at 360 px', { skip: chromium === undefined && 'Chromium is not
   await t.test('pages fit the width, draw their diagrams, log no error and need no network', async () => {
     // The guides, each page with a diagram, and one of each other kind.
     const chosen =
-      /^\/(?:index|docs\/(?:recipes\/)?[^/]+|docs\/decisions\/0001.*|api\/.*\/dedup\/index|examples\/src\/once-ts)\.html$/;
+      /^\/(?:index|docs\/(?:recipes\/)?[^/]+|docs\/decisions\/ordering|api\/.*\/dedup\/index|examples\/src\/once-ts)\.html$/;
     for (const [path, html] of pages) {
       if (!chosen.test(path) && !html.includes('class="diagram"')) continue;
       const before = errors.length;

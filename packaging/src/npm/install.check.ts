@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { parseArgs, parseEnv } from 'node:util';
@@ -33,7 +33,21 @@ const CLIENTS = ['@google-cloud/firestore', '@google-cloud/pubsub'].map(
   (name) => `${name}@${lockedVersion(lock, name)}`,
 );
 
-/** The install commands of the README and docs/first-project.md, as arguments of `npm`. */
+/** Returns the arguments of the one command in `page` that contains `part`, with its placeholders replaced. */
+function documented(page: string, part: string, values: Readonly<Record<string, string>>): string[] {
+  const lines = readFileSync(join(ROOT, page), 'utf8').match(/^p?npm .*/gm) ?? [];
+  const [line = '', ...others] = lines.filter((each) => each.includes(part));
+  assert.ok(line !== '' && others.length === 0, `${page} must have exactly one command with "${part}".`);
+  const fill = (word: string): string =>
+    Object.entries(values).reduce(
+      (text, [placeholder, value]) => text.replace(placeholder, () => value),
+      word,
+    );
+  const [program, ...words] = line.replaceAll('"', '').split(' ').map(fill);
+  return program === 'pnpm' ? [...PNPM, ...words] : words;
+}
+
+/** Each case returns its install commands, as arguments of `npm`. */
 const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
   'tarballs-npm': async () => {
     const { library, emulator } = await tarballs();
@@ -44,21 +58,13 @@ const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
   },
   'tarballs-pnpm': async () => {
     const { library, emulator } = await tarballs();
-    return [
-      [...PNPM, 'add', '--allow-build=protobufjs', library],
-      [...PNPM, 'add', '--save-dev', '--allow-build=esbuild', emulator],
-    ];
+    const paths = { [`./${basename(library)}`]: library, [`./${basename(emulator)}`]: emulator };
+    return Object.keys(paths).map((name) => documented('docs/first-project.md', name, paths));
   },
-  'git-npm': async () => [['install', '--allow-git=root', await gitUrl()]],
+  'git-npm': async () => [documented('README.md', 'git+', { 'git+<URL>': await gitUrl() })],
   // The emulator and its functions share the project's clients here.
   'git-oldest': async () => [['install', '--allow-git=root', ...toSpecs(OLDEST), await gitUrl()]],
-  'git-pnpm': async () => {
-    const url = await gitUrl();
-    const allowed = [`pubsub-guarantees@${url}`, 'esbuild', 'protobufjs'].map(
-      (name) => `--allow-build=${name}`,
-    );
-    return [[...PNPM, 'add', ...allowed, url]];
-  },
+  'git-pnpm': async () => [documented('docs/first-project.md', 'git+', { 'git+<URL>': await gitUrl() })],
 };
 
 const FUNCTIONS = `functions:

@@ -1,0 +1,41 @@
+/** Runs the commands that README.md gives for a clone. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { until } from 'pubsub-guarantees-emulator';
+import { blocksRunBy } from './code-blocks.ts';
+import { ROOT } from './quotes.ts';
+
+const [install, demo, start, ...rest] = blocksRunBy('README.md', import.meta.url)
+  .flatMap((code) => code.trimEnd().split('\n'))
+  .map((line) => line.replace(/ *#.*/, ''));
+
+test('CI runs the commands that install and test, which a test cannot run itself', () => {
+  assert.deepEqual([install, ...rest], ['npm ci', 'npm test']);
+  // `npm cit` is npm's short form of those two.
+  assert.match(readFileSync(new URL('.ci/run', ROOT), 'utf8'), /^npm cit$/m);
+});
+
+test('the demo command succeeds', async () => {
+  await assert.doesNotReject(promisify(execFile)('sh', ['-c', demo!], { cwd: ROOT, timeout: 280_000 }));
+});
+
+test('the start command serves Desk', async (t) => {
+  const child = spawn('sh', ['-c', `${start} -- --port-base 0`], { cwd: ROOT, detached: true });
+  const closed = once(child, 'close');
+  t.after(async () => {
+    process.kill(-child.pid!, 'SIGTERM');
+    await closed;
+  });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
+  const address = (): string | undefined => /http:\/\/127\.0\.0\.1:\d+\/desk\//.exec(output)?.[0];
+  await until(
+    () => address() !== undefined,
+    () => `the address of Desk is printed: ${output}`,
+  );
+  assert.match(await (await fetch(address()!)).text(), /Overview/);
+});

@@ -1,0 +1,15 @@
+import assert from 'node:assert/strict';
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+
+const ROOT = join(import.meta.dirname, '../..');
+/** If a change exceeds this limit, remove a less useful passage. */
+const MAX_WORDS = 52_000;
+
+test('the README and docs/ stay short enough to read', () => {
+  const pages = globSync(['README.md', 'docs/**/*.md'], { cwd: ROOT });
+  assert.ok(pages.length > 30, 'The pages were not found.');
+  const words = pages.flatMap((page) => readFileSync(join(ROOT, page), 'utf8').match(/\S+/g) ?? []).length;
+  assert.ok(words <= MAX_WORDS, `The manual has ${words} words, and the limit is ${MAX_WORDS}.`);
+});
