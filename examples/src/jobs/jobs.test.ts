@@ -4,17 +4,17 @@
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
 import { after, before, suite, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import { worker } from 'pubsub-guarantees/jobs';
 import { migrate, postgresJobs } from 'pubsub-guarantees/jobs/postgres';
 import { postgresBinaries, type RunningPostgres, startPostgres } from 'pubsub-guarantees-emulator';
+import { blocksRunBy } from '../code-blocks.ts';
 import { roles, TABLES } from './roles.ts';
 
 const EXAMPLE = fileURLToPath(new URL('./acquisition.ts', import.meta.url));
-const PAGE = new URL('../../../docs/jobs.md', import.meta.url);
+const [SQL = '', PYTHON = ''] = blocksRunBy('docs/jobs.md', import.meta.url);
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {
@@ -79,12 +79,8 @@ if (binaries === undefined) {
       }
       await running.stop();
     };
-    /** What the page has in this language, for another scene. */
-    const documented = async (language: string, scene: number): Promise<string> => {
-      const text = await readFile(PAGE, 'utf8');
-      const blocks = [...text.matchAll(/```(\w+)\n([\s\S]*?)```/g)];
-      const [, , block = ''] =
-        blocks.find(([, kind, content = '']) => kind === language && content.includes('enqueue_job(')) ?? [];
+    /** Rewrites a code block of the guide for another scene. */
+    const forScene = (block: string, scene: number): string => {
       assert.match(block, /42/);
       return block.replaceAll('42', String(scene));
     };
@@ -92,7 +88,7 @@ if (binaries === undefined) {
     test('psql enqueues a job by the statement of the page, and it is worked', async (t) => {
       if (spawnSync('psql', ['--version'], { stdio: 'ignore' }).status !== 0)
         return t.skip('there is no psql');
-      const statement = await documented('sql', 7_001);
+      const statement = forScene(SQL, 7_001);
       const psql = (): string => {
         const args = [
           '--no-psqlrc',
@@ -115,7 +111,7 @@ if (binaries === undefined) {
     test('a program in Python enqueues a job by the statement of the page, and it is worked', async (t) => {
       const imports = spawnSync('python3', ['-c', 'import psycopg'], { stdio: 'ignore' });
       if (imports.status !== 0) return t.skip('there is no python3 with psycopg');
-      const program = await documented('python', 7_002);
+      const program = forScene(PYTHON, 7_002);
       const python = (): string => {
         const { stdout, stderr } = spawnSync('python3', ['-c', program], { encoding: 'utf8', env });
         return stdout.trim() || stderr;

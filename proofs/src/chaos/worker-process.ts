@@ -40,7 +40,7 @@ const log = verbose ? consoleLog() : silent;
 const callTimeout = leases(0.25);
 process.once('disconnect', () => process.exit());
 
-// The pool has no timeouts of its own. The MongoDB client has those that docs/jobs-in-mongodb.md recommends.
+// The pool has no timeouts of its own. The MongoDB client has those that `mongodbJobs` recommends.
 const pool = new pg.Pool({ ...postgres, max: 20, idleTimeoutMillis: leaseMs }).on('error', () => {});
 const db = new MongoClient(mongodbUrl(mongodbPort), {
   socketTimeoutMS: leaseMs,
