@@ -1,11 +1,11 @@
-"""An ordinary subscriber behind the function."""
+"""An ordinary subscriber of the function's output topic."""
 import os
 
 from google.cloud import pubsub_v1
 
 
 def handle(message):
-    # Pass the dedupId on as the idempotency key of what you do here.
+    # Use the dedupId as the idempotency key for your side effects.
     line = f"{message.data.decode()} {message.attributes['dedupId']}\n"
     print(line, end="", flush=True)
     message.ack()

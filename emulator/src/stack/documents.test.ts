@@ -46,7 +46,7 @@ test('the test of the README passes', async () => {
 for (const document of [README, LOCAL]) {
   const name = document.pathname.split('/').slice(-2).join('/');
   test(`the requests of ${name} are answered`, { skip: !hasCurl && 'curl is not on the path' }, async (t) => {
-    const scripts = blocks(await readFile(document, 'utf8'), '').filter((code) => code.includes('curl'));
+    const scripts = blocks(await readFile(document, 'utf8'), 'sh').filter((code) => code.includes('curl'));
     assert.ok(scripts.length > 1);
     const cwd = folder(t)('.');
     for (const script of scripts) {

@@ -1,4 +1,4 @@
-// Publishes with guarantees: each one is an attribute of the message.
+// Requests each guarantee by setting message attributes.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// An ordinary subscriber behind the function.
+// An ordinary subscriber of the function's output topic.
 package main
 
 import (
@@ -19,7 +19,7 @@ func main() {
 	defer client.Close()
 
 	err = client.Subscriber("pipeline-out-sub").Receive(ctx, func(_ context.Context, message *pubsub.Message) {
-		// Pass the dedupId on as the idempotency key of what you do here.
+		// Use the dedupId as the idempotency key for your side effects.
 		fmt.Println(string(message.Data), message.Attributes["dedupId"])
 		message.Ack()
 	})

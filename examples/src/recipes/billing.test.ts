@@ -5,7 +5,7 @@ import { PubSub } from '@google-cloud/pubsub';
 import { seedFrom, startStack, until } from 'pubsub-guarantees-emulator';
 import { startBilling } from './billing.ts';
 
-test('an order that is published twice is charged once, and a broken one is a dead letter', async (t) => {
+test('charges a duplicate order once and dead-letters an invalid order', async (t) => {
   const topics = {
     orders: { subscriptions: ['orders-billing'] },
     'dead-letters': { subscriptions: ['dead'] },
@@ -31,7 +31,7 @@ test('an order that is published twice is charged once, and a broken one is a de
     await stack.close();
   });
 
-  // Pub/Sub stores the first publish twice, as it does when a client repeats one.
+  // Pub/Sub stores the first publish twice, as it does when a client retries.
   stack.faults.set({
     rules: [
       { service: 'pubsub', method: 'Publish', resource: '*/orders', nth: 1, action: { type: 'duplicate' } },

@@ -21,12 +21,12 @@ function orderOf({ data }: Message): { id: string; cents: number } {
     const { id, cents } = JSON.parse(data.toString());
     if (typeof id === 'string' && Number.isInteger(cents)) return { id, cents };
   } catch {
-    // Not JSON: refused below.
+    // Invalid JSON is rejected below.
   }
-  throw new PermanentError('INVALID_ORDER', 'an order is JSON with id and cents');
+  throw new PermanentError('INVALID_ORDER', 'An order must be JSON with id and cents.');
 }
 
-/** The publishers set no dedupId, so the subscriber makes one of the order. */
+/** The publishers set no dedupId, so use the order ID. */
 const byOrder: Middleware = (next) => async (message, context) =>
   next({ ...message, attributes: { ...message.attributes, dedupId: orderOf(message).id } }, context);
 

@@ -3,7 +3,13 @@ import { outgoing, type Publisher } from 'pubsub-guarantees';
 import { outbox, relay } from 'pubsub-guarantees/outbox';
 import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 
-/** Each publishing service calls this once. The services share nothing but the Firestore database. */
+/**
+ * Returns a function that publishes a customer's events in commit order. Each publishing service calls this once, and
+ * the services share only the Firestore database.
+ *
+ * The outbox commits the sequence number together with the message, so a crash cannot leave a gap. You must also run
+ * the relay's sweep, which publishes the messages that a crash leaves behind.
+ */
 export function customerEvents(firestore: Firestore, publisher: Publisher) {
   const store = firestoreOutbox(firestore);
   const box = outbox(store, { relay: relay(store, publisher) });

@@ -11,7 +11,7 @@ export function plainServer(endpoint: Endpoint): Server {
       .then(({ status, body }) =>
         response.writeHead(status, { 'content-type': 'application/json' }).end(body),
       )
-      // The connection broke while the body was read: Pub/Sub delivers again.
+      // If the connection breaks while the body is being read, Pub/Sub redelivers the message.
       .catch(() => response.destroy());
   });
 }

@@ -145,7 +145,10 @@ test('a function with a lease loses nothing, and mails twice', async () => {
   await assertCaught('leased', mailing, 'leases.markSent#1=crash-before');
 });
 
-test('the page shows these traces (UPDATE_DOCS=1 rewrites it)', () => {
-  const shown = assertBlocks('docs/testing-gallery.md', 'trace', (name) => traces.get(name) ?? '');
+test('the gallery and the guide show these traces (UPDATE_DOCS=1 rewrites them)', () => {
+  const traceOf = (name: string): string => traces.get(name) ?? '';
+  const shown = assertBlocks('examples/src/testing/README.md', 'trace', traceOf);
   assert.deepEqual(shown, [...traces.keys()]);
+  assert.deepEqual(assertBlocks('docs/testing.md', 'trace', traceOf), ['chargesWithoutKey']);
+  assert.notDeepEqual(assertBlocks('examples/src/testing/README.md', 'quote', quote), []);
 });

@@ -1,4 +1,4 @@
-/** The inbox example as `exploreOnStack` loads it. Clients are made once for a process, the handler once for each run. */
+/** The inbox example, as a module for `exploreOnStack`. It creates the clients once per process and the handler once per run. */
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { inbox } from 'pubsub-guarantees/dedup';

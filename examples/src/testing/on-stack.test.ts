@@ -13,7 +13,7 @@ const runs = process.env['TEST_KILLS'] === undefined ? 3 : 2_000;
 const stack = await startStack({ seed: seedFrom({ topics: { receipts: {}, orders: {} } }) });
 after(() => stack.close());
 
-test('inbox: a payment is booked once, wherever the process is killed', async () => {
+test('inbox: books a payment once, wherever the process is killed', async () => {
   await exploreOnStack(stack, {
     module: new URL('ledger-service.ts', import.meta.url),
     messages: [{ data: { amount: 10 }, dedupId: 'payment-1' }],

@@ -1,4 +1,4 @@
-/** Three published samples, written anew with the same calls in the same order. docs/testing-gallery.md links the originals. */
+/** Three published samples, rewritten with the same calls in the same order. README.md links to the originals. */
 import { type Doubles, effect, type PlainHandler } from 'pubsub-guarantees/testing';
 
 /** Each method is one transaction. */

@@ -1,9 +1,8 @@
 /**
- * Each mutant of the four simulations is caught by the test kit in the case that is named here, or docs/testing.md says
+ * Each mutant of the four simulations is caught by the test kit in the case that is named here, or `MISSED` says
  * why not. The deep suite lets the search find a case by itself.
  */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseCase } from '../../../shared/src/testing/explore/case-name.ts';
 import { replay, search } from '../../../shared/src/testing/explore/search.ts';
@@ -108,14 +107,27 @@ for (const [capability, { asBuilt, mutants }] of Object.entries(CAPABILITIES)) {
   });
 }
 
-test('the page counts the mutants that are caught, and names the others', () => {
-  const page = readFileSync(new URL('../../../docs/testing.md', import.meta.url), 'utf8');
+/** The mutants that the kit misses, by the condition that its runs never create. */
+const MISSED: Readonly<Record<string, readonly string[]>> = {
+  'a slow reply while the process keeps running': ['heartbeat racing complete'],
+  'an operator who retries a dead letter': ['complete on deadLetter'],
+  'a store outage that outlasts the commit retries': ['ackWithoutCommit'],
+  'many consecutive failures': ['countsElsewhere', 'suspectsAreForgotten', 'withoutRuleOfFailedNumbers'],
+  'two different messages with one sequence number': ['noIdentity'],
+  'the fastHold option': [
+    'holdWithoutRead',
+    'holdWithoutVisit',
+    'leftoverStaysCounted',
+    'rejectedHoldIgnored',
+    'unmarkedHold',
+  ],
+  'a row that no relay reaches for five minutes': ['the bound is the lag before now'],
+  'a process with a wrong clock': ['rows stamped by the worker’s clock'],
+  'a queue that loses a task': ['a name without the attempt'],
+};
+
+test('every mutant is either caught or listed as missed', () => {
   const names = Object.values(CAPABILITIES).flatMap(({ mutants }) => mutants.map(({ name }) => name));
   const missed = names.filter((name) => !(name in CAUGHT));
-  assert.deepEqual(
-    missed.filter((name) => !page.includes(`\`${name}\``)),
-    [],
-  );
-  const count = `${names.length - missed.length} of the ${names.length} `;
-  assert.ok(page.includes(count), count);
+  assert.deepEqual(missed.toSorted(), Object.values(MISSED).flat().toSorted());
 });

@@ -4,7 +4,7 @@ import com.google.api.gax.rpc.TransportChannelProvider;
 import io.grpc.ManagedChannelBuilder;
 import java.util.Optional;
 
-/** A channel without TLS to PUBSUB_EMULATOR_HOST, where that is set. */
+/** Creates a plaintext channel to PUBSUB_EMULATOR_HOST, if that variable is set. */
 final class LocalStack {
   static Optional<TransportChannelProvider> channel() {
     return Optional.ofNullable(System.getenv("PUBSUB_EMULATOR_HOST"))

@@ -5,7 +5,7 @@ import com.google.pubsub.v1.PubsubMessage;
 import com.google.pubsub.v1.TopicName;
 import java.util.Map;
 
-/** Publishes with guarantees: each one is an attribute of the message. */
+/** Requests each guarantee by setting message attributes. */
 public final class Publish {
   public static void main(String[] args) throws Exception {
     var builder = Publisher.newBuilder(TopicName.of(System.getenv("GOOGLE_CLOUD_PROJECT"), "pipeline-in"));

@@ -3,11 +3,11 @@ import com.google.cloud.pubsub.v1.MessageReceiver;
 import com.google.cloud.pubsub.v1.Subscriber;
 import com.google.pubsub.v1.ProjectSubscriptionName;
 
-/** An ordinary subscriber behind the function. */
+/** An ordinary subscriber of the function's output topic. */
 public final class Subscribe {
   public static void main(String[] args) {
     MessageReceiver handle = (message, reply) -> {
-      // Pass the dedupId on as the idempotency key of what you do here.
+      // Use the dedupId as the idempotency key for your side effects.
       System.out.println(message.getData().toStringUtf8() + " " + message.getAttributesOrThrow("dedupId"));
       reply.ack();
     };
