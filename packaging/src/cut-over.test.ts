@@ -1,5 +1,5 @@
 /**
- * Putting a function between a topic and its subscription without a double effect (docs/upgrades.md), on the local
+ * Putting a function between a topic and its subscription without a double effect (docs/deploy.md), on the local
  * stack: the new subscription is set to the old one's snapshot, so that it has what the old one has not acknowledged,
  * and nothing that it has.
  */

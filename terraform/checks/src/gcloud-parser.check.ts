@@ -1,6 +1,6 @@
 /**
  * The installed gcloud's own parser takes every command that `deploy/gcloud.sh` calls, reads included, and every command
- * of the procedures in docs/upgrades.md. Nothing is run.
+ * of the procedures in the documentation. Nothing is run.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -40,8 +40,16 @@ test('gcloud itself takes every command', needsGcloud, async (t) => {
   const sdk = installation(env);
   const all = await projects();
   t.after(async () => all.close());
-  const page = await readFile(new URL('../../../docs/upgrades.md', import.meta.url), 'utf8');
-  const lines = new Set(page.match(/(?<=`)gcloud [^`]* --[^`]*/g));
+  const pages = [
+    'docs/deploy.md',
+    'docs/upgrades.md',
+    'terraform/README.md',
+    'terraform/modules/guarantee/README.md',
+  ];
+  const texts = await Promise.all(
+    pages.map(async (page) => readFile(new URL(`../../../${page}`, import.meta.url), 'utf8')),
+  );
+  const lines = new Set(texts.join('').match(/(?<=`)gcloud [^`]* --[^`]*/g));
   assert.ok(lines.size > 5);
 
   const args = [...EVERYTHING, '--job-alerts', '--notification-channels=projects/p/notificationChannels/7'];

@@ -71,11 +71,11 @@ for (const name of Object.keys(CASES).filter((one) => !one.startsWith('complete'
   });
 }
 
-test('the import blocks of docs/upgrades.md replace nothing, and a subscription with another filter is refused', {
+test('the import blocks of the README replace nothing, and a subscription with another filter is refused', {
   skip,
 }, async () => {
   assert.ok(there);
-  const page = await readFile(new URL('../../../docs/upgrades.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../examples/complete/README.md', import.meta.url), 'utf8');
   const blocks = (page.match(/^import \{[^}]*\}/gm) ?? [])
     .join('\n')
     .replaceAll('PROJECT', 'demo-project')
