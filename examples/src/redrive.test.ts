@@ -1,26 +1,16 @@
-/** What docs/operations.md prints for dead letters must run as it is printed. */
+/** Runs `redrive.ts`, the script that docs/operations.md links to. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { startStack } from 'pubsub-guarantees-emulator';
 
-const DOCUMENT = new URL('../../docs/operations.md', import.meta.url);
-/** Beside the sources, so that imports resolve as they do for a file in this folder; not kept in git. */
-const FOLDER = new URL('../dist/redrive/', import.meta.url);
+const SCRIPT = fileURLToPath(new URL('redrive.ts', import.meta.url));
 const FIRST = '2029-05-06T07:08:09.010Z';
 
 test('dead letters are published again as they were, with the time of their first publish', async (t) => {
-  const [, code = ''] =
-    /```js\n(\/\/ node redrive\.mjs[\s\S]*?)```/.exec(await readFile(DOCUMENT, 'utf8')) ?? [];
-  assert.ok(code.includes('publishMessage('), 'the document has the script');
-  await mkdir(FOLDER, { recursive: true });
-  const file = fileURLToPath(new URL('redrive.mjs', FOLDER));
-  await writeFile(file, code);
-
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   const stack = await startStack();
   const projectId = 'demo-project';
@@ -59,7 +49,7 @@ test('dead letters are published again as they were, with the time of their firs
     if (arrived.some(({ id }) => id === message.id)) return;
     if (arrived.push(message) === 3) all.resolve();
   });
-  const script = spawn(process.execPath, [file, 'dead', 'source'], {
+  const script = spawn(process.execPath, [SCRIPT, 'dead', 'source'], {
     env: {
       ...process.env,
       PUBSUB_EMULATOR_HOST: stack.addresses.pubsub,
