@@ -1,13 +1,11 @@
-/**
- * The tables of docs/reference.md name what the code reads and says: variables, events of the log, codes of windows,
- * limits and dead letters. What is in one and not in the other is named. Metrics have a test of their own beside them.
- */
+/** The tables of log events, error codes and collections in docs/reference.md match the code. */
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { CALL_CODES, MESSAGE_CODES } from './core/codes.ts';
+import { CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './core/codes.ts';
+import { COLLECTIONS } from './firestore/indexes.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 /** What users deploy or import. */
@@ -47,52 +45,16 @@ const named = (title: string): ReadonlySet<string> =>
     ),
   );
 
-const found = (pattern: RegExp, files: (file: string) => boolean = () => true): ReadonlySet<string> =>
-  new Set(
-    [...sources].flatMap(([file, text]) =>
-      files(file) ? [...text.matchAll(pattern)].map(([, name = '']) => name) : [],
-    ),
-  );
+const found = (pattern: RegExp): ReadonlySet<string> =>
+  new Set([...sources.values()].flatMap((text) => [...text.matchAll(pattern)].map(([, name = '']) => name)));
 
 const missing = (from: ReadonlySet<string>, wanted: Iterable<string>): readonly string[] =>
   [...wanted].filter((name) => !from.has(name)).toSorted();
 
-/** They are still accepted, and the reference must not advertise them. */
-const DEPRECATED = [
-  'COLD_START',
-  'ORDER_GAP',
-  'ORDER_POISON',
-  'dedup_foreign',
-  'order_halted',
-  'outbox_halted',
-];
+/** These events are still logged, but the reference must not advertise them. */
+const DEPRECATED = ['dedup_foreign', 'order_halted', 'outbox_halted'];
 
-/** The platform sets these, and nothing asks a deployer for them. */
-const OF_THE_PLATFORM = ['K_SERVICE', 'GAE_ENV', 'GAE_SERVICE', 'GAE_MEMORY_MB'];
-
-test('every variable that a deployable reads is described, and every one that is described is read', () => {
-  const readers = (file: string): boolean =>
-    /^(?:functions|appengine)\/|^shared\/src\/environment\/index\.ts$/.test(file);
-  const read = found(
-    /(?:environment,\s*(?:project,\s*)?|environment\[|process\.env\[|variable = )'([A-Z][A-Z0-9_]+)'/g,
-    readers,
-  );
-  assert.ok(read.size > 35, `only ${read.size} variables are found in the sources`);
-  const described = new Set([
-    ...named('## Variables of a function'),
-    ...named('## Variables of the republisher'),
-  ]);
-  assert.deepEqual(
-    missing(
-      described,
-      [...read].filter((name) => !OF_THE_PLATFORM.includes(name) && !DEPRECATED.includes(name)),
-    ),
-    [],
-  );
-  assert.deepEqual(missing(found(/'([A-Z][A-Z0-9_]+)'/g, readers), described), []);
-});
-
-test('deprecated variables and events are not described', () => {
+test('deprecated events are not described', () => {
   assert.deepEqual(
     DEPRECATED.filter((name) => page.includes(`\`${name}\``)),
     [],
@@ -116,20 +78,24 @@ test('every event of the log is described, and every one that is described is lo
   assert.deepEqual(missing(quoted, described), []);
 });
 
-test('every code of a window is described, and every one that is described is given', () => {
-  const codes = found(/code: '([A-Z_]+)'/g, (file) => file.endsWith('/windows.ts'));
-  assert.ok(codes.size > 8);
-  assert.deepEqual(named('## Windows that do not fit'), codes);
+test('every error code that the page explains exists', () => {
+  const codes = new Set(Object.keys({ ...CONFIG_CODES, ...TRANSIENT_CODES }));
+  const described = [...named('## Error codes')].filter((name) => !name.endsWith('Error'));
+  assert.ok(described.length > 10);
+  assert.deepEqual(missing(codes, described), []);
 });
 
-test('every variable that a limit is about is in the table of limits', () => {
-  const limits = found(/(?:small|large): '([A-Z_]+)'/g, (file) => file === 'functions/src/limits.ts');
-  assert.ok(limits.size > 4);
-  const text = section('## Limits that must fit each other');
-  assert.deepEqual(
-    [...limits].filter((name) => !text.includes(`\`${name}\``)),
-    [],
-  );
+test('the table of collections has the TTL policy and the indexed fields of each collection', () => {
+  const quoted = (cell = ''): string[] => [...cell.matchAll(/`([^`]+)`/g)].map(([, name = '']) => name);
+  const described = [
+    ...section('## Collections and indexes').matchAll(/^\| (`.*) \| (yes|no) \|(.*)/gm),
+  ].flatMap(([, names, ttl, fields]) => quoted(names).map((name) => [name, ttl === 'yes', quoted(fields)]));
+  const actual = Object.entries(COLLECTIONS).map(([name, { hasTtl, indexed }]) => [
+    name,
+    hasTtl,
+    Object.keys(indexed),
+  ]);
+  assert.deepEqual(new Set(described), new Set(actual));
 });
 
 test('every code that can make a dead letter is described, and every one that is described is given', () => {

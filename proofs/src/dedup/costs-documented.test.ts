@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
-import { documentedBytes, documentedPrices, rowOf } from './documented-costs.ts';
+import { documentedPrices, documentedStorage, rowOf } from './documented-costs.ts';
 
 const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
 
@@ -12,10 +12,10 @@ type Operations = Readonly<{ R?: number; W?: number; D?: number }>;
 
 /** As counted: by costs.test.ts, firestore.test.ts, firestore-inbox.test.ts and order/firestore.test.ts. */
 const COUNTED: readonly (readonly [row: string, formula: string, operations: Operations])[] = [
-  ['Firestore, once or inbox, fresh', '10 × (2 W + D)', { W: 2, D: 1 }],
-  ['Firestore, duplicate', '10 × (W + R)', { W: 1, R: 1 }],
-  ['inbox, each message returned', '10 × (W + D)', { W: 1, D: 1 }],
-  ['in order, in its turn', '10 × 2 W', { W: 2 }],
+  ['Deduplication or inbox, new message', '10 × (2 W + D)', { W: 2, D: 1 }],
+  ['Duplicate, if failed writes are billed', '10 × (W + R)', { W: 1, R: 1 }],
+  ['Message returned by an inbox handler', '10 × (W + D)', { W: 1, D: 1 }],
+  ['Ordering, no early messages', '10 × 2 W', { W: 2 }],
 ];
 
 const dollars = (amount: number): string => `$${amount.toFixed(2)}`;
@@ -32,16 +32,16 @@ for (const [row, formula, { R = 0, W = 0, D = 0 }] of COUNTED) {
   });
 }
 
-const gibibytesOf = (store: string): number => (documentedBytes(page, store).kept * 1_000_000) / 2 ** 30;
+const gibibytesOf = (store: string): number => (documentedStorage(page, store) * 1_000_000) / 2 ** 30;
 
 test('a million messages: what is kept for them in Redis is what the page says', () => {
-  const hours = Math.round(gibibytesOf('Redis, once') * 8 * 24);
-  assert.equal(rowOf(page, 'Redis, memory')[2], `${hours} × P`);
+  const hours = Math.round(gibibytesOf('Deduplication in Redis') * 8 * 24);
+  assert.equal(rowOf(page, 'Redis')[2], `${hours} GiB-hours`);
 });
 
 test('a million messages: what is kept for them in Firestore costs what the page says', () => {
-  const [, , ...amounts] = rowOf(page, 'Firestore, what is kept');
-  const gibibytes = gibibytesOf('Firestore, once');
+  const [, , ...amounts] = rowOf(page, 'Deduplication records');
+  const gibibytes = gibibytesOf('Deduplication or inbox in Firestore');
   assert.deepEqual(
     amounts,
     documentedPrices(page).map(({ S }) => dollars(((gibibytes * 10) / 30) * S)),

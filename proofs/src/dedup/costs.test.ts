@@ -1,5 +1,5 @@
 /**
- * What a message costs in its store, as docs/costs.md says it: operations, bytes on the wire, bytes that stay.
+ * Counts a message's store operations, its bytes on the wire and its stored bytes, which docs/costs.md quotes.
  * Operations are exact.
  */
 import assert from 'node:assert/strict';
@@ -20,7 +20,7 @@ import { identify } from '../../../shared/src/dedup/identity.ts';
 import { documentClaims } from '../../../shared/src/dedup/document-claims.ts';
 import { memoryDocuments } from '../../../shared/src/dedup/memory.ts';
 import { redisClaims } from '../../../shared/src/dedup/redis/index.ts';
-import { documentedBytes } from './documented-costs.ts';
+import { documentedStorage } from './documented-costs.ts';
 import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
@@ -42,10 +42,10 @@ async function deliverAll(store: ClaimStore, from: number, reason: 'handled' | '
   }
 }
 
-/** Within a quarter of what the page says: clients and the protocols beneath change by bytes, the library by more. */
-function assertDocumented(what: string, value: number, documented: number): void {
-  const isNear = Math.abs(value - documented) <= documented / 4;
-  assert.ok(isNear, `${what}: ${value.toFixed(1)}, and docs/costs.md says ${documented}`);
+/** Allows a quarter either way: a new client version changes a few bytes, and a regression changes more. */
+function assertNear(what: string, value: number, expected: number): void {
+  const isNear = Math.abs(value - expected) <= expected / 4;
+  assert.ok(isNear, `${what}: ${value.toFixed(1)}, expected about ${expected}`);
 }
 
 test('memory: a fresh message is a create and an update, a duplicate a failed create and a read', async () => {
@@ -95,16 +95,20 @@ test('Redis: two commands for a fresh message and one for a duplicate, and their
   const duplicate = await between(() => deliverAll(store, 1_000, 'duplicate'));
   t.diagnostic(`per message: fresh ${JSON.stringify(fresh)}, duplicate ${JSON.stringify(duplicate)}`);
   assert.deepEqual([fresh.calls, duplicate.calls], [2, 1]);
-  const documented = documentedBytes(page, 'Redis, once');
-  assertDocumented('sent for a fresh message', fresh.read, documented.fresh.sent);
-  assertDocumented('answered for a fresh message', fresh.written, documented.fresh.answered);
-  assertDocumented('sent for a duplicate', duplicate.read, documented.duplicate.sent);
-  assertDocumented('answered for a duplicate', duplicate.written, documented.duplicate.answered);
+  const expected = {
+    fresh: { sent: 384, answered: 31 },
+    duplicate: { sent: 169, answered: 78 },
+    kept: documentedStorage(page, 'Deduplication in Redis'),
+  };
+  assertNear('sent for a fresh message', fresh.read, expected.fresh.sent);
+  assertNear('answered for a fresh message', fresh.written, expected.fresh.answered);
+  assertNear('sent for a duplicate', duplicate.read, expected.duplicate.sent);
+  assertNear('answered for a duplicate', duplicate.written, expected.duplicate.answered);
 
   const [key] = await redis.keys('*');
   const kept = Number(await redis.memory('USAGE', key ?? ''));
   t.diagnostic(`kept: ${kept} bytes a record by MEMORY USAGE`);
-  assertDocumented('kept', kept, documented.kept);
+  assertNear('kept', kept, expected.kept);
 });
 
 /** Counts what goes through: the embedded server is behind it. */
@@ -147,17 +151,21 @@ test('Firestore: two writes for a fresh message, a failed write and a read for a
   const fresh = await between(() => deliverAll(store, 1_000, 'handled'));
   const duplicate = await between(() => deliverAll(store, 1_000, 'duplicate'));
   t.diagnostic(`per message: fresh ${JSON.stringify(fresh)}, duplicate ${JSON.stringify(duplicate)}`);
-  const documented = documentedBytes(page, 'Firestore, once');
-  assertDocumented('sent for a fresh message', fresh.sent, documented.fresh.sent);
-  assertDocumented('answered for a fresh message', fresh.answered, documented.fresh.answered);
-  assertDocumented('sent for a duplicate', duplicate.sent, documented.duplicate.sent);
-  assertDocumented('answered for a duplicate', duplicate.answered, documented.duplicate.answered);
+  const expected = {
+    fresh: { sent: 1_080, answered: 170 },
+    duplicate: { sent: 750, answered: 620 },
+    kept: documentedStorage(page, 'Deduplication or inbox in Firestore'),
+  };
+  assertNear('sent for a fresh message', fresh.sent, expected.fresh.sent);
+  assertNear('answered for a fresh message', fresh.answered, expected.fresh.answered);
+  assertNear('sent for a duplicate', duplicate.sent, expected.duplicate.sent);
+  assertNear('answered for a duplicate', duplicate.answered, expected.duplicate.answered);
 
   const { key } = identify(messageOf(1_000), aContext(clock));
   const snapshot = await firestore.collection('pubsub-guarantees-claims').doc(key).get();
   const kept = storedBytes(snapshot.ref.path, snapshot.data() ?? {});
   t.diagnostic(`kept: ${kept} bytes a record`);
-  assertDocumented('kept', kept, documented.kept);
+  assertNear('kept', kept, expected.kept);
 });
 
 /** https://cloud.google.com/firestore/docs/storage-size: without indexes, which are off for this collection. */

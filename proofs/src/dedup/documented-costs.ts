@@ -1,9 +1,9 @@
 /**
- * What docs/costs.md says of costs, so that the tests which count can hold the page to it. `page` is its text.
+ * Reads figures from docs/costs.md, so that tests can compare them with what they count. `page` is the page's text.
  */
 import assert from 'node:assert/strict';
 
-/** The cells of a row, by how its first cell begins. */
+/** Returns the cells of the first row whose first cell starts with `name`. */
 export function rowOf(page: string, name: string): readonly string[] {
   const line = page.split('\n').find((candidate) => candidate.startsWith(`| ${name}`));
   assert.ok(line, `docs/costs.md has no row ${name}`);
@@ -11,20 +11,8 @@ export function rowOf(page: string, name: string): readonly string[] {
   return cells.slice(1, -1);
 }
 
-export type DocumentedBytes = Readonly<{
-  fresh: Readonly<{ sent: number; answered: number }>;
-  duplicate: Readonly<{ sent: number; answered: number }>;
-  kept: number;
-}>;
-
-export function documentedBytes(page: string, name: string): DocumentedBytes {
-  const [, , , fresh = '', duplicate = '', kept = ''] = rowOf(page, name);
-  const pair = (cell: string) => {
-    const [sent = NaN, answered = NaN] = cell.split('/').map(numberOf);
-    return { sent, answered };
-  };
-  return { fresh: pair(fresh), duplicate: pair(duplicate), kept: numberOf(kept) };
-}
+/** The bytes that a store keeps for one message. */
+export const documentedStorage = (page: string, name: string): number => numberOf(rowOf(page, name)[3] ?? '');
 
 /** List prices in dollars by region: of 100,000 reads, writes and deletes, and of a GiB for a month. */
 export function documentedPrices(
@@ -32,9 +20,9 @@ export function documentedPrices(
 ): readonly Readonly<{ R: number; W: number; D: number; S: number }>[] {
   const dollars = String.raw`\$([0-9]+\.[0-9]+)`;
   const three = `${dollars}, ${dollars} and ${dollars}`;
-  const [, ...found] = new RegExp(`${three} in us-west1[^;]*?, ${three} in nam5`).exec(page) ?? [];
+  const [, ...found] = new RegExp(`${three} in us-west1, and ${three} in the nam5`).exec(page) ?? [];
   const [, ...stored] =
-    new RegExp(`S is that of a GiB for a month, ${dollars} and ${dollars}`).exec(page) ?? [];
+    new RegExp(`S is the price of one GiB for a month: ${dollars} and ${dollars}`).exec(page) ?? [];
   assert.ok(found.length === 6 && stored.length === 2, 'the prices are not found');
   const [r1, w1, d1, r2, w2, d2] = found.map(Number) as [number, number, number, number, number, number];
   const [s1, s2] = stored.map(Number) as [number, number];

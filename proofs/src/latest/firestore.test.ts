@@ -85,12 +85,10 @@ test('a message costs the operations in docs/costs.md', async (t) => {
     return `${reads.callCount()} read, ${writes.callCount()} writes`;
   };
   const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
-  const [, fresh, dropped] = rowOf(page, 'Firestore, newest wins');
+  const [, fresh, dropped] = rowOf(page, 'Newest wins');
   assert.deepEqual([await measure(1), await measure(2)], [fresh, fresh]);
-  assert.deepEqual(
-    [`${await measure(2)}; the same if stale`, `${await measure(1)}; the same if stale`],
-    [dropped, dropped],
-  );
+  // A duplicate, then an outdated version.
+  assert.deepEqual([await measure(2), await measure(1)], [dropped, dropped]);
 });
 
 test('a record has a TTL beyond its retention, and one of an unknown format stops its key', async () => {

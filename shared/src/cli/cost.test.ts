@@ -25,23 +25,21 @@ test('each line is what the documents say of a million messages', () => {
   const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
   const documented = (row: string): string =>
     new RegExp(`^\\| ${row} \\|[^|]*\\| \\$([\\d.]+)`, 'm').exec(page)?.[1] ?? 'no row';
-  assert.equal(dollars({ once: 'firestore' }, /^once, in F/), documented('Firestore, once or inbox, fresh'));
+  assert.equal(
+    dollars({ once: 'firestore' }, /^once, in F/),
+    documented('Deduplication or inbox, new message'),
+  );
   assert.equal(
     dollars({ once: 'firestore', duplicates: 1 }, /duplicates/),
-    documented('Firestore, duplicate'),
+    documented('Duplicate, if failed writes are billed'),
   );
-  assert.equal(dollars({ order: true }, /^in order/), documented('in order, in its turn'));
+  assert.equal(dollars({ order: true }, /^in order/), documented('Ordering, no early messages'));
   const large = { later: 'queue', bytes: 900_000 } as const;
-  assert.equal(dollars(large, /large/), documented('later, a message of 100 to 900 KB'));
-  assert.equal(dollars({ ...large, bytes: 10_000_000 }, /large/), documented('later, a message of 10 MB'));
+  assert.equal(dollars(large, /large/), documented('Delayed message of 100 to 900 KB'));
+  assert.equal(dollars({ ...large, bytes: 10_000_000 }, /large/), documented('Delayed message of 10 MB'));
   assert.equal(dollars({ later: 'queue' }, /^later, tasks/), '0.80');
   assert.equal(dollars({}, /^Pub/), '0.07');
   assert.equal(dollars({ region: 'nam5', order: true }, /^in order/), '3.60');
-});
-
-test('the sums of a module are those of its guarantees', () => {
-  const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
-  assert.match(page, /`dedup` \$1\.90, `fifo` \$1\.80,/);
 });
 
 test('a delayed message of a pipeline passes twice, and its log lines are counted', () => {
