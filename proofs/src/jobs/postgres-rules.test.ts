@@ -240,7 +240,7 @@ if (binaries === undefined) {
       proxy.hang();
       let removed = 0;
       through.on('release', (isDestroyed) => (removed += isDestroyed ? 1 : 0));
-      const failure = { code: 'STORE_UNAVAILABLE', message: /no answer to an exchange within 300 ms/ };
+      const failure = { code: 'STORE_UNAVAILABLE', message: /did not respond within 300 ms \(an exchange\)/ };
       const hung = store.exchange('hung', 7, { renew: [], settle: [], claim: query('hung') });
       await until(async () => (await open().look('hung')).running > 0, 'the claim has arrived');
       await Promise.all([assert.rejects(hung, failure), clock.advance(300)]);

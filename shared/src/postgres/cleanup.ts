@@ -51,7 +51,7 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
     try {
       for (const statement of statements) if ((await deleteBatch(statement)) === BATCH) dueAtMs = -Infinity;
     } catch (error) {
-      log.warn('expired rows could not be deleted', { event, error: textOf(error) });
+      log.warn('Could not delete expired rows from Postgres.', { event, error: textOf(error) });
     }
   };
 

@@ -2,22 +2,22 @@
 
 export type PostgresRow = Readonly<Record<string, unknown>>;
 
-/** What `pg` has, and what another client can be given in a few lines. */
+/** The `query` method of `pg`. You can wrap another client to match it. */
 export type PostgresQueries = Readonly<{
   query(text: string, values?: unknown[]): Promise<Readonly<{ rows: PostgresRow[] }>>;
 }>;
 
-/** What the library needs of a client from a pool of `pg`. */
+/** The part of a pooled `pg` client that the library uses. */
 export type PostgresClient = PostgresQueries &
   Readonly<{
-    /** Back to the pool; `true` closes the connection. */
+    /** Returns the client to the pool. Pass `true` to close the connection instead. */
     release(destroy?: boolean): void;
-    /** Errors of a connection that is idle in a caller's hand: without a listener Node ends the process. */
+    /** Reports errors on a checked-out connection that is idle. Without a listener, Node would exit. */
     on?(event: 'error', listener: (error: Error) => void): unknown;
     off?(event: 'error', listener: (error: Error) => void): unknown;
   }>;
 
-/** What the library needs of a `Pool` of `pg`. */
+/** The part of a `pg` `Pool` that the library uses. */
 export type PostgresPool = PostgresQueries &
   Readonly<{
     connect(): Promise<PostgresClient>;
@@ -37,8 +37,8 @@ export type Connection = Readonly<{
    * except for a broken connection (`STORE_UNAVAILABLE`) and contention (`TRANSACTION_CONTENTION`).
    */
   ownWithin(limitMs: number): PostgresQueries;
-  /** A statement waits for its answer. */
+  /** Returns true while a statement is waiting for its result. */
   isBusy(): boolean;
-  /** `destroy` after an unknown outcome, or in the middle of a transaction. */
+  /** Pass `destroy` if a result is unknown or a transaction is still open. */
   release(destroy?: boolean): void;
 }>;

@@ -1,9 +1,8 @@
 /**
- * Connections of the caller's pool, each call with an end. A connection whose answer did not come in time is destroyed:
- * nothing that it says later can be taken for the answer of another call, and the outcome is unknown.
+ * Runs statements on the caller's pool, each with a timeout. A connection that times out is destroyed, so that its late
+ * reply cannot be mistaken for the reply to another call. The result of that call is then unknown.
  *
- * Statements are unnamed and leave no state behind in their session, so that all of this works through a pooler in
- * transaction mode.
+ * Statements are unnamed and leave no session state, so they work through a pooler in transaction mode.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
@@ -25,28 +24,30 @@ import { checkParameters } from './text.ts';
 export type { PostgresClient, PostgresPool, PostgresQueries, PostgresRow, Statement };
 
 export type Connections = Readonly<{
-  /** One call on any connection. */
+  /** Runs one statement on any connection. */
   query: Statement;
-  /** For several calls that belong together. */
+  /** Checks out a connection for several statements. */
   take(): Promise<Connection>;
   /** Opens a transaction at READ COMMITTED on a connection of its own. */
   begin(limits: TransactionLimits): Promise<Transaction>;
-  /** One connection that is kept as long as it is used every second, so that no other user of the pool can have it. */
+  /** Runs statements on a reserved connection, which stays out of the pool while it is used at least once a second. */
   kept: Statement;
-  /** The connection of `kept` stays out of the pool until `signal` is aborted, however seldom it is used. */
+  /** Reserves the connection of `kept` until `signal` is aborted, even while it is idle. */
   keepUntil(signal: AbortSignal): void;
 }>;
 
-/** This event reports broken connections alone, and the next call reports them too. */
+/** The `error` event only reports a broken connection, which the next call reports too. */
 const ignore = (): void => {};
-/** After it the kept connection is given back: a pool that is being ended waits for it. */
+/** The reserved connection is released after this idle time, because `pool.end()` waits for it. */
 const KEPT_MS = 1_500;
 const FAIL_TRANSACTION = `do $$ begin raise exception 'the client could not send a statement'; end $$`;
 
 export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number): Connections {
   preparePool(pool);
   const timeout = (what: string, ms: number): Error =>
-    storeUnavailable(`Postgres: no answer to ${what} within ${ms} ms`);
+    storeUnavailable(
+      `Postgres did not respond within ${ms} ms (${what}). Check the database and the pool size.`,
+    );
 
   const connect = async (): Promise<PostgresClient> => {
     const connecting = pool.connect();
@@ -67,7 +68,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
   const take = async (): Promise<Connection> => {
     const client = await connect();
     client.on?.('error', ignore);
-    // A connection has one statement at a time, also where a caller does not wait for each.
+    // Statements are queued, because the caller may not await each one.
     let last: Promise<unknown> = Promise.resolve();
     let open = 0;
     let isOver = false;
@@ -85,7 +86,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
       open += 1;
       const mine = last
         .then(() => {
-          if (isOver) throw storeUnavailable(`Postgres: ${what}: the connection is closed`);
+          if (isOver) throw storeUnavailable(`The Postgres connection is already closed (${what}).`);
           return work();
         })
         .finally(() => (open -= 1));
@@ -96,7 +97,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
       };
       return withTimeLimit(clock, ms, () => mine, late);
     };
-    /** A failure that the server has not seen fails the transaction too, or a caller that swallows it would commit the rest. */
+    /** A client-side failure must abort the transaction too. Otherwise a caller that catches it would commit the rest. */
     const ownStatement: PostgresQueries['query'] = async (text, values) => {
       try {
         return await client.query(text, values);
@@ -171,7 +172,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
       returnLater();
     }
   };
-  /** One after the other: a connection has one statement at a time. */
+  /** Queues the calls, because a connection runs one statement at a time. */
   const kept: Statement = (what, text, values) => {
     const mine = last.then(() => onKept(what, text, values));
     last = mine.catch(ignore);
@@ -187,9 +188,11 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
   };
 }
 
-/** A column that is a JSON text: whatever types the client is set to make, of a text it makes none. */
+/**
+ * Parses a text column that contains JSON. Text is not affected by the type parsers configured on the caller's client.
+ */
 export function jsonOf<Value>(row: PostgresRow | undefined, column: string): Value {
   const text = row?.[column];
-  if (typeof text !== 'string') throw new TypeError(`Postgres answered without the text ${column}`);
+  if (typeof text !== 'string') throw new TypeError(`The Postgres result has no text column "${column}".`);
   return JSON.parse(text) as Value;
 }

@@ -1,50 +1,50 @@
 /**
- * What Postgres and its connections answer, in one table, by SQLSTATE
+ * Maps Postgres and connection errors to the library's errors by SQLSTATE
  * (https://www.postgresql.org/docs/current/errcodes-appendix.html).
  *
- * `STORE_UNAVAILABLE` says that nothing is known: the statement may have been applied, or may be yet. Every other error is
- * definite: the statement, and its transaction, changed nothing.
+ * `STORE_UNAVAILABLE` means that the result is unknown: the statement may have been applied, or may still be. Every
+ * other error means that the statement and its transaction changed nothing.
  */
 import { ConfigError, PermanentError, storeUnavailable, textOf, TransientError } from '../core/errors.ts';
 
 type Verdict = 'unknown' | 'contention' | 'denied' | 'missing' | 'refused' | 'other';
 
-/** By the whole code first, then by its class. */
+/** Looked up by the full code first, then by its two-character class. */
 const VERDICTS: Readonly<Record<string, Verdict>> = {
   // Connection exceptions, and a server that runs out of memory, connections or disk.
   '08': 'unknown',
   '53': 'unknown',
-  // A disk that fails, or a cluster that is not as it should be.
+  // System errors such as a failing disk, and internal errors.
   '58': 'unknown',
   XX: 'unknown',
-  // The server ends, has crashed, or is starting: a commit may have been applied before the message was sent.
+  // The server is stopping, has crashed or is starting. A commit may have been applied first.
   '57P01': 'unknown',
   '57P02': 'unknown',
   '57P03': 'unknown',
-  // A limit in time of the statement, or of an idle transaction: rolled back.
+  // A statement or an idle transaction timed out and was rolled back.
   '57014': 'contention',
   '25P03': 'contention',
-  // Serialization failures, deadlocks, a lock that is not to be had in time: another try may go through.
+  // Serialization failures, deadlocks and lock timeouts. A retry may succeed.
   '40': 'contention',
   '55P03': 'contention',
-  // A standby takes no writes: an address that points to the wrong server, or a failover in progress.
+  // The server is read-only: the address points to a standby, or a failover is in progress.
   '25006': 'unknown',
   '28': 'denied',
   '42501': 'denied',
-  // No schema, table, column or function of that name: not migrated.
+  // A database, schema, table, column or function is missing.
   '3D000': 'missing',
   '3F000': 'missing',
   '42P01': 'missing',
   '42703': 'missing',
   '42883': 'missing',
-  // A value or a constraint says no, and will do so again.
+  // An invalid value or a constraint violation. A retry would fail too.
   '22': 'refused',
   '23': 'refused',
 };
 
 function verdictOf(error: unknown): Verdict {
   const state = sqlState(error);
-  // Without a code it is the client's or the network's: "Connection terminated unexpectedly" has none.
+  // Client and network errors, such as "Connection terminated unexpectedly", have no SQLSTATE.
   if (state === undefined) return 'unknown';
   if (state === '08P01' && isStatementError(error)) return 'other';
   return VERDICTS[state] ?? VERDICTS[state.slice(0, 2)] ?? 'other';
@@ -60,7 +60,7 @@ function isStatementError(error: unknown): boolean {
   return typeof routine === 'string' && severity !== 'FATAL';
 }
 
-/** Errors of the library itself stay as they are. */
+/** Converts a driver's error to a library error. The library's own errors are returned unchanged. */
 export function translate(what: string, error: unknown): Error {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
@@ -73,7 +73,7 @@ export function translate(what: string, error: unknown): Error {
     case 'denied':
       return new ConfigError('STORE_DENIED', text, { cause: error });
     case 'missing':
-      return new ConfigError('STORE_NOT_MIGRATED', `${text}. Check the schema name, or run migrate`, {
+      return new ConfigError('STORE_NOT_MIGRATED', `${text}. Check the schema name, or run migrate.`, {
         cause: error,
       });
     case 'refused':
@@ -92,7 +92,7 @@ export const isTooSlow = (error: unknown): boolean => sqlState(error) === '57014
 /** Postgres rolled the transaction back because of a deadlock or a serialization failure. */
 export const isConflict = (error: unknown): boolean => sqlState(error)?.startsWith('40') === true;
 
-/** Of a translated error: above READ COMMITTED, another transaction has written since the statement's snapshot. */
+/** Takes a translated error. Above READ COMMITTED, it means that another transaction wrote after the snapshot. */
 export const isSerializationFailure = (error: unknown): boolean =>
   error instanceof TransientError && sqlState(error.cause) === '40001';
 
@@ -103,12 +103,12 @@ function sqlState(error: unknown): string | undefined {
     : undefined;
 }
 
-/** Nothing of the transaction was applied, or it is not known, and another run may go through. */
+/** Returns true if a retry may succeed. The transaction was rolled back, or its result is unknown. */
 export const mayRunAgain = (error: unknown): error is TransientError =>
   error instanceof TransientError &&
   (error.code === 'STORE_UNAVAILABLE' || error.code === 'TRANSACTION_CONTENTION');
 
-/** Libraries wrap the errors of their client. */
+/** Searches the chain of causes, because ORMs wrap their driver's errors. */
 export function isCausedBy(error: unknown, cause: unknown): boolean {
   const seen = new Set<unknown>();
   for (let one = error; one instanceof Error && !seen.has(one); one = one.cause) {

@@ -1,27 +1,27 @@
 /**
- * The transaction that a caller's code is given: one connection between the library's BEGIN and COMMIT. Its end is the
- * library's alone, because what a handler commits by itself would be an effect without its record.
+ * The transaction object that a handler receives. Only the library may end the transaction, because a handler that
+ * committed by itself would save its writes without the record that the message is done.
  *
- * Query builders begin transactions of their own on what they are given: those become savepoints, and what they write
- * counts with the library's commit. One at a time: two that overlap on one connection would end each other's savepoints.
+ * Query builders send their own BEGIN and COMMIT, which become a savepoint here. Only one such nested transaction may
+ * be open at a time, because overlapping ones would end each other's savepoints.
  */
 import { ConfigError, PermanentError } from '../core/errors.ts';
 import type { PostgresQueries } from './connection.ts';
 
 export type LentTransaction = Readonly<{
   tx: PostgresQueries;
-  /** The latest of its statements' errors, whether the handler has seen it or not. */
+  /** Returns the last error of a statement, even if the handler caught it. */
   failure(): unknown;
-  /** Throws the `TRANSACTION_HELD` that a statement was refused with, whether the handler has seen it or not. */
+  /** Throws `TRANSACTION_HELD` if a statement was rejected with it, even if the handler caught the error. */
   assertNoneRefused(): void;
-  /** Statements that come later are refused (`TRANSACTION_OVER`), or each would be a commit of its own. */
+  /** Rejects later statements with `TRANSACTION_OVER`. Otherwise each would commit by itself. */
   close(): void;
 }>;
 
 const COMMENTS = String.raw`(?:\s|--[^\n]*(?:\n|$)|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const of = (words: string): RegExp => new RegExp(`^${COMMENTS}${words}${COMMENTS};?${COMMENTS}$`, 'i');
 
-/** Without a mode of its own: a savepoint has that of its transaction. */
+/** Matches only a BEGIN without options, because a savepoint cannot have its own isolation level. */
 const BEGIN = of(String.raw`(?:begin(?:\s+(?:work|transaction))?|start\s+transaction)`);
 const COMMIT = of(String.raw`(?:commit|end)(?:\s+(?:work|transaction))?`);
 const ROLLBACK = of(String.raw`(?:rollback|abort)(?:\s+(?:work|transaction))?`);
@@ -47,20 +47,23 @@ export function lendTransaction(own: PostgresQueries): LentTransaction {
       return `${COMMIT.test(text) ? 'release' : 'rollback to'} savepoint lent`;
     }
     const said = JSON.stringify(text.slice(0, 40));
-    const accepted = 'a plain BEGIN and its end, one pair after the other';
     refusal ??= new ConfigError(
       'TRANSACTION_HELD',
-      `the transaction is the library's, and a handler sent ${said}; accepted: ${accepted}`,
+      `The handler sent ${said}, but the library controls this transaction. You can only nest one plain BEGIN with its COMMIT or ROLLBACK at a time.`,
     );
     throw refusal;
   };
 
   return {
     tx: {
-      // Libraries give an object with a text in place of the text, as `pg` has it.
+      // Like `pg`, this also accepts a query object with a `text` property.
       async query(given: unknown, ...rest: [values?: unknown[]]) {
         try {
-          if (isOver) throw new PermanentError('TRANSACTION_OVER', 'the transaction has ended');
+          if (isOver)
+            throw new PermanentError(
+              'TRANSACTION_OVER',
+              'The transaction has ended. Await every query before your function returns.',
+            );
           return await own.query(statementOf(given, nested) as string, ...rest);
         } catch (error) {
           failure = error;

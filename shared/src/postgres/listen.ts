@@ -1,8 +1,8 @@
 /**
- * Notifications of Postgres on a connection of its own, for as long as they are wanted. A connection that breaks is made
- * anew with growing pauses, and calls the caller back each time: what was sent meanwhile is lost.
+ * Listens for Postgres notifications on a dedicated connection, and reconnects with exponential backoff. The callback
+ * also runs after each reconnect, because notifications sent in between are lost.
  *
- * LISTEN belongs to a session, so a pooler in transaction mode cannot carry it: the connection goes to the server itself.
+ * LISTEN is session state, so the connection must bypass any pooler in transaction mode.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
 import { unlessAborted, withTimeLimit } from '../async/time-limit.ts';
@@ -12,7 +12,7 @@ import type { Log } from '../core/log.ts';
 import { quote } from './names.ts';
 import { destroySocket, HANDSHAKE_TIMEOUT_MS } from './pool.ts';
 
-/** A connection that is not a pool's: `new Client(options)` of `pg`. */
+/** A connection outside any pool, such as `new Client(options)` from `pg`. */
 export type ListeningClient = Readonly<{
   connect(): Promise<unknown>;
   query(text: string): Promise<unknown>;
@@ -45,12 +45,15 @@ export async function listening(
   signal: AbortSignal,
 ): Promise<void> {
   const within = (ms: number, call: () => Promise<unknown>): Promise<unknown> =>
-    withTimeLimit(clock, ms, call, () => storeUnavailable(`Postgres: no response within ${ms} ms`));
+    withTimeLimit(clock, ms, call, () => storeUnavailable(`Postgres did not respond within ${ms} ms.`));
   let failures = 0;
   while (!signal.aborted) {
     const client = open();
     if (typeof client?.connect !== 'function') {
-      throw new ConfigError('INVALID_OPTION', 'listen answers no client; accepted: new Client() of pg');
+      throw new ConfigError(
+        'INVALID_OPTION',
+        'The "listen" option must return a client, such as new Client() from pg.',
+      );
     }
     const broken = new AbortController();
     const breakOff = (): void => broken.abort();
@@ -74,7 +77,7 @@ export async function listening(
       }
     } catch (error) {
       if (!signal.aborted) {
-        log.warn('notifications do not arrive; jobs are found by polling', {
+        log.warn('The connection for job notifications failed. The worker polls until it reconnects.', {
           event: 'job_listener_broken',
           error: textOf(error),
         });

@@ -1,9 +1,9 @@
 /**
- * Migrations: numbered, additive, each in one transaction. Any number of processes may migrate at once, and one that dies
- * leaves its migration undone and not half done.
+ * Runs numbered, additive migrations, each in one transaction. Any number of processes may migrate at once, and a crash
+ * never leaves a migration half applied.
  *
- * A migration waits at most 2 s for a lock that others hold, so that no statement queues up behind it; then it is rolled
- * back and tried again after a pause.
+ * A migration waits only briefly for a lock, so that other statements do not queue behind it. It then rolls back and
+ * retries.
  */
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import { ConfigError, TransientError } from '../core/errors.ts';
@@ -17,14 +17,14 @@ type Migration = Readonly<{ version: number; statements: readonly string[] }>;
 
 export type MigrationPlan = Readonly<{
   schema: string;
-  /** Holds one row for each version that is applied: `v integer primary key, at timestamptz`. */
+  /** The version table, with one row per applied version: `v integer primary key, at timestamptz`. */
   table: string;
   migrations: readonly Migration[];
-  /** Run with every migration, after the last one, in a transaction of its own. */
+  /** Statements that run after the last migration on every call, in their own transaction. */
   always?: readonly string[];
 }>;
 
-/** What accounts that own nothing may do in a schema. Object names are given without the schema. */
+/** The privileges of accounts that do not own the schema. Object names are given without the schema. */
 export type Privileges = Readonly<{
   /** Privileges by table, for example `{ claim: 'select, insert' }`. */
   tables: Readonly<Record<string, string>>;
@@ -66,12 +66,12 @@ const IDLE_MS = 10_000;
  */
 const LOCK_MS = 1_100;
 const PAUSE_MS = 500;
-/** Ten minutes of a transaction in the way. */
+/** Enough attempts to outlast a transaction that holds a lock for ten minutes. */
 const TRIES = 375;
 
 /**
- * Answers the version that there is now. Rejects with TransientError `TRANSACTION_CONTENTION` when others never release
- * their locks.
+ * Returns the version of the last migration. Rejects with TransientError `TRANSACTION_CONTENTION` if another
+ * transaction never releases its locks.
  */
 export async function migrateBy(
   connections: Pick<Connections, 'begin'>,
@@ -81,7 +81,7 @@ export async function migrateBy(
   const { schema, table, migrations, always = [] } = plan;
   const version = `${quote(schema)}.${table}`;
   await tried(connections, clock, schema, async ({ query }) => {
-    // A schema that is there may have been made for an account that may not create any.
+    // Check first, because the account may own an existing schema without the privilege to create one.
     const there = await query('migrate', `select 1 from pg_namespace where nspname = $1`, [schema]);
     if (there.length === 0) await query('migrate', `create schema ${quote(schema)}`);
     await query('migrate', createVersionTable(plan));
@@ -145,7 +145,7 @@ export async function migrateStore(
   await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, storePlan(tables, schema, grants));
 }
 
-/** One transaction, alone among those that migrate this schema. */
+/** Runs `work` in one transaction under the schema's migration lock, and retries on contention. */
 async function tried(
   { begin }: Pick<Connections, 'begin'>,
   clock: Clock,
@@ -178,6 +178,6 @@ async function tried(
 export function checkVersion(what: string, found: number, oldest: number, current = oldest): void {
   if (found >= oldest && found <= current + 1) return;
   const advice = found < oldest ? 'Run the migration.' : 'Upgrade this program.';
-  const text = `the tables of ${what} have version ${found}; accepted: ${oldest} to ${current + 1}. ${advice}`;
+  const text = `The tables of ${what} have version ${found}, but this program needs ${oldest} to ${current + 1}. ${advice}`;
   throw new ConfigError('STORE_NOT_MIGRATED', text);
 }

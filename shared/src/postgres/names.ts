@@ -21,7 +21,7 @@ export function checkIdentifier(path: string, name: unknown): void {
 
 /** Throws ConfigError unless `names` is an array of valid role names. */
 export function checkAccounts(path: string, names: unknown): void {
-  if (!Array.isArray(names)) throw refused(path, names, 'a list of names of accounts');
+  if (!Array.isArray(names)) throw refused(path, names, 'an array of account names');
   for (const name of names) checkIdentifier(path, name);
 }
 

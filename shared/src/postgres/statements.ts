@@ -1,6 +1,6 @@
 /**
- * Statements of a store in a transaction that is another's: read under a lock that holds until its end, and written in the
- * order in which they are sent.
+ * Runs a store's statements inside a transaction that the caller owns. Reads lock their rows until the transaction
+ * ends, and writes are applied in the order in which they are sent.
  */
 import type { OrmTransaction } from './caller-transaction.ts';
 import { jsonOf, type PostgresRow, type Statement } from './connection.ts';
@@ -8,7 +8,7 @@ import { translate } from './errors.ts';
 import { checkParameters } from './text.ts';
 import type { PostgresTransaction } from './transaction.ts';
 
-/** With the errors of this library. */
+/** Runs one statement and converts its errors to the library's errors. */
 export async function statementIn(
   tx: PostgresTransaction,
   what: string,
@@ -31,7 +31,7 @@ export const asQueries = (query: Statement, what: string): PostgresTransaction =
   query: async (text, values) => ({ rows: [...(await query(what, text, values))] }),
 });
 
-/** Not waited for: an error fails the transaction's next statement, and so its commit. */
+/** Sends a write without waiting for it. If it fails, the transaction's next statement and its commit fail too. */
 export function sendIn(tx: PostgresTransaction, text: string, values: readonly unknown[]): void {
   checkParameters('a write', values);
   tx.query(text, [...values]).catch(() => {});
@@ -39,16 +39,16 @@ export function sendIn(tx: PostgresTransaction, text: string, values: readonly u
 
 export type LockedRead = Readonly<{
   what: string;
-  /** One column, `answer`, which is a JSON text; one table, whose row `$1` names. */
+  /** A query on one table that selects the row with ID `$1` and returns JSON in the text column `answer`. */
   text: string;
   id: string;
-  /** Of the table, in this database. */
+  /** Identifies the table in the name of the advisory lock. */
   scope: string;
 }>;
 
 /**
- * The row as no other transaction changes it before the end of this one. Where there is none, no other transaction that reads
- * by this function makes one meanwhile: there is no row to lock then, so a lock of its name stands for it.
+ * Reads a row and locks it until the transaction ends. A missing row cannot be locked, so an advisory lock on its ID
+ * keeps other callers of this function from creating it.
  */
 export async function lockedIn<Value>(
   tx: PostgresTransaction,

@@ -1,6 +1,4 @@
-/**
- * Transactions of the caller's own, in which jobs are enqueued beside other writes.
- */
+/** `inTransaction`, which lets you enqueue jobs or messages in the same transaction as your own writes. */
 import { systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { callable, checkOptions, durationFrom } from '../core/options.ts';
@@ -9,16 +7,19 @@ import { connectionsOf, type PostgresPool, type PostgresQueries } from './connec
 import { lendTransaction } from './lent-transaction.ts';
 import { checkPool } from './pool.ts';
 
-/** What a transaction is to a store: an object of its own for each, with the client's `query`. */
+/** An open Postgres transaction. Each transaction needs its own object with the client's `query` method. */
 export type PostgresTransaction = PostgresQueries;
 
-/** For connecting, BEGIN, COMMIT and ROLLBACK. */
+/** The timeout for connecting, BEGIN, COMMIT and ROLLBACK. */
 const LIMIT_MS = 10_000;
 
 /**
- * Runs `work` between BEGIN and COMMIT on one connection of the pool, at READ COMMITTED. Rejects with what `work` threw,
- * after ROLLBACK; with `STORE_UNAVAILABLE` where the outcome of the commit is unknown: tried again, an enqueue with a key
- * answers `repeated`. A statement that failed must not be swallowed: the commit rejects then too (`STORE_REFUSED`).
+ * Runs `work` in a READ COMMITTED transaction on one connection of the pool. If `work` throws, the transaction is rolled
+ * back and the error is rethrown. If `work` catches the error of a failed statement, the commit rejects with
+ * `STORE_REFUSED`.
+ *
+ * Rejects with `STORE_UNAVAILABLE` if the result of the commit is unknown. It is then safe to enqueue a job again if it
+ * has a key, because a duplicate returns `repeated`.
  *
  * The server ends the transaction if one statement, or one idle period between statements, exceeds `timeout` (default
  * `10m`, at least `1ms`). This releases the locks of a process that has stopped or lost its network.

@@ -1,8 +1,9 @@
 /**
- * Every metric of the library, by the API of OpenTelemetry alone: without an SDK in the process each call does nothing.
+ * Records metrics through the OpenTelemetry API. If no SDK is registered, every call does nothing. Metrics are built in
+ * because an optional middleware could not see internal events such as a lease takeover.
  *
- * Attributes are of few values (consumer, capability, outcome, code): never a key, a message ID or a `dedupId`. What
- * goes wrong in an SDK stays here: a measurement never changes an outcome.
+ * Attributes must have few possible values, so never use a key, a message ID or a `dedupId`. Errors from the SDK are
+ * caught here, so a measurement never changes an outcome.
  */
 import {
   type Attributes,
@@ -17,7 +18,7 @@ import { COUNTERS, DEPRECATED_NAMES, GAUGES, HISTOGRAMS } from './definitions.ts
 
 export const LIBRARY = 'pubsub-guarantees';
 
-/** Names of our own attributes, on metrics and on spans. */
+/** The names of the library's own metric and span attributes. */
 export const ATTR = {
   consumer: 'pubsub_guarantees.consumer',
   capability: 'pubsub_guarantees.capability',
@@ -27,7 +28,7 @@ export const ATTR = {
   answer: 'pubsub_guarantees.answer',
   fault: 'pubsub_guarantees.fault',
   role: 'pubsub_guarantees.role',
-  /** The definition's name. */
+  /** The name of the saga definition. */
   saga: 'pubsub_guarantees.saga',
   step: 'pubsub_guarantees.step',
 } as const;
@@ -43,7 +44,7 @@ type GaugeName = keyof typeof GAUGES;
 type CounterName = keyof typeof COUNTERS;
 type HistogramName = keyof typeof HISTOGRAMS;
 
-/** Bounds in seconds: those of the messaging conventions, and beyond them up to the longest delivery. */
+/** Histogram buckets in seconds: those of the messaging conventions, extended to the longest possible delivery. */
 const BOUNDS = [
   0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 30, 60, 120, 300, 600,
 ];
@@ -54,7 +55,7 @@ type Instruments = Readonly<{
   gauges: Map<GaugeName, readonly Gauge[]>;
 }>;
 
-/** By provider: the API has no stand-in for meters, so what was made before an SDK was registered stays silent. */
+/** Cached per provider, because an instrument created before an SDK is registered never records anything. */
 const made = new WeakMap<MeterProvider, Instruments | 'no meter'>();
 
 export function count(name: CounterName, attributes: Attributes, by = 1): void {
@@ -86,7 +87,7 @@ export function record(name: HistogramName, milliseconds: number, attributes: At
   });
 }
 
-/** What there is now. */
+/** Records the current value of a gauge. */
 export function gauge(name: GaugeName, value: number, attributes: Attributes): void {
   quietly(() => {
     const gauges = instruments()?.gauges;
@@ -109,11 +110,11 @@ export function quietly(work: () => void): void {
   try {
     work();
   } catch {
-    // An SDK that fails has its own diagnostics (`diag` of the API); the message goes on.
+    // The SDK reports its own failures through `diag`. They must not affect the message.
   }
 }
 
-/** Whether a metrics SDK is registered: for callers whose measuring itself costs something. */
+/** Returns true if a metrics SDK is registered. Check it before a measurement that is expensive to take. */
 export function isMeasured(): boolean {
   try {
     return instruments() !== undefined;

@@ -1,6 +1,6 @@
 /**
- * Spans around work, by the API of OpenTelemetry alone. Work runs exactly once and its result is passed through,
- * whatever an SDK does before, during or after it.
+ * Wraps work in spans through the OpenTelemetry API. The work runs exactly once and its result is returned unchanged,
+ * even if the SDK throws.
  */
 import {
   type Attributes,
@@ -27,7 +27,7 @@ export type SpanParts = Readonly<{
 
 const NO_SPAN = trace.wrapSpanContext({ traceId: '0'.repeat(32), spanId: '0'.repeat(16), traceFlags: 0 });
 
-/** `parts` is called only where a tracer is registered: without an SDK a span costs next to nothing. */
+/** Runs `work` in a span. `parts` is called only if a tracer is registered, which keeps the untraced path cheap. */
 export function inSpan<Value>(
   parts: () => SpanParts,
   remote: SpanContext | undefined,
@@ -37,7 +37,7 @@ export function inSpan<Value>(
   return work(remote === undefined ? NO_SPAN : trace.wrapSpanContext(remote));
 }
 
-/** The API stands in with a proxy, which has no tracer behind it until an SDK is registered. */
+/** Returns true if a tracing SDK is registered. Until then, the API returns a proxy that has no delegate. */
 export function isTracing(): boolean {
   try {
     const provider = trace.getTracerProvider();
@@ -54,7 +54,7 @@ async function traced<Value>(
 ): Promise<Value> {
   let span: Span = NO_SPAN;
   let result: Promise<Value> | undefined;
-  // Asynchronous also where `work` is not: what it throws must not pass for a failure of the SDK, and run it again.
+  // The async wrapper keeps a synchronous throw in `work` from looking like an SDK failure, which would run it twice.
   const run = (): Promise<Value> => (result ??= (async () => work(span))());
   quietly(() => {
     span = start(parts(), remote);
@@ -67,7 +67,7 @@ async function traced<Value>(
   }
 }
 
-/** What came out, on the span. An error without a code is recorded with its stack. */
+/** Records the outcome on the span. An error without a code is recorded with its stack. */
 export function setOutcome(span: Span, outcome: Outcome): void {
   quietly(() => {
     if (!span.isRecording()) return;
@@ -94,12 +94,15 @@ export function outcomeAttributes(outcome: Outcome): Attributes {
   };
 }
 
-/** A code or a class name. Anything that does not look like one may hold data of the message: it is not repeated. */
+/** Accepts an error code or a class name. Any other string may contain message data, so it becomes `_OTHER`. */
 const typeOfCode = (code: string): string => (/^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/.test(code) ? code : '_OTHER');
 
 export const errorType = (error: unknown): string => typeOfCode(codeOf(error));
 
-/** `remote` becomes the parent: the span that sent the message. What is active meanwhile becomes a link. */
+/**
+ * The sender's span (`remote`) becomes the parent, and the currently active span becomes a link. A parent keeps a
+ * message's whole path in one trace, at the price of traces that last as long as a delay.
+ */
 function start(
   { name, kind = SpanKind.INTERNAL, attributes = {} }: SpanParts,
   remote: SpanContext | undefined,

@@ -1,6 +1,6 @@
 /**
- * What is observed of a message on its way: the delivery as a whole, each guarantee that it passes, and a held message
- * when its turn has come. Observing adds spans, measurements and the trace to the log, and passes everything through.
+ * Adds spans, metrics and trace IDs for the log around a delivery, each middleware, a held message and a publish. These
+ * wrappers never change a result.
  */
 import { isSpanContextValid, type Span, type SpanContext, SpanKind } from '@opentelemetry/api';
 import type { Clock } from '../core/clock.ts';
@@ -17,7 +17,7 @@ const SYSTEM = { 'messaging.system': 'gcp_pubsub' };
 
 export type DeliveryParts = Readonly<{ consumer: string; source: string; clock: Clock; log: Log }>;
 
-/** `work` gets a log that names the trace. Its outcome is the delivery's. */
+/** Observes a whole delivery. `work` receives a log that adds the trace ID to each line. */
 export function observeDelivery(
   message: Message,
   { consumer, source, clock, log }: DeliveryParts,
@@ -57,7 +57,7 @@ export function observeDelivery(
   });
 }
 
-/** One guarantee: a span of its name, and a count of its outcomes. */
+/** Wraps one middleware in a span and counts its outcomes. */
 export function observeStage(
   capability: Exclude<Capability, 'delivery' | 'republish'>,
   handler: Handler,
@@ -81,7 +81,7 @@ export function observeStage(
   return (message, context) => (isObserved() ? observed : handler)(message, context);
 }
 
-/** A held message runs in the delivery of another message: its own trace goes on, with a link to that delivery. */
+/** A held message runs during another message's delivery. It continues its own trace and links to that delivery. */
 export function observeHeld(message: Message, work: () => Promise<Outcome>): Promise<Outcome> {
   const attributes = { ...SYSTEM, 'messaging.message.id': message.id };
   const parts = (): SpanParts => ({ name: 'process held', kind: SpanKind.CONSUMER, attributes });
@@ -92,7 +92,7 @@ export function observeHeld(message: Message, work: () => Promise<Outcome>): Pro
   });
 }
 
-/** A task of the republisher: the trace of its message goes on, however long that waited. */
+/** Observes a republisher task. The span continues the delayed message's trace. */
 export function observeRepublish(
   message: Message,
   log: Log,
@@ -107,7 +107,7 @@ export function observeRepublish(
   });
 }
 
-/** A publish, with the trace in the message's attributes. `received` is the message that it was made from. */
+/** Observes a publish and adds the trace context to the attributes. `received` is the message that caused it. */
 export function observePublish(
   outgoing: OutgoingMessage,
   received: Message,
@@ -136,7 +136,7 @@ function recordOutcome(span: Span, capability: Capability, consumer: string, out
   count('outcomes', { ...attributes, ...outcomeAttributes(outcome) });
 }
 
-/** Of a delivery or a task as a whole, so that an outcome that passes several stages counts once. */
+/** Called only for a whole delivery or task, so that a failure counts once however many middleware it passes. */
 function recordFault(consumer: string, outcome: Outcome): void {
   if (outcome.kind === 'ack') return;
   const fault = faultOf(outcome.error);
@@ -148,7 +148,7 @@ function recordFault(consumer: string, outcome: Outcome): void {
   });
 }
 
-/** Whether an SDK is registered. Without one the work is called directly, as in most processes. */
+/** Returns true if any SDK is registered. Without one, the wrappers call the work directly. */
 const isObserved = (): boolean => isTracing() || isMeasured();
 
 export function logOf(context: SpanContext, log: Log): Log {

@@ -1,21 +1,24 @@
 /**
- * Trace context in message attributes: read from what arrives, written to what leaves.
+ * Reads trace context from incoming message attributes and writes it to outgoing ones.
  *
- * Google's clients write `googclient_traceparent`, which no program may forward; all others write the attributes of
- * W3C Trace Context, and so does this library, whatever propagator the process uses. It is the first thing to be left
- * out where a message has no room, so it never decides whether a message can be published.
+ * Google's clients write `googclient_traceparent`, but that prefix is reserved, so it cannot be forwarded. The library
+ * writes the W3C Trace Context attributes instead. It ignores the process's propagator, which could add baggage of any
+ * size. Trace context is omitted if it would push a message over a limit.
  */
 import { createTraceState, isSpanContextValid, type SpanContext, trace } from '@opentelemetry/api';
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { type Attributes, byteLength, hasRoom, LIMITS, type OutgoingMessage } from '../core/message.ts';
 
-/** https://github.com/googleapis/nodejs-pubsub (`modernAttributeName`): put on by the client that published last. */
+/**
+ * Set by the Google client that published the message: `modernAttributeName` in
+ * https://github.com/googleapis/nodejs-pubsub
+ */
 const GOOGLE_CLIENT = 'googclient_traceparent';
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header; a later version may have more fields at the end. */
 const TRACEPARENT = /^(?!ff)([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
 
-/** The span that published the message. What is not valid counts as absent: a trace is never worth a refusal. */
+/** Returns the span that published the message. An invalid trace context is ignored, so it never fails a message. */
 export function remoteContext(attributes: Attributes): SpanContext | undefined {
   const google = parse(attributes[GOOGLE_CLIENT]);
   if (google !== undefined) return google;
@@ -26,8 +29,8 @@ export function remoteContext(attributes: Attributes): SpanContext | undefined {
 }
 
 /**
- * `outgoing` with the active span as its trace context; with that of `received`, the message it was made from, where
- * nothing traces. Context that the maker of the message wrote itself stays. Unchanged where there is no room.
+ * Returns `outgoing` with the active span as its trace context. If no span is active, the context of `received` is
+ * used. The message is returned unchanged if its author set a trace context, or if it has no room for one.
  */
 export function withTraceContext(
   outgoing: OutgoingMessage,
@@ -52,7 +55,7 @@ export function withTraceContext(
   return roomy ?? outgoing;
 }
 
-/** The active span as a `traceparent`, for a record that is no message. */
+/** Returns the active span as a `traceparent` string, for storing in a record such as a job. */
 export function activeTraceparent(): string | undefined {
   const context = activeContext();
   return context && format(context);
