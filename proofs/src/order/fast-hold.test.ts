@@ -1,6 +1,4 @@
-/**
- * The races of the fast hold, one test each, under the numbers that docs/protocols.md gives them (F1 to F8).
- */
+/** The races of the fast hold: F1 to F8 in proofs/RULES.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';

@@ -1,7 +1,4 @@
-/**
- * The interleavings that break a plausible resequencer, one test each, under the numbers that docs/protocols.md gives
- * them (W1 to W11).
- */
+/** Concurrent writes to one stream: W1 to W11 in proofs/RULES.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';

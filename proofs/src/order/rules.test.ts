@@ -1,7 +1,4 @@
-/**
- * The rules of one worker that failures have added, one test each, under the numbers that docs/protocols.md gives them
- * (P1 to P9, P13, P15).
- */
+/** The rules for one stream worker: P1 to P9, P13 and P15 in proofs/RULES.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';

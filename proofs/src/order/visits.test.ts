@@ -104,7 +104,7 @@ test('one that fails again asks for the next wake-up, after a longer pause', asy
   assert.equal(bed.state().attempts, 2);
 });
 
-test('R9: a wake-up takes over from a process that died, and that counts as an attempt', async () => {
+test('W9, W10: a wake-up takes over from a process that died, and that counts as an attempt', async () => {
   const bed = bench();
   const dying = bed.worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } });
   void dying.deliver(1).catch(() => undefined);

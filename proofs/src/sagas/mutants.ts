@@ -1,6 +1,6 @@
 /**
  * Sagas, each with one rule removed, to test the random programs. None is for use. The name begins with
- * the rule of docs/protocols.md that it breaks.
+ * the rule of proofs/RULES.md that it breaks.
  */
 import { codeOf } from '../../../shared/src/core/errors.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';

@@ -170,7 +170,7 @@ test('the trace never makes a task too large', async () => {
   assert.fail(`never left out: ${sizes.join(' ')}`);
 });
 
-test('a message that waited for its turn goes on in its own trace', async () => {
+test('P14: a held message continues its own trace and links to the delivery that runs it', async () => {
   const { endpoint, publisher } = setUp(({ publisher, clock }) =>
     compose(compose(forward(TOPIC), [publishing(publisher)]), [
       orderedDelivery(memoryStreams({ clock }), { clock }).middleware,
@@ -189,7 +189,11 @@ test('a message that waited for its turn goes on in its own trace', async () => 
     ['2', second],
   ]);
   const held = named('process held');
-  assert.equal(held.links.length, 1, 'the delivery that ran it');
+  assert.equal(held.spanContext().traceId, second);
+  assert.deepEqual(
+    held.links.map(({ context }) => context.traceId),
+    [TRACE],
+  );
 });
 
 test('a line in the log names its trace, and an unexpected failure its stack', async () => {

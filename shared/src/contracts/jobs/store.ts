@@ -1,5 +1,5 @@
 /**
- * What every store of jobs must do, as one suite over a factory. The rules stand in docs/protocols.md.
+ * What every store of jobs must do, as one suite over a factory. The rules stand in proofs/RULES.md.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
