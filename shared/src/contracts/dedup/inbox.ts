@@ -1,7 +1,4 @@
-/**
- * What every inbox must do, as one suite over a factory: the store's own promises, and the mode as a handler sees it.
- * It goes beside the claim store contract, which every inbox must pass too.
- */
+/** The contract suite for inbox stores. Every inbox must also pass the claim store contract. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Clock } from '../../core/clock.ts';

@@ -1,7 +1,4 @@
-/**
- * What every claim store must do, as one suite over a factory. A lost reply is a call made twice, a late request is a
- * call made after its time: both are what clients that retry by themselves do to a store.
- */
+/** The contract suite for claim stores. It simulates client retries by repeating calls and by making them late. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';

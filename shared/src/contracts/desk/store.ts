@@ -1,4 +1,4 @@
-/** What every store of the desk's records promises. `make` answers an empty one. */
+/** The contract suite for Desk's record stores. `make` returns an empty store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INDEXES, rangeOf, type Records, type Write } from '../../desk/core/records.ts';

@@ -1,6 +1,4 @@
-/**
- * The rows of the contract about keys: one job for each, whatever happens at once.
- */
+/** Job contract cases for keys: each key has one job, even under concurrency. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';

@@ -1,6 +1,4 @@
-/**
- * What the parts of the contract suite of jobs have in common.
- */
+/** Helpers that the job contract cases share. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import type { ClaimedJob, Enqueued, NewJob } from '../../jobs/job.ts';

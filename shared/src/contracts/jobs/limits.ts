@@ -1,6 +1,4 @@
-/**
- * The rows of the contract about limits: over all workers at once, and no job waits for a key that is not its own.
- */
+/** Job contract cases for limits. They apply across workers, and one key never blocks another key's jobs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type JobKit, type JobsUnderTest, LEASE_MS } from './kit.ts';

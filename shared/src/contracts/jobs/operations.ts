@@ -1,6 +1,4 @@
-/**
- * The rows of the contract about what operators and schedulers ask: dead jobs, priorities, counts, deletions, wake-ups.
- */
+/** Job contract cases for operator actions: dead jobs, priorities, counts, deletions and wake-ups. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';

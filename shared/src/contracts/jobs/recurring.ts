@@ -1,6 +1,4 @@
-/**
- * The rows of the contract about recurring jobs: one job for each due time, whatever processes decide at once.
- */
+/** Job contract cases for recurring jobs: each due time creates one job, even with concurrent schedulers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../core/clock.ts';

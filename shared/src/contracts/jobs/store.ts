@@ -1,6 +1,4 @@
-/**
- * What every store of jobs must do, as one suite over a factory. The rules stand in proofs/RULES.md.
- */
+/** The contract suite for job stores. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

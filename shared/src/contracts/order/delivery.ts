@@ -1,6 +1,6 @@
 /**
- * What in-order delivery does over every stream store: shuffled streams, poison, gaps, and an operator. Consumers are
- * named at random, so a store may be shared and need not be empty.
+ * Tests ordering on any stream store: shuffled streams, poison messages, gaps and operator actions. Consumer names are
+ * random, so the store need not be empty.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';

@@ -1,6 +1,4 @@
-/**
- * The part of the store's contract that operators and the sweep rest on: lists and counts of streams.
- */
+/** Stream store contract cases for the lists and counts that operators and the sweep use. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { newStream, patchOf } from '../../fixtures/stream-samples.ts';

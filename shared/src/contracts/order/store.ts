@@ -1,7 +1,4 @@
-/**
- * What every stream store must do, as a suite over a factory: a case for each promise of the ports. Consumers are named
- * at random, so a store may be shared and need not be empty.
- */
+/** The contract suite for stream stores. Consumer names are random, so the store need not be empty. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';

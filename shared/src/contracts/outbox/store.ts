@@ -1,6 +1,4 @@
-/**
- * What every store of the outbox must do, as a suite over a factory.
- */
+/** The contract suite for outbox stores. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';

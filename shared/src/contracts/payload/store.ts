@@ -1,7 +1,4 @@
-/**
- * What every payload store must do, as one suite over a factory. A lost reply is a call made twice, a crash is a call
- * that is not made: both are what happens to a stage and a republisher.
- */
+/** The contract suite for payload stores. A repeated call simulates a lost reply, and a skipped call a crash. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

@@ -1,7 +1,4 @@
-/**
- * Choreography over a store of traces: orders, stock and payment react to each other's events, with every message in the
- * test's hands.
- */
+/** Tests a choreographed saga on any trace store. The test controls the delivery of every event. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

@@ -1,7 +1,4 @@
-/**
- * What every store of step records must do, as one suite over a factory: a record is part of its command's transaction, a
- * handler's writes can be dropped, and a rule and its record are one step.
- */
+/** The contract suite for step record stores. A record commits atomically with its command's transaction. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

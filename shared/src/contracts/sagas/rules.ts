@@ -1,6 +1,4 @@
-/**
- * The rules of sagas, each as its interleaving, with the real orchestrator and participants over the stores under test.
- */
+/** Tests each saga rule with a specific interleaving, using the real orchestrator and participants. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

@@ -1,7 +1,4 @@
-/**
- * What every store of sagas must do, as one suite over a factory: an instance is part of its event's transaction, what was
- * written is read back as it was, and times are the store's.
- */
+/** The contract suite for saga stores. An instance commits with its event's transaction and uses the store's time. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

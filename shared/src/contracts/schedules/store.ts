@@ -1,7 +1,4 @@
-/**
- * What every ledger must do, as one suite over a factory: rules and storage are one step, times are the store's, and
- * what was written is read back as it was.
- */
+/** The contract suite for schedule ledgers. Each decision is atomic with its write and uses the store's time. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

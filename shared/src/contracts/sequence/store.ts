@@ -1,6 +1,4 @@
-/**
- * What every counter store must do, as a suite over a factory.
- */
+/** The contract suite for counter stores. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
