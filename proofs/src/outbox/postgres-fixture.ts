@@ -2,7 +2,12 @@
 import { randomUUID } from 'node:crypto';
 import type { TestContext } from 'node:test';
 import { outbox } from '../../../shared/src/outbox/outbox.ts';
-import { inTransaction, migrateOutbox, postgresOutbox } from '../../../shared/src/outbox/postgres/index.ts';
+import {
+  inTransaction,
+  migrateOutbox,
+  type PostgresOutbox,
+  postgresOutbox,
+} from '../../../shared/src/outbox/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import type { RunningPostgres } from '../servers/postgres-server.ts';
 
@@ -15,7 +20,7 @@ export async function openOutbox(t: TestContext, server: RunningPostgres, schema
   const pool = poolOf(config);
   t.after(() => pool.end());
   await migrateOutbox(pool, { schema });
-  const store = postgresOutbox(pool, { projectId: 'shop', schema });
+  const store: PostgresOutbox = postgresOutbox(pool, { projectId: 'shop', schema });
   return {
     config,
     url: `postgresql://${config.user}@${config.host}:${config.port}/${database}`,

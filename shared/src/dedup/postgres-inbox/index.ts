@@ -1,10 +1,9 @@
 /**
- * The inbox in Postgres: what a handler writes through its transaction, the record that the message is done, and the rows of
- * the outbox are one commit. The record is written last and under the revision that its holder has seen, so no lock on it
- * is held while the handler runs; a delivery that took the claim over has changed the revision, and the commit is refused.
+ * The Postgres store for the inbox. The handler's writes, the completed claim and the outbox rows commit together.
  *
- * A crash at any point leaves all of it or nothing. A commit whose outcome is not known is asked for; what arrives later
- * waits for the row of its record, and finds another revision.
+ * The claim is updated last and only at the revision that its holder saw, so it is not locked while the handler runs. A
+ * takeover changes the revision, which makes the commit fail. If a commit's outcome is unknown, a conditional delete of
+ * the claim either waits for that commit or excludes it.
  */
 import { type Growth, pauseAfter } from '../../async/backoff.ts';
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
@@ -21,7 +20,7 @@ import {
   whole,
 } from '../../core/options.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
-import { type DeletesExpired, expiryCleanup } from '../../postgres/cleanup.ts';
+import { type WithDeleteExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool, Statement } from '../../postgres/connection.ts';
 import { isSerializationFailure } from '../../postgres/errors.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
@@ -35,26 +34,24 @@ import { Again, attemptInOrm, attemptOnPool, type OpenOrmTransaction } from './a
 import { postgresDocuments, tidyStatement } from './documents.ts';
 import { INBOX_TABLES, INBOX_VERSION } from './tables.ts';
 
+export type { WithDeleteExpired };
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 
 export type PostgresInboxOptions = Readonly<{
-  /**
-   * Where outgoing messages wait: `postgresOutbox(pool, { projectId })`, over the same database. One relay over it serves
-   * both. Required.
-   */
+  /** Required. The outbox for outgoing messages: `postgresOutbox(pool, { projectId })` on the same database. */
   outbox: PostgresOutbox;
-  /** Where the table is (default `inbox`). */
+  /** The schema of the inbox table (default `inbox`). */
   schema?: string;
-  /** Bound on each operation but the transaction, with all its calls (default `5s`, at least `1ms`). */
+  /** The timeout for each store operation except the handler's transaction (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
   /**
-   * How long one attempt, and so one call of the handler, may take: default `60s`, `1ms` to `1h`. An open transaction keeps
-   * vacuum from removing what has died since, in every table; what takes longer is a job.
+   * The time limit for one run of the handler (default `60s`, `1ms` to `1h`). An open transaction delays vacuuming in
+   * every table, so use a job for long work.
    */
   attemptTimeout?: Duration;
-  /** How often a transaction is begun at most, the first time included (default 5, at least 1). */
+  /** The maximum number of attempts per transaction (default 5, at least 1). */
   maxAttempts?: number;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
@@ -70,7 +67,7 @@ export type OrmInboxOptions<Tx> = PostgresInboxOptions &
     transaction: OpenOrmTransaction<Tx>;
   }>;
 
-/** The store that `postgresInbox` makes for `inbox`. */
+/** The result of `postgresInbox`. */
 export type PostgresInbox = InboxStore<PostgresTransaction> &
   Readonly<{
     /** Another name for `deleteExpired`. */
@@ -78,12 +75,12 @@ export type PostgresInbox = InboxStore<PostgresTransaction> &
   }>;
 
 const PAUSES: Growth = { minMs: 50, maxMs: 2_000 };
-/** A single statement runs at the database's default isolation, where a lost race fails it: it is sent so often at most. */
+/** The attempt limit for a single statement, which can fail to serialize at the database's default isolation level. */
 const SENDS = 3;
 
 /**
- * Makes the table of the inbox, or brings it to this version. Any number of processes at once. Rejects with
- * STORE_UNAVAILABLE.
+ * Creates or upgrades the inbox table. Several processes may call it at once. Rejects with `STORE_UNAVAILABLE` if the
+ * database is unreachable.
  *
  * @example
  * await migrateInbox(new Pool(), { schema: 'inbox', grants: ['worker'] });
@@ -104,13 +101,13 @@ export async function migrateInbox(pool: PostgresPool, options: MigrateStoreOpti
 export function postgresInbox<Tx>(
   pool: PostgresPool,
   options: OrmInboxOptions<Tx>,
-): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'> & DeletesExpired;
+): WithDeleteExpired<InboxStore<Tx> & Pick<PostgresInbox, 'tidy'>>;
 /**
- * A store for `inbox`. The pool stays the caller's, and needs a connection for each handler that runs at once, and one more.
- * Throws ConfigError for an option that is not valid.
+ * Creates the Postgres store for `inbox`. The pool needs one connection per concurrent handler, plus one, and you
+ * remain responsible for closing it. Throws ConfigError for an invalid option.
  *
- * The transaction is at READ COMMITTED: what a handler reads and then changes it reads `for update`. One that Postgres ends
- * because of others (a deadlock, a lock that is not to be had) is run again.
+ * The isolation level is READ COMMITTED, so use `select … for update` on rows that you read and then change. After a
+ * deadlock or a lock timeout, the handler runs again. Expired records are deleted automatically.
  *
  * @example
  * const store = postgresInbox(pool, { outbox: postgresOutbox(pool, { projectId: 'shop' }) });
@@ -122,18 +119,15 @@ export function postgresInbox<Tx>(
 export function postgresInbox(
   pool: PostgresPool,
   options: PostgresInboxOptions,
-): PostgresInbox & DeletesExpired;
+): WithDeleteExpired<PostgresInbox>;
 export function postgresInbox<Tx>(
   pool: PostgresPool,
   options: PostgresInboxOptions & Partial<OrmInboxOptions<Tx>>,
-): InboxStore<Tx> & Pick<PostgresInbox, 'tidy'> & DeletesExpired {
+): WithDeleteExpired<InboxStore<Tx> & Pick<PostgresInbox, 'tidy'>> {
   checkPool(pool);
   checkOptions<typeof options>(options, {
     outbox: required(
-      port(
-        ['writeSlot', 'written'],
-        'an outbox in Postgres, for example postgresOutbox(pool, { projectId })',
-      ),
+      port(['writeSlot', 'written'], 'a Postgres outbox, for example postgresOutbox(pool, { projectId })'),
     ),
     transaction: callable,
     schema: checkIdentifier,

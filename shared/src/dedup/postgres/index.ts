@@ -9,7 +9,7 @@ import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
 import { checkOptions, clock as aClock, durationFrom, log as aLog } from '../../core/options.ts';
-import { type DeletesExpired, expiryCleanup } from '../../postgres/cleanup.ts';
+import { type WithDeleteExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore } from '../../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../../postgres/names.ts';
@@ -19,6 +19,8 @@ import type { ClaimStore } from '../claim-store.ts';
 import { postgresRows, sweepStatement } from './rows.ts';
 import { CLAIM_TABLES, CLAIMS_VERSION } from './tables.ts';
 import { rowClaims } from '../row-claims.ts';
+
+export type { WithDeleteExpired };
 
 export type PostgresClaimsOptions = Readonly<{
   /** Where the table is (default `claims`). */
@@ -71,7 +73,7 @@ export async function migrateClaims(pool: PostgresPool, options: MigrateClaimsOp
 export function postgresClaims(
   pool: PostgresPool,
   options: PostgresClaimsOptions = {},
-): PostgresClaims & DeletesExpired {
+): WithDeleteExpired<PostgresClaims> {
   checkPool(pool);
   checkOptions<PostgresClaimsOptions>(options, {
     schema: checkIdentifier,

@@ -1,15 +1,14 @@
 /**
- * The transactional outbox in Postgres: messages, and their numbers, are rows of the caller's own transaction, and a relay
- * publishes them afterwards. A crash at any point leaves a row and its number, or neither.
+ * The Postgres store for the outbox. Messages and their numbers are written in the caller's transaction, so a crash
+ * leaves both or neither.
  *
- * Transactions of one `sequenceKey`, and of one `id`, follow each other: the second one waits for the first, so numbers
- * have no gap.
+ * Transactions with the same `sequenceKey` or the same `id` run one at a time, so numbers have no gaps.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
 import { checkOptions, clock as aClock, duration, log as aLog, required, text } from '../../core/options.ts';
-import { type DeletesExpired, expiryCleanup } from '../../postgres/cleanup.ts';
+import { type WithDeleteExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
 import { checkIdentifier, quote } from '../../postgres/names.ts';
@@ -23,15 +22,16 @@ import { MAX_MESSAGE_BYTES } from './sql-writer.ts';
 import { OUTBOX_TABLES, OUTBOX_VERSION } from './tables.ts';
 import { postgresWriter } from './writer.ts';
 
+export type { WithDeleteExpired };
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 
 export type PostgresOutboxOptions = Readonly<{
-  /** The project of topics that are given by their ID alone. Required. */
+  /** Required. The project of topics that you name by ID. */
   projectId: string;
-  /** Where the tables are (default `outbox`). */
+  /** The schema of the outbox tables (default `outbox`). */
   schema?: string;
   /**
-   * How many ranges of the index hold pending rows (default 16, from 1 to 256). The same for all that write and relay.
+   * The number of index ranges for pending rows (default 16, 1 to 256). Use the same value in every writer and relay.
    */
   shards?: number;
   /**
@@ -39,20 +39,20 @@ export type PostgresOutboxOptions = Readonly<{
    * same value in every writer and relay, because each deletes expired rows.
    */
   retention?: Duration;
-  /** Bound on one call (default `5s`, at least `1ms`). */
+  /** The timeout for one store call (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
 }>;
 
-/** The store that `postgresOutbox` makes for an outbox and its relay. */
+/** The result of `postgresOutbox`. */
 export type PostgresOutbox = OutboxStore<PostgresTransaction> &
   Readonly<{
     /**
-     * After `add` and before the commit: resolves when the rows are written, or rejects with the first error. Without it,
-     * such an error is logged as `outbox_write_failed`. `send` includes it.
+     * Await it after `add` and before the commit. It resolves when the rows are written, or rejects with the first
+     * error. If you don't await it, that error is logged as `outbox_write_failed`. `send` calls it for you.
      */
     written(tx: PostgresTransaction): Promise<void>;
     /** Another name for `deleteExpired`. */
@@ -62,7 +62,8 @@ export type PostgresOutbox = OutboxStore<PostgresTransaction> &
 const LIMIT_MS = 5_000;
 
 /**
- * Makes the tables of the outbox. Any number of processes at once. Rejects with STORE_UNAVAILABLE.
+ * Creates or upgrades the outbox tables. Several processes may call it at once. Rejects with `STORE_UNAVAILABLE` if the
+ * database is unreachable.
  *
  * @example
  * await migrateOutbox(new Pool(), { schema: 'outbox', grants: ['worker'] });
@@ -72,7 +73,7 @@ export async function migrateOutbox(pool: PostgresPool, options: MigrateStoreOpt
 }
 
 /**
- * A store for `outbox` and `relay`. Throws ConfigError for an option that is not valid.
+ * Creates the Postgres store for `outbox` and `relay`. Throws ConfigError for an invalid option.
  *
  * @example
  * const store = postgresOutbox(pool, { projectId: 'shop' });
@@ -82,7 +83,7 @@ export async function migrateOutbox(pool: PostgresPool, options: MigrateStoreOpt
 export function postgresOutbox(
   pool: PostgresPool,
   options: PostgresOutboxOptions,
-): PostgresOutbox & DeletesExpired {
+): WithDeleteExpired<PostgresOutbox> {
   checkPool(pool);
   checkOptions<PostgresOutboxOptions>(options, {
     projectId: required(text),

@@ -1,11 +1,10 @@
 /**
- * Sagas and step records in Postgres, in the transactions of `postgresInbox`: instance, record, the message as done, the
- * outgoing messages and the handler's own rows are one commit, or none of them is there.
+ * Stores saga instances and step records in Postgres, in the transactions of `postgresInbox`. They commit together with
+ * the inbox record, the outgoing messages and the handler's own rows.
  *
- * Two events of one instance, or two commands of one step, follow each other: the second one waits for the first, also where
- * there is no row yet.
+ * Events for one instance run one at a time, and so do commands for one step. This is true even before the row exists.
  */
-import type { DeletesExpired } from '../../postgres/cleanup.ts';
+import type { WithDeleteExpired } from '../../postgres/cleanup.ts';
 import { type Growth, pauseAfter } from '../../async/backoff.ts';
 import { sleep } from '../../core/clock.ts';
 import { storeUnavailable, TransientError } from '../../core/errors.ts';
@@ -24,27 +23,28 @@ import { SAGA_TIMES, type SagaStore } from '../saga-store.ts';
 import { dueRange, isListed, listRange, sortKeys } from '../sort-keys.ts';
 import { STEP_RETENTION_MS, type StepRecord, stepRecordId, type StepRecords } from '../step-records.ts';
 
+export type { WithDeleteExpired };
 export type { PostgresSagasOptions } from './calls.ts';
 export { postgresTraces } from './traces.ts';
 
-/** The store that `postgresSagas` makes for an orchestrator. */
+/** The instance store that `postgresSagas` returns. */
 export type PostgresSagas = SagaStore<PostgresTransaction> &
   Readonly<{
     /** Another name for `deleteExpired`. */
     tidy(): Promise<number>;
   }>;
 
-/** One range: an index in Postgres has no part that a single server writes. */
+/** Postgres indexes need no sharding. */
 const SHARDS = 1;
 /** Replaces `LAST`, which only a UTF-8 database can represent. Sort keys contain only ASCII characters below it. */
 const LAST_ASCII = '~';
 const PAUSES: Growth = { minMs: 20, maxMs: 1_000 };
-/** Of a change of a step record. */
+/** The maximum attempts to change a step record under contention. */
 const TRIES = 10;
 
 /**
- * Makes the tables of sagas, step records and traces, or brings them to this version. Any number of processes at once.
- * Rejects with STORE_UNAVAILABLE.
+ * Creates or upgrades the tables for sagas, step records and traces. Several processes can call it at once. Rejects
+ * with `STORE_UNAVAILABLE` if Postgres is unreachable.
  *
  * @example
  * await migrateSagas(new Pool(), { schema: 'sagas', grants: ['worker'] });
@@ -56,7 +56,8 @@ export async function migrateSagas(pool: PostgresPool, options: MigrateStoreOpti
 const STORED = `json_build_object('id', t.id, 'v', t.v, 'writtenMs', t.written_ms, 'instance', t.instance)`;
 
 /**
- * The pool stays the caller's. Throws ConfigError for an option that is not valid.
+ * Creates an orchestrator's instance store in Postgres. It deletes instances 100 days after they end. You remain
+ * responsible for closing the pool. Throws ConfigError for an invalid option.
  *
  * @example
  * const store = postgresSagas(pool, { projectId: 'shop' });
@@ -66,9 +67,9 @@ const STORED = `json_build_object('id', t.id, 'v', t.v, 'writtenMs', t.written_m
 export function postgresSagas(
   pool: PostgresPool,
   options: PostgresSagasOptions = {},
-): PostgresSagas & DeletesExpired {
+): WithDeleteExpired<PostgresSagas> {
   const { schema, s, projectId, query, cleanup } = sagaCalls(pool, options);
-  // As a subquery the server computes it once, so that it can bound the scan of an index.
+  // Postgres evaluates a subquery once, so the value can bound an index scan.
   const now = `(select ${s}.saga_now_ms())`;
 
   return {
@@ -121,7 +122,7 @@ export function postgresSagas(
     },
     async due(consumer, shard, graceMs, limit, after) {
       if (after === undefined) await cleanup.ifDue();
-      // The end of the range is the server's time, as sortedMs writes it.
+      // The range ends at the server's time, in the format of `sortedMs`.
       const { from } = dueRange(consumer, shard, 0);
       const text = `select json_build_object('saga', t.saga, 'id', t.saga_id, 'wake', t.wake)::text as answer
         from ${s}.saga t where t.wake >= $1 and t.wake < $1 || lpad((${now} - $2::bigint)::text, 16, '0') || $3
@@ -161,9 +162,10 @@ export function postgresSagas(
 }
 
 /**
- * The pool stays the caller's. Throws ConfigError for an option that is not valid.
+ * Creates a participant's step record store in Postgres. You remain responsible for closing the pool. Throws
+ * ConfigError for an invalid option.
  *
- * What a step writes before it is refused is rolled back to a savepoint; unlike in Firestore a step may read after it has
+ * If a step is rejected, its writes are rolled back to a savepoint. Unlike in Firestore, a step may read after it has
  * written.
  *
  * @example
@@ -242,7 +244,7 @@ export function postgresStepRecords(
         } catch (error) {
           if (!mayTryAgain(error)) throw error;
           if (number >= TRIES)
-            throw storeUnavailable(`a step record met others ${TRIES} times in a row`, error);
+            throw storeUnavailable(`Could not update a step record after ${TRIES} write conflicts.`, error);
         }
         await sleep(clock, pauseAfter(number, PAUSES) * (0.5 + Math.random() / 2));
       }
