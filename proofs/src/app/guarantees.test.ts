@@ -58,6 +58,20 @@ test('a message that one subscriber delays reaches the other exactly as often as
   ]);
 });
 
+test('the schedules example delivers only the reminder of the unpaid invoice, after three days', async (t) => {
+  const example = dev.run(join(EXAMPLE, 'schedules.ts'));
+  assert.equal(await example.ended, 0, example.stderr());
+  assert.deepEqual(example.lines(), ['cancelled']);
+  const seen: string[] = [];
+  open(t).subscribe('reminders', (message) => seen.push(message.text()));
+  await dev.advance('71h');
+  await settled(2);
+  assert.equal(seen.length, 0);
+  await dev.advance('2h');
+  await settled();
+  assert.deepEqual(seen, ['18']);
+});
+
 test('delays follow the clock of the stack, also if they are published right after a move', async (t) => {
   const app = open(t);
   const seen: { body: string; atMs: number }[] = [];
