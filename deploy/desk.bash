@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of gcloud.sh: the description of a deployment (--describe), and what the desk's commands need (--desk).
+# Implements --describe, which prints guarantees.json, and --desk, which deploys Desk's worker function.
 
 described_functions=() described_republisher=null
 

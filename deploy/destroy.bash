@@ -13,7 +13,7 @@ begin_destroying() {
     nothing_left_behind
     list_accounts
   fi
-  # What the deployment would print is not wanted here.
+  # Hide the output of the recorded deployment.
   exec 6>&1 >/dev/null
 }
 
@@ -22,9 +22,9 @@ nothing_left_behind() {
   local found other entry
   found=$(list gcloud functions list --project="$project" --regions="$region" --format='value(name.basename(),buildConfig.entryPoint)')
   while read -r other entry; do
-    [ "$entry" != dead-letters ] || [ -n "$desk" ] || stop "the function $other belongs to this deployment; give --desk as well"
+    [ "$entry" != dead-letters ] || [ -n "$desk" ] || stop "The function $other belongs to this deployment. Add --desk to remove it too."
     case "$entry" in dedup | delay | fifo | pipeline | saga) ;; *) continue ;; esac
-    [ -n "${kinds[$other]:-}" ] || stop "the function $other uses the same queues, republisher and accounts; give it as a --function as well"
+    [ -n "${kinds[$other]:-}" ] || stop "The function $other uses the same queues, republisher and accounts. Add it with --function to remove it too."
   done <<<"$found"
 }
 
@@ -75,14 +75,14 @@ undo_queue() { # ID
     gone gcloud tasks queues update "$1" --project="$project" --location="$region" --max-doublings="$paused_by_destroy"
     gone gcloud tasks queues pause "$1" --project="$project" --location="$region"
   fi
-  kept+=("the queue $1, paused: its tasks are messages that wait, for 31 days at most, and the name of a deleted queue cannot be used again for days; gcloud tasks queues delete $1 --project=$project --location=$region")
+  kept+=("the queue $1, which is paused. It holds delayed messages for up to 31 days, and deleting it blocks its name for days. To delete it: gcloud tasks queues delete $1 --project=$project --location=$region")
 }
 
 undo() { # a command of the deployment
   local words=("$@") title
   case "$*" in
     'gcloud storage buckets add-iam-policy-binding '*'@appspot.gserviceaccount.com '*)
-      kept+=("the role of the App Engine default account on $5: other services may need it to build")
+      kept+=("the role of the App Engine default account on $5, because other services may need it for builds.")
       ;;
     'gcloud iam service-accounts add-iam-policy-binding '*)
       gone_with_account "$5" "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}"
@@ -98,36 +98,36 @@ undo() { # a command of the deployment
       gone gcloud eventarc triggers delete "$5" --project="$project" "$(printf '%s\n' "$@" | grep '^--location=')" --quiet
       ;;
     'gcloud pubsub subscriptions create '*' --push-endpoint='*)
-      # As a pull subscription it keeps what waits, instead of counting attempts at what is not there any more.
+      # A pull subscription keeps its backlog. Pushes to the deleted function would use up delivery attempts.
       gone gcloud pubsub subscriptions modify-push-config "$5" --project="$project" --push-endpoint=
-      kept+=("the subscription $5, as a pull subscription: messages wait in it, until its retention ends; gcloud pubsub subscriptions delete $5 --project=$project")
+      kept+=("the subscription $5, which is now a pull subscription. It keeps messages until its retention period ends. To delete it: gcloud pubsub subscriptions delete $5 --project=$project")
       ;;
     'gcloud functions deploy '*) gone gcloud functions delete "$4" --project="$project" --region="$region" --quiet ;;
     'gcloud run deploy '*) gone gcloud run services delete "$4" --project="$project" --region="$region" --quiet ;;
     'gcloud app deploy '*)
       if [ "$service" = default ]; then
-        kept+=('the App Engine service default, which cannot be deleted; without requests it has no instances')
+        kept+=('the App Engine service default, which cannot be deleted. It runs no instances while it gets no requests.')
       else
         gone gcloud app services delete "$service" --project="$project" --quiet
       fi
-      kept+=('the App Engine app, which cannot be deleted')
+      kept+=('the App Engine app, which cannot be deleted.')
       ;;
     'gcloud secrets create '*) gone gcloud secrets delete "$4" --project="$project" --quiet ;;
     'gcloud iam service-accounts create '*) gone_with_account "$5@$domain" gcloud iam service-accounts delete "$5@$domain" --project="$project" --quiet ;;
     'gcloud pubsub subscriptions create '*)
-      kept+=("the subscription $5: dead letters wait in it, for 31 days at most; gcloud pubsub subscriptions delete $5 --project=$project")
+      kept+=("the subscription $5, which keeps dead letters for up to 31 days. To delete it: gcloud pubsub subscriptions delete $5 --project=$project")
       ;;
-    'gcloud pubsub topics create '*) kept+=("the topic $5: others may publish and subscribe to it; gcloud pubsub topics delete $5 --project=$project") ;;
+    'gcloud pubsub topics create '*) kept+=("the topic $5, because other services may use it. To delete it: gcloud pubsub topics delete $5 --project=$project") ;;
     'gcloud firestore databases create '*)
-      kept+=("the database $database: what was processed, what waits, streams, schedules and sagas, with its delete protection; gcloud firestore databases update --database='$database' --no-delete-protection --project=$project, and then delete")
+      kept+=("the database $database, which holds deduplication records, streams, schedules and sagas. Before you can delete it, run: gcloud firestore databases update --database='$database' --no-delete-protection --project=$project")
       ;;
     'gcloud redis instances create '*)
-      kept+=("the Redis instance guarantees, which costs by the hour: without its claims what comes again is processed again; gcloud redis instances delete guarantees --project=$project --region=$region")
+      kept+=("the Redis instance guarantees, which is billed by the hour. Without its records, duplicates are processed again. To delete it: gcloud redis instances delete guarantees --project=$project --region=$region")
       ;;
-    'gcloud iam roles create '*) kept+=("the role $5, which is granted to no account any more: the ID of a deleted role cannot be used again for weeks") ;;
-    'gcloud services enable '*) kept+=('the APIs: others may use them') ;;
+    'gcloud iam roles create '*) kept+=("the role $5, because deleting a role blocks its ID for weeks. This deployment's grants of it are removed.") ;;
+    'gcloud services enable '*) kept+=('the enabled APIs, because other services may use them.') ;;
     # Part of what was undone above.
     'gcloud tasks queues create '* | 'gcloud firestore '* | 'gcloud beta services identity create '*) ;;
-    *) stop "$* is not undone by anything: deploy/destroy.bash" ;;
+    *) stop "deploy/destroy.bash has no undo step for this command, which is a bug in the script: $*" ;;
   esac
 }

@@ -17,7 +17,7 @@ serve() { # name, entry point, IDs of the accounts that run and that push, most 
     uri="https://URL_OF_$name"
   else
     uri=$(value gcloud functions describe "$name" --project="$project" --region="$region" --format='value(serviceConfig.uri)')
-    [ -n "$uri" ] || stop "the function $name has no URL"
+    [ -n "$uri" ] || stop "gcloud returned no URL for the function $name. Check its deployment and run the script again."
   fi
 }
 

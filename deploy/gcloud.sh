@@ -5,7 +5,7 @@
 set -euo pipefail
 
 if ((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] < 404)); then
-  printf 'deploy/gcloud.sh: this is bash %s; 4.4 or later is needed\n' "$BASH_VERSION" >&2
+  printf 'deploy/gcloud.sh: This is bash %s. Install bash 4.4 or later.\n' "$BASH_VERSION" >&2
   exit 1
 fi
 shopt -s inherit_errexit
@@ -42,7 +42,7 @@ elif [ -n "$destroy" ]; then
   begin_destroying
 elif [ -n "$dry" ]; then
   number=PROJECT_NUMBER
-  printf '# what an empty project would need; nothing is run\n'
+  printf '# Dry run: these commands would deploy to an empty project. None of them is run.\n'
   run gcloud services enable "${services[@]/%/.googleapis.com}" --project="$project"
 else
   preflight

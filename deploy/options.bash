@@ -5,36 +5,35 @@ usage() {
   cat <<'TEXT'
 usage: deploy/gcloud.sh --project P --region R --function NAME:KIND:SOURCE:TARGET … [options]
 
-  --function NAME:KIND:SOURCE:TARGET  a function; KIND is dedup, delay, fifo or pipeline; SOURCE and TARGET are topic IDs.
-                                      May be given several times. NAME:saga:TOPIC:STEP,STEP is an orchestrator of sagas:
-                                      its own topic, and the topics that the steps of its definitions name
-  --packages FOLDER                   what npm run package made (default: build)
-  --queues A,B                        queues for delay, pipeline and saga (default: delay)
-  --wake-queue Q                      queue that wakes streams of fifo and pipeline whose next message failed (default: wake)
-  --republisher app-engine|cloud-run  where the republisher runs (default: app-engine)
-  --app-engine-service S              its service there (default: republisher; the first one of an app must be default)
-  --database D                        Firestore database (default: pubsub-guarantees)
-  --existing-database                 it must be there already, and is not created
-  --existing-topics                   the topics must be there already, and are not created
-  --build-account EMAIL               an account that builds; without it one is made
-  --prefix P                          first part of the collections' names (default: pubsub-guarantees)
-  --redis NETWORK:SUBNETWORK          dedup functions keep their claims in a Memorystore for Redis, which is made and reached
-                                      through this network; the subnetwork is in the region and has /26 or more
-  --outbox NAME:TOPIC,TOPIC           the sweep of the function NAME also publishes what outboxes left behind for these topics
-  --outbox-trigger NAME               Eventarc tells NAME, with --outbox or of kind saga, of each row as it is committed
-  --env NAME:VARIABLE=VALUE           one more variable of the function NAME (docs/reference.md lists them), several times
-  --runtime R                         nodejs22 or nodejs24 (default: nodejs22)
-  --notification-channels A,B         full names of the channels that alerts go to
-  --desk                              a function that stores dead letters and drives the desk's plans, and return topics
-  --job-alerts                        alerts on jobs in Postgres too, whose workers export their metrics to Cloud Monitoring
-  --no-monitoring                     no alerts, no dashboard
-  --enable-services                   enable the APIs that are missing, instead of stopping
-  --describe                          with the options of the deployment: print its guarantees.json, and change nothing;
-                                      with --dry-run before it exists
-  --destroy                           with the options of the deployment: take away what runs and its rights; what may hold
-                                      messages or records is kept, stopped and named
-  --dry-run                           print every command that an empty project would need, and run none; with --destroy,
-                                      every command that would take away
+  --function NAME:KIND:SOURCE:TARGET  Deploy a function (repeatable). KIND is dedup, delay, fifo or pipeline, and SOURCE and
+                                      TARGET are topic IDs. For a saga orchestrator, use NAME:saga:TOPIC:STEP,STEP with its
+                                      own topic and the topics of its steps.
+  --packages FOLDER                   The folder that "pubsub-guarantees package" wrote (default: build).
+  --queues A,B                        The queues for delayed messages (default: delay).
+  --wake-queue Q                      The queue for retries of ordered streams (default: wake).
+  --republisher app-engine|cloud-run  Where to run the service that publishes delayed messages (default: app-engine).
+  --app-engine-service S              Its App Engine service (default: republisher). An app's first service must be "default".
+  --database D                        The Firestore database (default: pubsub-guarantees).
+  --existing-database                 Use an existing database instead of creating it.
+  --existing-topics                   Use existing topics instead of creating them.
+  --build-account EMAIL               The service account for builds (default: create one).
+  --prefix P                          The prefix of the collection names (default: pubsub-guarantees).
+  --redis NETWORK:SUBNETWORK          Create a Redis instance in this network for the claims of dedup functions. The
+                                      subnetwork must be in the region, and /26 or larger.
+  --outbox NAME:TOPIC,TOPIC           Let the function NAME publish pending outbox rows to these topics.
+  --outbox-trigger NAME               Notify NAME of each new outbox row through Eventarc. NAME needs --outbox or the kind saga.
+  --env NAME:VARIABLE=VALUE           Set an environment variable of the function NAME (repeatable). See docs/variables.md.
+  --runtime R                         nodejs22 or nodejs24 (default: nodejs22).
+  --notification-channels A,B         The full names of the notification channels for alerts.
+  --desk                              Deploy the worker function of Desk, the operator console, and the return topics.
+  --job-alerts                        Add alerts for job workers that export metrics to Cloud Monitoring.
+  --no-monitoring                     Create no alerts and no dashboard.
+  --enable-services                   Enable missing APIs instead of failing.
+  --describe                          Print guarantees.json for the deployment with these options, and change nothing. Add
+                                      --dry-run if it is not deployed yet.
+  --destroy                           Remove the deployment with these options. Resources that may hold messages or records
+                                      are kept and listed.
+  --dry-run                           Print the commands for an empty project (or for --destroy) without running them.
 TEXT
 }
 
@@ -48,8 +47,8 @@ while [ $# -gt 0 ]; do
   case "$1" in
     --project | --region | --function | --packages | --queues | --wake-queue | --republisher | --app-engine-service | --database | \
       --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env)
-      # What looks like an option is one whose value was forgotten; --dry-run must not get lost so.
-      case "${2:-}" in '' | --*) stop "$1 needs a value" ;; esac
+      # A value that looks like an option means that the real value is missing. It must not swallow --dry-run.
+      case "${2:-}" in '' | --*) stop "$1 needs a value." ;; esac
       case "$1" in
         --project) project=$2 ;;
         --region) region=$2 ;;
@@ -81,28 +80,28 @@ while [ $# -gt 0 ]; do
     --destroy) destroy=yes && shift ;;
     --dry-run) dry=yes && shift ;;
     -h | --help) usage && exit 0 ;;
-    *) usage >&2 && stop "unknown option $1" ;;
+    *) usage >&2 && stop "Unknown option $1." ;;
   esac
 done
 
-[ -n "$project" ] || stop '--project is not set; accepted: the ID of a project'
-[ -n "$region" ] || stop '--region is not set; accepted: a region such as europe-west1'
-[ ${#functions[@]} -gt 0 ] || stop '--function is not set; accepted: NAME:KIND:SOURCE:TARGET'
-matches "$project" '^[a-z][a-z0-9.:-]{4,62}$' || stop "--project is $project; accepted: the ID of a project"
-matches "$region" '^[a-z]+-[a-z]+[0-9]+$' || stop "--region is $region; accepted: a region such as europe-west1"
-matches "$republisher" '^(app-engine|cloud-run)$' || stop "--republisher is $republisher; accepted: app-engine or cloud-run"
-matches "$runtime" '^nodejs(22|24)$' || stop "--runtime is $runtime; accepted: nodejs22 or nodejs24"
-matches "$database" '^(\(default\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$' || stop "--database is $database; accepted: (default), or 4 to 63 lower-case letters, digits and hyphens"
-matches "$prefix" '^[A-Za-z][A-Za-z0-9-]{0,99}$' || stop "--prefix is $prefix; accepted: letters, digits and hyphens, beginning with a letter"
-matches "$service" '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--app-engine-service is $service; accepted: the ID of a service"
-matches "$queues" '^[A-Za-z0-9-]+(,[A-Za-z0-9-]+)*$' || stop "--queues is $queues; accepted: IDs with commas between"
-matches "$wake_queue" '^[A-Za-z0-9-]{1,80}$' || stop "--wake-queue is $wake_queue; accepted: the ID of a queue"
-[[ ",$queues," != *",$wake_queue,"* ]] || stop "--wake-queue is $wake_queue; accepted: another than --queues, because it stops trying soon"
+[ -n "$project" ] || stop '--project is not set. Expected: a project ID.'
+[ -n "$region" ] || stop '--region is not set. Expected: a region such as europe-west1.'
+[ ${#functions[@]} -gt 0 ] || stop '--function is not set. Expected: NAME:KIND:SOURCE:TARGET.'
+matches "$project" '^[a-z][a-z0-9.:-]{4,62}$' || stop "--project is $project. Expected: a project ID."
+matches "$region" '^[a-z]+-[a-z]+[0-9]+$' || stop "--region is $region. Expected: a region such as europe-west1."
+matches "$republisher" '^(app-engine|cloud-run)$' || stop "--republisher is $republisher. Expected: app-engine or cloud-run."
+matches "$runtime" '^nodejs(22|24)$' || stop "--runtime is $runtime. Expected: nodejs22 or nodejs24."
+matches "$database" '^(\(default\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$' || stop "--database is $database. Expected: (default), or 4 to 63 lowercase letters, digits and hyphens."
+matches "$prefix" '^[A-Za-z][A-Za-z0-9-]{0,99}$' || stop "--prefix is $prefix. Expected: letters, digits and hyphens, starting with a letter."
+matches "$service" '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--app-engine-service is $service. Expected: an App Engine service name."
+matches "$queues" '^[A-Za-z0-9-]+(,[A-Za-z0-9-]+)*$' || stop "--queues is $queues. Expected: queue IDs separated by commas."
+matches "$wake_queue" '^[A-Za-z0-9-]{1,80}$' || stop "--wake-queue is $wake_queue. Expected: a queue ID."
+[[ ",$queues," != *",$wake_queue,"* ]] || stop "--wake-queue is $wake_queue. Expected: a queue that is not in --queues, because the wake queue drops a task after five attempts."
 
-matches "$queues" '^[^,]{1,100}(,[^,]{1,100})*$' || stop "--queues is $queues; accepted: IDs of at most 100 characters"
-[ -z "$build_account" ] || matches "$build_account" '^[^@/[:space:]]+@[^@/[:space:]]+$' || stop "--build-account is $build_account; accepted: the e-mail of a service account"
-[ -z "$channels" ] || matches "$channels" '^projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+(,projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+)*$' || stop "--notification-channels is $channels; accepted: projects/P/notificationChannels/N, with commas between"
-[ -z "$redis" ] || matches "$redis" '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--redis is $redis; accepted: NETWORK:SUBNETWORK"
+matches "$queues" '^[^,]{1,100}(,[^,]{1,100})*$' || stop "--queues is $queues. Expected: IDs of at most 100 characters."
+[ -z "$build_account" ] || matches "$build_account" '^[^@/[:space:]]+@[^@/[:space:]]+$' || stop "--build-account is $build_account. Expected: the email address of a service account."
+[ -z "$channels" ] || matches "$channels" '^projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+(,projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+)*$' || stop "--notification-channels is $channels. Expected: projects/P/notificationChannels/N, separated by commas."
+[ -z "$redis" ] || matches "$redis" '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--redis is $redis. Expected: NETWORK:SUBNETWORK."
 
 names=() topics=() targets=() delayed='' streams=() sagas=() on_redis=''
 declare -A kinds=() outbox=() environment=()
@@ -118,20 +117,19 @@ unique() { # of the words given, in order
 topic_id() { matches "$1" '^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$' && ! matches "$1" '^goog'; }
 for function in "${functions[@]}"; do
   IFS=: read -r name kind source target rest <<<"$function"
-  accepted='accepted: NAME:KIND:SOURCE:TARGET'
-  if [ -z "${target:-}" ] || [ -n "${rest:-}" ]; then stop "--function is $function; $accepted"; fi
-  matches "$name" '^[a-z][a-z0-9-]{1,18}[a-z0-9]$' || stop "--function is $function; the name must have 3 to 20 lower-case letters, digits and hyphens"
-  matches "$kind" '^(dedup|delay|fifo|pipeline|saga)$' || stop "--function is $function; the kind must be dedup, delay, fifo, pipeline or saga"
+  if [ -z "${target:-}" ] || [ -n "${rest:-}" ]; then stop "--function is $function. Expected: NAME:KIND:SOURCE:TARGET."; fi
+  matches "$name" '^[a-z][a-z0-9-]{1,18}[a-z0-9]$' || stop "--function is $function. The name must have 3 to 20 lowercase letters, digits and hyphens."
+  matches "$kind" '^(dedup|delay|fifo|pipeline|saga)$' || stop "--function is $function. The kind must be dedup, delay, fifo, pipeline or saga."
   reached=("$target")
   [ "$kind" != saga ] || IFS=, read -ra reached <<<"$target"
   for topic in "$source" "${reached[@]}"; do
-    topic_id "$topic" || stop "--function is $function; $topic is not the ID of a topic: 3 to 255 letters, digits and -._~+%, the first a letter, not goog…"
-    [ "$topic" != "$name-dead-letters" ] || stop "--function is $function; $topic is where its own dead letters go"
+    topic_id "$topic" || stop "--function is $function, but $topic is not a valid topic ID. Use 3 to 255 letters, digits and -._~+%, start with a letter, and don't start with goog."
+    [ "$topic" != "$name-dead-letters" ] || stop "--function is $function, but $topic is the function's dead-letter topic. Use another topic."
   done
   for topic in "${reached[@]}"; do
-    [ "$source" != "$topic" ] || stop "--function is $function; a message that is published to where it came from comes round for ever"
+    [ "$source" != "$topic" ] || stop "--function is $function. The source and target topics must differ, or every message would loop forever."
   done
-  [[ " ${names[*]:-} " != *" $name "* ]] || stop "--function: the name $name is given twice"
+  [[ " ${names[*]:-} " != *" $name "* ]] || stop "--function: the name $name is given twice."
   names+=("$name")
   kinds[$name]=$kind
   topics+=("$source" "${reached[@]}")
@@ -142,29 +140,29 @@ for function in "${functions[@]}"; do
   esac
   case "$kind" in
     fifo | pipeline) streams+=("$name") ;;
-    # Its commands and timers are rows of its commits, and its sweep publishes what is left of them.
+    # An orchestrator commits its commands and timers as outbox rows, and its sweep publishes any that are pending.
     saga) sagas+=("$name") && outbox[$name]=" $source ${reached[*]} " ;;
   esac
 done
 mapfile -t topics < <(unique "${topics[@]}")
 [ -z "$delayed" ] || mapfile -t targets < <(unique "${targets[@]}" | LC_ALL=C sort)
-[ -z "$delayed" ] || [ -z "${kinds[republisher]:-}" ] || stop '--function: the name republisher is that of the republisher'
+[ -z "$delayed" ] || [ -z "${kinds[republisher]:-}" ] || stop '--function: the name republisher is reserved. Choose another name.'
 mapfile -t twins < <(tr , '\n' <<<"$queues" | LC_ALL=C sort | uniq -d)
-[ ${#twins[@]} -eq 0 ] || stop "--queues: ${twins[0]} is given twice"
-[ -z "$redis" ] || [ -n "$on_redis" ] || stop '--redis is for dedup functions, and there is none'
-[ -z "$describe" ] || [ -z "$destroy" ] || stop '--describe and --destroy exclude each other'
+[ ${#twins[@]} -eq 0 ] || stop "--queues: ${twins[0]} is given twice."
+[ -z "$redis" ] || [ -n "$on_redis" ] || stop '--redis applies only to dedup functions. Add one, or remove --redis.'
+[ -z "$describe" ] || [ -z "$destroy" ] || stop '--describe and --destroy cannot be combined.'
 for name in desk desk-worker sweep; do
-  [ -z "$desk" ] || [ -z "${kinds[$name]:-}" ] || stop "--function: --desk needs the name $name for itself"
+  [ -z "$desk" ] || [ -z "${kinds[$name]:-}" ] || stop "--function: --desk reserves the name $name. Choose another name."
 done
 for name in "${names[@]}"; do
-  [ -z "$desk" ] || [[ " ${topics[*]} " != *" $name-return "* ]] || stop "--function: --desk needs the topic $name-return for itself"
+  [ -z "$desk" ] || [[ " ${topics[*]} " != *" $name-return "* ]] || stop "--function: --desk reserves the topic $name-return. Choose another topic."
 done
 
 for each in "${outboxes[@]}"; do
   name=${each%%:*} list=${each#*:}
   [ "$name" != "$each" ] || list=''
-  [ -n "${kinds[$name]:-}" ] || stop "--outbox is $each; accepted: NAME:TOPIC,TOPIC with the name of a --function"
-  for topic in ${list//,/ }; do topic_id "$topic" || stop "--outbox is $each; $topic is not the ID of a topic: 3 to 255 letters, digits and -._~+%, the first a letter, not goog…"; done
+  [ -n "${kinds[$name]:-}" ] || stop "--outbox is $each. Expected: NAME:TOPIC,TOPIC with the name of a --function."
+  for topic in ${list//,/ }; do topic_id "$topic" || stop "--outbox is $each, but $topic is not a valid topic ID. Use 3 to 255 letters, digits and -._~+%, start with a letter, and don't start with goog."; done
   IFS=, read -ra more <<<"$list"
   read -ra before <<<"${outbox[$name]:-}"
   mapfile -t several < <(unique "${before[@]}" "${more[@]}")
@@ -179,7 +177,7 @@ for each in "${outboxes[@]}"; do
   esac
 done
 for name in "${triggers[@]}"; do
-  [ -n "${outbox[$name]:-}" ] || stop "--outbox-trigger is $name; accepted: the name of a function with --outbox, or of kind saga"
+  [ -n "${outbox[$name]:-}" ] || stop "--outbox-trigger is $name. Expected: the name of a function with --outbox, or of kind saga."
 done
 ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL RETURN_SUBSCRIPTION RETURN_TOPIC SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
 accepts() { # variable, the kind of its function: its kinds of function, and its values
@@ -225,16 +223,16 @@ accepts() { # variable, the kind of its function: its kinds of function, and its
   esac
 }
 for each in "${variables[@]}"; do
-  matches "$each" '^[a-z][a-z0-9-]*:[A-Z][A-Z0-9_]*=[^;[:cntrl:]]*$' || stop "--env is $each; accepted: NAME:VARIABLE=VALUE, without a semicolon or a control character in it"
+  matches "$each" '^[a-z][a-z0-9-]*:[A-Z][A-Z0-9_]*=[^;[:cntrl:]]*$' || stop "--env is $each. Expected: NAME:VARIABLE=VALUE, without semicolons or control characters."
   name=${each%%:*} setting=${each#*:}
-  [ -n "${kinds[$name]:-}" ] || stop "--env is $each; there is no --function $name"
-  [[ "$ours" != *" ${setting%%=*} "* ]] || stop "--env is $each; ${setting%%=*} is set by the script itself"
+  [ -n "${kinds[$name]:-}" ] || stop "--env is $each, but there is no --function $name."
+  [[ "$ours" != *" ${setting%%=*} "* ]] || stop "--env is $each, but ${setting%%=*} is set by the script itself. Remove it."
   read -r of values <<<"$(accepts "${setting%%=*}" "${kinds[$name]}")"
-  [ -n "${values:-}" ] || stop "--env is $each; no function reads ${setting%%=*}; docs/reference.md lists what they read"
-  matches "${kinds[$name]}" "$of" || stop "--env is $each; ${setting%%=*} is for ${of//|/ and }, and $name is ${kinds[$name]}"
-  accepted="a value like $values"
-  [[ "$values" != *attribute:* ]] || accepted='attribute:NAME, or body: with a JSON Pointer; for an ID or a key also a JSON array of these'
-  matches "${setting#*=}" "$values" || stop "--env is $each; accepted: $accepted"
+  [ -n "${values:-}" ] || stop "--env is $each, but no function reads ${setting%%=*}. See docs/variables.md."
+  matches "${kinds[$name]}" "$of" || stop "--env is $each, but ${setting%%=*} applies only to ${of//|/ and }, and $name is a ${kinds[$name]} function."
+  accepted="a value that matches $values"
+  [[ "$values" != *attribute:* ]] || accepted='attribute:NAME, or body: with a JSON Pointer. An ID or a key may also be a JSON array of selectors'
+  matches "${setting#*=}" "$values" || stop "--env is $each. Expected: $accepted."
   environment[$name]+="$setting;"
 done
 # ORDER_POISON and ORDER_GAP are deprecated names of ORDER_ON_POISON and ORDER_ON_GAP. The functions read both.
@@ -242,9 +240,9 @@ for policy in POISON GAP; do
   warning=''
   for name in "${names[@]}"; do
     matches ";${environment[$name]:-}" ".*;ORDER_$policy=([a-z]+);" || continue
-    old=${BASH_REMATCH[1]} warning="ORDER_$policy is deprecated; use ORDER_ON_$policy"
+    old=${BASH_REMATCH[1]} warning="ORDER_$policy is deprecated. Use ORDER_ON_$policy."
     if matches ";${environment[$name]}" ".*;ORDER_ON_$policy=([a-z]+);" && [ "${BASH_REMATCH[1]}" != "${old/halt/block}" ]; then
-      stop "--env: ORDER_$policy=$old and ORDER_ON_$policy=${BASH_REMATCH[1]} of $name disagree; remove ORDER_$policy, which is deprecated"
+      stop "--env: ORDER_$policy=$old and ORDER_ON_$policy=${BASH_REMATCH[1]} of $name disagree. Remove ORDER_$policy, which is deprecated."
     fi
   done
   [ -z "$warning" ] || warn "$warning"
@@ -259,7 +257,7 @@ module_of() { # a function saga
   printf '%s' "$file"
 }
 
-# Limits that fit each other: terraform/modules/policy says which must fit which.
+# These values satisfy the rules in terraform/modules/policy.
 handler_timeout=60 function_timeout=70 ack_deadline=90 attempts=20 minimum_backoff=10 maximum_backoff=600
 message_retention=604800 dedup_lease=30 dedup_retention=691200 order_lease=60
 

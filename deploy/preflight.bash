@@ -2,37 +2,37 @@
 # Checks the tools, the project, the permissions and existing resources before anything is changed.
 
 read_project_number() {
-  number=$(gcloud projects describe "$project" --format='value(projectNumber)') || stop "the project $project cannot be read"
+  number=$(gcloud projects describe "$project" --format='value(projectNumber)') || stop "Cannot read the project $project. Check its ID and your permissions."
 }
 
 check_active_project() {
   local active
-  command -v gcloud >/dev/null || stop 'gcloud is not on the path: https://cloud.google.com/sdk/docs/install'
+  command -v gcloud >/dev/null || stop 'gcloud is not on the PATH. Install it from https://cloud.google.com/sdk/docs/install'
   attempt gcloud config get-value project || stop_after gcloud config get-value project
   active=$output
-  [ "$active" = "$project" ] || stop "the active project is ${active:-not set}, not $project; run: gcloud config set project $project"
+  [ "$active" = "$project" ] || stop "The active project is ${active:-not set}, not $project. Run: gcloud config set project $project"
   read_project_number
 }
 
 check_tools() {
-  command -v curl >/dev/null || stop 'curl is not on the path; the permissions are asked for with it'
-  command -v sha256sum >/dev/null || stop 'sha256sum is not on the path (coreutils)'
-  release=$(gcloud version) || stop 'gcloud version failed'
+  command -v curl >/dev/null || stop 'curl is not on the PATH. Install it, because the script uses it to check your permissions.'
+  command -v sha256sum >/dev/null || stop 'sha256sum is not on the PATH. Install coreutils.'
+  release=$(gcloud version) || stop 'The command "gcloud version" failed. Check your gcloud installation.'
   for component in alpha beta; do
-    grep -q "^$component " <<<"$release" || stop "gcloud has no $component commands; run: gcloud components install $component"
+    grep -q "^$component " <<<"$release" || stop "gcloud has no $component commands. Run: gcloud components install $component"
   done
   if [ -n "$redis" ]; then # --direct-vpc-egress of gcloud functions deploy
     sdk=$(sed -n 's/^Google Cloud SDK \([0-9]*\)\..*/\1/p' <<<"$release")
-    [ "${sdk:-0}" -ge 558 ] || stop "gcloud is ${sdk:-of an unknown version}; --redis needs 558 or later; run: gcloud components update"
+    [ "${sdk:-0}" -ge 558 ] || stop "gcloud is ${sdk:-of an unknown version}, but --redis needs 558 or later. Run: gcloud components update"
   fi
 }
 
 check_packages() {
-  [ -f "$packages/functions/package.json" ] || stop "$packages/functions is not there; run: npm run package"
-  [ -z "$delayed" ] || [ -f "$packages/republisher/package.json" ] || stop "$packages/republisher is not there; run: npm run package"
+  [ -f "$packages/functions/package.json" ] || stop "$packages/functions does not exist. Run \"pubsub-guarantees package --out $packages\", or correct --packages."
+  [ -z "$delayed" ] || [ -f "$packages/republisher/package.json" ] || stop "$packages/republisher does not exist. Run \"pubsub-guarantees package --out $packages\", or correct --packages."
   for name in "${sagas[@]}"; do
     file=$packages/functions/$(module_of "$name")
-    [ -f "$file" ] || stop "$file is not there, and $name has no sagas without; run: npm run package -- --sagas FILE"
+    [ -f "$file" ] || stop "$name needs its saga definitions, but $file does not exist. Run \"pubsub-guarantees package --out $packages --sagas FILE\"."
   done
 }
 
@@ -43,7 +43,7 @@ enable_services() {
     [[ $'\n'"$enabled"$'\n' == *$'\n'"$api.googleapis.com"$'\n'* ]] || missing+=("$api.googleapis.com")
   done
   if [ ${#missing[@]} -gt 0 ] && [ -z "$enable" ]; then
-    stop "APIs are not enabled: ${missing[*]}; add --enable-services, or run: gcloud services enable ${missing[*]}"
+    stop "These APIs are not enabled: ${missing[*]}. Add --enable-services, or run: gcloud services enable ${missing[*]}"
   fi
   [ ${#missing[@]} -eq 0 ] || run gcloud services enable "${missing[@]}" --project="$project"
 }
@@ -69,7 +69,7 @@ can_update_indexes() {
     if retry test_permissions "$permission"; then
       if [[ "$output" == *"\"$permission\""* ]]; then return 0; fi
     elif [[ "$failure" != *INVALID_ARGUMENT* ]]; then
-      stop "cannot test your permissions: $failure"
+      stop "Cannot test your permissions: $failure"
     fi
   done
   return 1
@@ -95,43 +95,43 @@ check_permissions() {
   if [ -n "$delayed" ]; then
     if [ "$republisher" = app-engine ]; then permissions+=(iam.roles.create appengine.services.update appengine.versions.create); else permissions+=(run.services.create run.services.update); fi
   fi
-  token=$(gcloud auth print-access-token) || stop 'gcloud has no credentials; run: gcloud auth login'
-  retry test_permissions "${permissions[@]}" || stop "cannot test your permissions: $failure"
+  token=$(gcloud auth print-access-token) || stop 'gcloud has no credentials. Run: gcloud auth login'
+  retry test_permissions "${permissions[@]}" || stop "Cannot test your permissions: $failure"
   granted=$output
   lacking=()
   for permission in "${permissions[@]}"; do
     [[ "$granted" == *"\"$permission\""* ]] || lacking+=("$permission")
   done
   can_update_indexes || lacking+=('datastore.schemas.update (or datastore.indexes.update)')
-  [ ${#lacking[@]} -eq 0 ] || stop "you lack permissions on $project: ${lacking[*]}; docs/deploy.md names the roles"
+  [ ${#lacking[@]} -eq 0 ] || stop "You lack permissions on $project: ${lacking[*]}. See docs/deploy.md for the required roles."
 }
 
 check_required_resources() {
   if [ -n "$delayed" ] && [ "$republisher" = app-engine ]; then
     location=$(value gcloud app describe --project="$project" --format='value(locationId)')
     [ -n "$location" ] ||
-      stop "the project has no App Engine app; run: gcloud app create --region=REGION (once, it cannot be undone), or use --republisher cloud-run"
+      stop "The project has no App Engine app. Run \"gcloud app create --region=REGION\", which you cannot undo, or use --republisher cloud-run."
     # App Engine says europe-west and us-central where the others say europe-west1 and us-central1.
     case "$location" in europe-west | us-central) location=${location}1 ;; esac
-    [ "$location" = "$region" ] || stop "the App Engine app is in $location, and the queues must be there too; use --region $location, or --republisher cloud-run"
+    [ "$location" = "$region" ] || stop "The App Engine app is in $location, and the queues must be in the same region. Use --region $location or --republisher cloud-run."
     if [ "$service" != default ]; then
       exists gcloud app services describe default --project="$project" ||
-        stop "the app has no service yet, and the first must be the default one; use --app-engine-service default"
+        stop "The App Engine app has no service yet, and its first service must be named default. Use --app-engine-service default."
     fi
   fi
   if [ -z "$new_database" ]; then
-    exists gcloud firestore databases describe --database="$database" --project="$project" || stop "the database $database is not there; leave --existing-database out"
+    exists gcloud firestore databases describe --database="$database" --project="$project" || stop "The database $database does not exist. Remove --existing-database to create it."
   fi
   if [ -z "$new_topics" ]; then
     for topic in "${topics[@]}"; do
-      exists gcloud pubsub topics describe "$topic" --project="$project" || stop "the topic $topic is not there; leave --existing-topics out"
+      exists gcloud pubsub topics describe "$topic" --project="$project" || stop "The topic $topic does not exist. Remove --existing-topics to create it."
     done
   fi
 
   for name in "${!outbox[@]}"; do
     for topic in ${outbox[$name]}; do
       if [[ " ${topics[*]} " == *" $topic "* ]]; then continue; fi
-      exists gcloud pubsub topics describe "$topic" --project="$project" || stop "--outbox: the topic $topic is not there"
+      exists gcloud pubsub topics describe "$topic" --project="$project" || stop "--outbox: the topic $topic does not exist. Create it first."
     done
   done
 }
@@ -139,7 +139,7 @@ check_required_resources() {
 same_topic() { # subscription, topic
   local found
   found=$(value gcloud pubsub subscriptions describe "$1" --project="$project" --format='value(topic.basename())')
-  [ -z "$found" ] || [ "$found" = "$2" ] || stop "the subscription $1 is of the topic $found, not $2, which cannot be changed; give the function another name, or delete the subscription once it is empty"
+  [ -z "$found" ] || [ "$found" = "$2" ] || stop "The subscription $1 belongs to the topic $found, not $2, and Pub/Sub cannot change that. Give the function another name, or delete the subscription once it is empty."
 }
 
 # An existing resource with one of the deployment's names must already have the settings that cannot be changed.
@@ -147,7 +147,7 @@ check_existing_resources() {
   mode=$(value gcloud firestore databases describe --database="$database" --project="$project" --format='value[separator=" "](type,databaseEdition)')
   case "$mode" in
     '' | FIRESTORE_NATIVE | 'FIRESTORE_NATIVE '*STANDARD | 'FIRESTORE_NATIVE ') ;;
-    *) stop "the database $database is $mode, and must be in Native mode, Standard edition; use another --database" ;;
+    *) stop "The database $database is $mode, but it must use Native mode and the Standard edition. Use another --database." ;;
   esac
   for function in "${functions[@]}"; do
     IFS=: read -r name kind source target <<<"$function"
@@ -155,15 +155,15 @@ check_existing_resources() {
     same_topic "$name-dead-letters" "$name-dead-letters"
     ! has_return_topic "$name" || same_topic "$name-return" "$name-return"
     generation=$(value gcloud functions describe "$name" --project="$project" --region="$region" --format='value(environment)')
-    [ "$generation" != GEN_1 ] || stop "the function $name is one of the first generation; give it another name"
+    [ "$generation" != GEN_1 ] || stop "A first-generation function named $name already exists. Choose another name."
   done
   [ -z "$delayed" ] || same_topic republisher-dead-letters republisher-dead-letters
   if [ -n "$redis" ]; then
     exists gcloud compute networks subnets describe "${redis#*:}" --project="$project" --region="$region" ||
-      stop "the subnetwork ${redis#*:} is not there in $region"
+      stop "The subnetwork ${redis#*:} does not exist in $region."
     mode=$(value gcloud redis instances describe guarantees --project="$project" --region="$region" --format='value[separator=" "](transitEncryptionMode,authorizedNetwork.basename())')
     [ -z "$mode" ] || [ "$mode" = "SERVER_AUTHENTICATION ${redis%%:*}" ] ||
-      stop "the Redis instance guarantees has $mode, and must have SERVER_AUTHENTICATION ${redis%%:*}, which cannot be changed; delete it, or use another project"
+      stop "The Redis instance guarantees has the TLS mode and network \"$mode\", but needs \"SERVER_AUTHENTICATION ${redis%%:*}\". These settings cannot be changed. Delete the instance, or use another project."
   fi
 }
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Deploys Memorystore for Redis (--redis), and stores its address, password and certificates in Secret Manager.
 
-# A password is neither shown nor an argument.
+# The value is never printed or passed as an argument.
 secret() { # ID, value
   exists gcloud secrets describe "$1" --project="$project" ||
     run gcloud secrets create "$1" --project="$project" --replication-policy=automatic
@@ -10,7 +10,7 @@ secret() { # ID, value
   if [ -z "$dry" ] && [ "$known" = "$2" ]; then return 0; fi
   shown gcloud secrets versions add "$1" --project="$project" --data-file=-
   [ -n "$dry" ] || printf '%s' "$2" | gcloud secrets versions add "$1" --project="$project" --data-file=- ||
-    stop "cannot add a version to the secret $1"
+    stop "Cannot add a version to the secret $1."
 }
 
 # Adds to the caller's `settings` and `reaches`.
@@ -42,7 +42,7 @@ if [ -n "$redis" ]; then
     address=$(value gcloud redis instances describe "${of[@]}" --format='value[separator=":"](host,port)')
     password=$(value gcloud redis instances get-auth-string "${of[@]}" --format='value(authString)')
     certificates=$(value gcloud redis instances describe "${of[@]}" --flatten='serverCaCerts[]' --format='value(serverCaCerts.cert)')
-    if [ -z "$address" ] || [ -z "$password" ] || [ -z "$certificates" ]; then stop 'the Redis instance does not say its address, password and certificates'; fi
+    if [ -z "$address" ] || [ -z "$password" ] || [ -z "$certificates" ]; then stop 'gcloud did not return the address, password and certificates of the Redis instance.'; fi
     url="rediss://:$password@$address"
   fi
   secret guarantees-redis-url "$url"

@@ -7,7 +7,7 @@ staging_grants() {
   bucket=$(live_value gcloud app describe --project="$project" --format='value(codeBucket)')
   for member in "republisher-run@$domain" "$default_account"; do
     if [ "$member" = "$default_account" ] && [ -z "$dry" ] && ! has_account "$member"; then
-      warn "the App Engine default account $member does not exist, so it gets no access to the staging bucket"
+      warn "The App Engine default account $member does not exist, so it gets no access to the staging bucket."
       continue
     fi
     run gcloud storage buckets add-iam-policy-binding "gs://${bucket:-staging.$project.appspot.com}" --project="$project" \
@@ -15,7 +15,7 @@ staging_grants() {
   done
 }
 
-# A lost wake-up costs only time: this queue stops trying after five attempts.
+# This queue gives up after five attempts, because the sweep makes up for a lost task.
 if [ ${#streams[@]} -gt 0 ]; then
   queue "$wake_queue" --max-dispatches-per-second=500 --max-concurrent-dispatches=100 --max-attempts=5 \
     --min-backoff=1s --max-backoff=10s --max-doublings=3
@@ -44,14 +44,14 @@ if [ -n "$delayed" ]; then
   if [ "$republisher" = app-engine ]; then memory=384000000; else memory=$((512 * 1048576)); fi
   settings+=("MAX_BYTES_IN_FLIGHT=$(bytes_in_flight "$memory")")
   if [ "$republisher" = app-engine ]; then
-    # What making a task for App Engine takes: no role of Google's is as small.
+    # Creating a task for App Engine needs one permission, and no predefined role is that small.
     exists gcloud iam roles describe republisher_tasks --project="$project" ||
       run gcloud iam roles create republisher_tasks --project="$project" --title='Makes tasks for the republisher' \
         --permissions=appengine.applications.get --format=none
     caller_grants republisher-run
     build_grants republisher-run
     staging_grants
-    # App Engine takes variables from app.yaml alone: a copy of the packed folder gets them.
+    # App Engine reads variables only from app.yaml, so they are added to a copy of the packaged folder.
     if [ -n "$dry" ]; then
       copy=REPUBLISHER_COPY
       version=version

@@ -68,7 +68,7 @@ queue() { # ID, flags
     verb=update
     case "$output" in
       "PAUSED $paused_by_destroy") run gcloud tasks queues resume "$id" --project="$project" --location="$region" ;;
-      PAUSED*) warn "the queue $id stays paused; to resume it, run: gcloud tasks queues resume $id --project=$project --location=$region" ;;
+      PAUSED*) warn "The queue $id stays paused. To resume it, run: gcloud tasks queues resume $id --project=$project --location=$region" ;;
     esac
     more=(
       --clear-max-retry-duration --clear-routing-override --clear-http-uri-override --clear-http-method-override

@@ -98,7 +98,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
   test('a queue that drains and is sent messages is refused', async () => {
     assert.match(
       await refused({ draining_queues: '["delay-a"]' }, QUEUES),
-      /draining_queues must not have a key that queues has/,
+      /same key is in both queues and draining_queues/,
     );
   });
 
@@ -152,7 +152,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     assert.match(said, /0 to add, 0 to change, 1 to destroy/);
     assert.match(
       await refused({ app_engine_service: 'republisher' }, '-target=module.republisher'),
-      /app_engine\.service must be default where create_application is true/,
+      /app_engine\.service must be default if create_application is true/,
     );
   });
 });

@@ -52,23 +52,19 @@ const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[]
   [
     'a subscription of another topic',
     { ASKED: 'pubsub subscriptions describe pay-push', ANSWER: 'invoices' },
-    /pay-push is of the topic invoices, not payments, which cannot be changed/,
+    /pay-push belongs to the topic invoices, not payments, and Pub\/Sub cannot change that/,
   ],
   [
     'a database in another mode',
     { ASKED: 'firestore databases describe', ANSWER: 'DATASTORE_MODE STANDARD' },
-    /must be in Native mode/,
+    /must use Native mode/,
   ],
   [
     'a function of the first generation',
     { ASKED: 'functions describe pay', ANSWER: 'GEN_1' },
-    /first generation; give it another name/,
+    /first-generation function named pay already exists/,
   ],
-  [
-    'Redis without TLS',
-    { ASKED: 'redis instances describe', ANSWER: 'DISABLED net' },
-    /must have SERVER_AUTH/,
-  ],
+  ['Redis without TLS', { ASKED: 'redis instances describe', ANSWER: 'DISABLED net' }, /needs "SERVER_AUTH/],
   [
     'a gcloud that is too old for Redis',
     { ASKED: 'version', ANSWER: 'Google Cloud SDK 528.0.0\nalpha 1\nbeta 1' },
@@ -82,7 +78,7 @@ const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[]
   [
     'permissions that Google does not list',
     { ASKED: 'curl', ANSWER: '{"error": "no such API"}' },
-    /cannot test your permissions: \{"error": "no such API"\}/,
+    /Cannot test your permissions: \{"error": "no such API"\}/,
   ],
 ];
 for (const [title, faults, says] of FIRST) {
@@ -96,19 +92,19 @@ for (const [title, faults, says] of FIRST) {
 
 const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
   [[...PIPE, '--notification-channels', '--dry-run'], /--notification-channels needs a value/],
-  [[...PIPE, '--notification-channels', 'my channel'], /accepted: projects\/P\/notificationChannels\/N/],
-  [[...PIPE, '--build-account', "it's me"], /accepted: the e-mail of a service account/],
+  [[...PIPE, '--notification-channels', 'my channel'], /Expected: projects\/P\/notificationChannels\/N/],
+  [[...PIPE, '--build-account', "it's me"], /Expected: the email address of a service account/],
   [[...PIPE, '--queues', 'a,a'], /--queues: a is given twice/],
-  [[...PIPE, '--redis', 'net:sub'], /--redis is for dedup functions/],
-  [[...REDIS, '--redis', 'net'], /accepted: NETWORK:SUBNETWORK/],
-  [[...PIPE, '--function', 'republisher:dedup:one-topic:two-topic'], /is that of the republisher/],
-  [[...PIPE, '--function', 'abc:dedup:one-topic:abc-dead-letters'], /where its own dead letters go/],
-  [[...PIPE, '--function', 'abc:dedup:google-topic:two-topic'], /google-topic is not the ID of a topic/],
+  [[...PIPE, '--redis', 'net:sub'], /--redis applies only to dedup functions/],
+  [[...REDIS, '--redis', 'net'], /Expected: NETWORK:SUBNETWORK/],
+  [[...PIPE, '--function', 'republisher:dedup:one-topic:two-topic'], /the name republisher is reserved/],
+  [[...PIPE, '--function', 'abc:dedup:one-topic:abc-dead-letters'], /is the function's dead-letter topic/],
+  [[...PIPE, '--function', 'abc:dedup:google-topic:two-topic'], /google-topic is not a valid topic ID/],
   [[...PIPE, '--env', 'pay:TARGET_TOPIC=x'], /TARGET_TOPIC is set by the script itself/],
   [[...PIPE, '--env', 'pay:ORDER_STRAT=1'], /no function reads ORDER_STRAT/],
-  [[...REDIS, '--env', 'orders-once:ORDER_START=1'], /ORDER_START is for fifo and pipeline/],
-  [[...PIPE, '--env', 'pay:ORDER_START=first'], /accepted: a value like/],
-  [[...PIPE, '--env', 'pay=x'], /accepted: NAME:VARIABLE=VALUE/],
+  [[...REDIS, '--env', 'orders-once:ORDER_START=1'], /ORDER_START applies only to fifo and pipeline/],
+  [[...PIPE, '--env', 'pay:ORDER_START=first'], /Expected: a value that matches/],
+  [[...PIPE, '--env', 'pay=x'], /Expected: NAME:VARIABLE=VALUE/],
   [[...PIPE, '--env', 'you:LOG_LEVEL=debug'], /there is no --function you/],
   [[...PIPE, '--outbox', 'you:topic'], /with the name of a --function/],
 ];

@@ -93,7 +93,7 @@ test('--destroy of some of the functions changes nothing, because the others use
     { state: whole.state },
   );
   assert.equal(code, 1);
-  assert.match(err, /the function pay uses the same queues/);
+  assert.match(err, /The function pay uses the same queues/);
   assert.deepEqual(changes, []);
 });
 
@@ -104,7 +104,7 @@ test('an orchestrator of sagas is taken away like the others, with its topics ke
   assert.equal(deployed.code, 0, deployed.err);
   const other = ['--function', 'orders-once:dedup:orders:orders-unique', '--destroy'];
   const alone = await all.run(other, { state: deployed.state });
-  assert.match(alone.err, /the function order-sagas uses the same queues/);
+  assert.match(alone.err, /The function order-sagas uses the same queues/);
   assert.deepEqual([alone.code, alone.changes], [1, []]);
   const { code, err, state } = await all.run([...sagas, '--destroy'], { state: deployed.state });
   assert.equal(code, 0, err);

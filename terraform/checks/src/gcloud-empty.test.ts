@@ -43,7 +43,7 @@ test('an API that is off is not taken for a thing that is missing, and without -
     { state: empty },
   );
   assert.equal(code, 1);
-  assert.match(err, /APIs are not enabled: .*firestore.*; add --enable-services/);
+  assert.match(err, /APIs are not enabled: .*firestore.*\. Add --enable-services/);
   assert.deepEqual(changes, []);
 });
 

@@ -27,7 +27,7 @@ test('either permission for indexes is enough, but one is required', async () =>
     LACKING: 'datastore.schemas.update datastore.indexes.update',
   });
   assert.deepEqual([code, changes], [1, []]);
-  assert.match(err, /you lack permissions on demo-project: datastore\.schemas\.update \(or /);
+  assert.match(err, /You lack permissions on demo-project: datastore\.schemas\.update \(or /);
 });
 
 const DELAYS: readonly (readonly [command: string, error: string])[] = [
@@ -87,7 +87,7 @@ for (const [ASKED, REFUSAL] of FAILURES) {
 test('an account that exists but is not listed yet does not stop a deployment', async () => {
   const { code, err } = await deploy({ ASKED: 'iam service-accounts list', ANSWER: '' }, deployed.state);
   assert.equal(code, 0, err);
-  assert.match(err, /warning: the App Engine default account .* does not exist/);
+  assert.match(err, /warning: The App Engine default account .* does not exist/);
 });
 
 const pausedQueues = async ({ state }: Ran): Promise<readonly string[]> =>
@@ -98,7 +98,7 @@ test('a deployment resumes only the queues that --destroy paused', async () => {
   assert.deepEqual(await pausedQueues(resumed), []);
   await writeFile(join(resumed.state, 'state of tasks queues delay'), 'paused');
   const again = await deploy({}, resumed.state);
-  assert.match(again.err, /warning: the queue delay stays paused/);
+  assert.match(again.err, /warning: The queue delay stays paused/);
   const afterDestroy = await deploy({}, (await destroy(again.state)).state);
   for (const ran of [again, afterDestroy]) {
     assert.deepEqual(await pausedQueues(ran), ['state of tasks queues delay']);

@@ -151,43 +151,43 @@ describe('what is asked for wrongly is refused with what is accepted:', () => {
   const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
     [[], /--project is not set/],
     [IN_PROJECT, /--function is not set/],
-    [[...COMPLETE, '--function', 'x'], /accepted: NAME:KIND:SOURCE:TARGET/],
+    [[...COMPLETE, '--function', 'x'], /Expected: NAME:KIND:SOURCE:TARGET/],
     [
       [...COMPLETE, '--function', 'again:once:a-topic:b-topic'],
-      /the kind must be dedup, delay, fifo, pipeline or saga/,
+      /The kind must be dedup, delay, fifo, pipeline or saga/,
     ],
     [
       [...COMPLETE, '--outbox-trigger', 'orders-once'],
-      /--outbox-trigger is orders-once; accepted: the name of a function with --outbox/,
+      /--outbox-trigger is orders-once\. Expected: the name of a function with --outbox/,
     ],
-    [[...COMPLETE, '--function', 'again:dedup:a-topic:a-topic'], /comes round for ever/],
+    [[...COMPLETE, '--function', 'again:dedup:a-topic:a-topic'], /would loop forever/],
     [[...COMPLETE, '--function', 'reminders:dedup:a-topic:b-topic'], /the name reminders is given twice/],
     [[...COMPLETE, '--function', 'orders-in-the-morning-once:dedup:a-topic:b-topic'], /3 to 20/],
-    [[...COMPLETE, '--region', 'europe'], /accepted: a region/],
-    [[...COMPLETE, '--republisher', 'kubernetes'], /accepted: app-engine or cloud-run/],
-    [[...COMPLETE, '--wake-queue', 'delay-a'], /another than --queues, because it stops trying soon/],
+    [[...COMPLETE, '--region', 'europe'], /Expected: a region/],
+    [[...COMPLETE, '--republisher', 'kubernetes'], /Expected: app-engine or cloud-run/],
     [
-      [...COMPLETE, '--function', 'sagas:saga:saga:stock,saga'],
-      /published to where it came from comes round for ever/,
+      [...COMPLETE, '--wake-queue', 'delay-a'],
+      /a queue that is not in --queues, because the wake queue drops a task/,
     ],
-    [[...COMPLETE, '--function', 'sagas:saga:saga:stock,,couriers'], /is not the ID of a topic/],
+    [[...COMPLETE, '--function', 'sagas:saga:saga:stock,saga'], /The source and target topics must differ/],
+    [[...COMPLETE, '--function', 'sagas:saga:saga:stock,,couriers'], /is not a valid topic ID/],
     [
       [...COMPLETE, '--function', 'sagas:saga:saga:stock', '--env', 'sagas:DEDUP_ON_CONFLICT=process'],
-      /accepted: a value like \^\(deadLetter\|ack\)\$/,
+      /Expected: a value that matches \^\(deadLetter\|ack\)\$/,
     ],
     [
       [...COMPLETE, '--env', 'reminders:SAGA_MODULE=sagas.js'],
-      /SAGA_MODULE is for saga, and reminders is delay/,
+      /SAGA_MODULE applies only to saga, and reminders is a delay function/,
     ],
-    [[...COMPLETE, '--desk', '--function', 'sweep:dedup:a-topic:b-topic'], /--desk needs the name sweep/],
-    [[...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'], /accepted: attribute:NAME, or body:/],
+    [[...COMPLETE, '--desk', '--function', 'sweep:dedup:a-topic:b-topic'], /--desk reserves the name sweep/],
+    [[...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'], /Expected: attribute:NAME, or body:/],
     [
       [...COMPLETE, '--env', 'reminders:DEBOUNCE_KEY=body:/a'],
       /DEBOUNCE_KEY of reminders needs DEBOUNCE_WAIT/,
     ],
-    [[...COMPLETE, '--env', 'ledger-fifo:LATEST_KEY=body:/a'], /LATEST_KEY is for dedup/],
-    [[...COMPLETE, '--describe', '--destroy'], /exclude each other/],
-    [[...COMPLETE, '--nonsense'], /unknown option --nonsense/],
+    [[...COMPLETE, '--env', 'ledger-fifo:LATEST_KEY=body:/a'], /LATEST_KEY applies only to dedup/],
+    [[...COMPLETE, '--describe', '--destroy'], /--describe and --destroy cannot be combined/],
+    [[...COMPLETE, '--nonsense'], /Unknown option --nonsense/],
     [[...COMPLETE, '--queues'], /--queues needs a value/],
   ];
   for (const [args, says] of REFUSED) {
@@ -203,24 +203,24 @@ describe('with a gcloud', () => {
   const CHECKS: Readonly<Record<string, readonly [Given, RegExp]>> = {
     'another active project': [
       { faults: { ASKED: 'config get-value', ANSWER: 'other' } },
-      /the active project is other, not demo-project; run: gcloud config set/,
+      /The active project is other, not demo-project\. Run: gcloud config set/,
     ],
     'an API that is not enabled': [
       { state: withoutTasks },
-      /APIs are not enabled: cloudtasks\.googleapis\.com; add --enable-services/,
+      /APIs are not enabled: cloudtasks\.googleapis\.com\. Add --enable-services/,
     ],
     'a permission that is lacking': [
       { faults: { LACKING: 'pubsub.topics.create' } },
-      /you lack permissions on demo-project: pubsub\.topics\.create/,
+      /You lack permissions on demo-project: pubsub\.topics\.create/,
     ],
-    'no App Engine app': [{ state: withoutApp }, /no App Engine app; run: gcloud app create/],
+    'no App Engine app': [{ state: withoutApp }, /no App Engine app\. Run "gcloud app create/],
     'an app in another region': [
       { faults: { ASKED: 'app describe', ANSWER: 'us-central' } },
-      /the App Engine app is in us-central1/,
+      /The App Engine app is in us-central1/,
     ],
     'an app without a default service': [
       { faults: { ASKED: 'app services describe', REFUSAL: 'NOT_FOUND: Could not find Service.' } },
-      /use --app-engine-service default/,
+      /Use --app-engine-service default/,
     ],
   };
   for (const [title, [state, says]] of Object.entries(CHECKS)) {
@@ -243,7 +243,7 @@ describe('with a gcloud', () => {
     assert.equal(without.code, 1);
     assert.match(
       without.err,
-      /functions\/own\/trips\.mjs is not there, and order-sagas has no sagas without/,
+      /order-sagas needs its saga definitions, but .*functions\/own\/trips\.mjs does not exist/,
     );
     assert.deepEqual(without.changes, []);
     await mkdir(join(all.packages, 'functions/own'));

@@ -392,7 +392,7 @@ test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud
     assert.deepEqual(factsOfDryRun(stdout).get(name), factsOfPlan(resources).get(name));
 
     for (const [republisher, outboxes, says] of [
-      ['{}', '[]', /republisher must have one of app_engine and cloud_run/],
+      ['{}', '[]', /republisher must have either app_engine or cloud_run/],
       ['{ app_engine = "a", cloud_run = "b" }', '[]', /republisher must have one of/],
       ['null', '["other"]', /outboxes must be names that functions has/],
     ] as const) {

@@ -40,17 +40,17 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     { limits: { ack_deadline_seconds: 65 } },
     /ack_deadline_seconds must be above limits\.function_timeout_seconds/,
   ],
-  'missing-package': [{ bundle: { bucket: 'sources', zip: 'function.zip' } }, /run npm run package,/],
-  'delay-without-queues': [
-    { function: 'delay' },
-    /delay must be set for the functions delay, pipeline and saga/,
+  'missing-package': [
+    { bundle: { bucket: 'sources', zip: 'function.zip' } },
+    /bundle\.zip is not the path of a file/,
   ],
+  'delay-without-queues': [{ function: 'delay' }, /delay must be set for delay, pipeline and saga functions/],
   'reserved-variable': [
     { environment: { HANDLER_TIMEOUT: '600s' } },
     /a variable that the module or the platform sets itself/,
   ],
   'misspelt-variable': [{ environment: { ORDER_POISSON: 'skip' } }, /set dedup, order, limits/],
-  'secret-in-variable': [{ environment: { API_KEY: 'x' } }, /a secret does not belong in it/],
+  'secret-in-variable': [{ environment: { API_KEY: 'x' } }, /a variable that looks like a secret/],
   'unknown-policy': [
     { dedup: { on_conflict: 'drop' } },
     /dedup\.on_conflict must be deadLetter, ack or process/,
@@ -63,14 +63,14 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
   ],
   'redis-elsewhere': [
     { network, redis: { ...store, region: 'us-central1' } },
-    /redis\.region must be region/,
+    /redis\.region must be the function's region/,
   ],
   'redis-without-network': [{ network: null, redis: store }, /network must be set together with redis/],
   'postgres-without-network': [
     { network: null, postgres: store },
     /network must be set together with postgres/,
   ],
-  'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must have durations/],
+  'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must be durations/],
   'bad-selector': [{ select: { dedup_id: ['body:/a', 'b'] } }, /select\.dedup_id must be attribute:NAME/],
   'latest-on-redis': [
     { network, redis: store, latest: { key: 'body:/a', version: 'body:/v' } },
@@ -88,20 +88,20 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     { ...deskWith({}), web: undefined, jobs_schema: 'a;b' },
     /jobs_schema must have at most 63 characters/,
   ],
-  'public-desk': [deskWith({ viewers: ['allUsers'] }), /the desk is never public/],
+  'public-desk': [deskWith({ viewers: ['allUsers'] }), /Desk cannot be public/],
   'unknown-role': [
     deskWith({ viewers: ['domain:example.com'], roles: { 'example.com': 'admin' } }),
-    /web\.roles must give viewer/,
+    /web\.roles must map lowercase email addresses/,
   ],
   'operators-without-role': [
     deskWith({ operators: ['group:on-call@example.com'] }),
-    /without a role they can only look/,
+    /nobody could make changes/,
   ],
   'postgres-without-login': [{ network, postgres: {} }, /either iam or url_secret/],
   'postgres-and-redis': [{ network, postgres: store, redis: store }, /must not both be set/],
   'postgres-for-fifo': [
     { network, postgres: store, function: 'fifo' },
-    /postgres may be set for the functions dedup and pipeline only/,
+    /postgres applies only to dedup and pipeline functions/,
   ],
   'postgres-too-small': [
     { network, postgres: { ...store, max_connections: 200 } },

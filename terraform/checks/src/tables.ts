@@ -27,12 +27,12 @@ function tables(module: Module): string {
   ]);
   const outputs = [...module.outputs].toSorted(([a], [b]) => (a < b ? -1 : 1));
   return [
-    table(['variable', 'meaning', 'type', 'default'], rows),
+    table(['Variable', 'Description', 'Type', 'Default'], rows),
     ...(outputs.length === 0
       ? []
       : [
           table(
-            ['output', 'meaning'],
+            ['Output', 'Description'],
             outputs.map(([name, output]) => [`\`${name}\``, text(output)]),
           ),
         ]),

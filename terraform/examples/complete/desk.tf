@@ -1,4 +1,4 @@
-# The description of this deployment, and on request the desk that works with it.
+# Builds guarantees.json for this deployment, and optionally deploys Desk.
 
 locals {
   description = jsonencode({

@@ -1,5 +1,5 @@
-# All there is: a function for each guarantee and one for all three, the republisher on App Engine, sweeps, alerts, and
-# on request an orchestrator of sagas, Redis and relays of outboxes.
+# Four functions, the republisher on App Engine, sweeps and alerts. A saga function, Redis and outbox relays are
+# optional.
 
 provider "google" {
   project = var.project_id
@@ -113,7 +113,7 @@ module "republisher" {
   storage_regions = var.storage_regions
   labels          = var.labels
   project_number  = var.project_number
-  # Where delayed messages come out, and an orchestrator's timers come back.
+  # The topics that receive delayed messages and saga timers.
   allowed_topics = concat(
     [google_pubsub_topic.topics["reminders-due"].name, google_pubsub_topic.topics["payments"].name],
     [for saga in values(local.sagas) : google_pubsub_topic.topics[saga.topic].name],

@@ -1,19 +1,19 @@
 output "topics" {
-  description = "Where to publish and where to subscribe, by function."
+  description = "The source and target topics of each function."
   value       = local.functions
 }
 
 output "dead_letters" {
-  description = "The subscriptions that keep dead letters."
+  description = "The subscriptions that keep the dead letters."
   value       = { for name, guarantee in module.guarantees : name => guarantee.dead_letter_subscription.name }
 }
 
 output "desk" {
-  description = "The text of guarantees.json, for the commands of the desk: `terraform output -raw desk >guarantees.json`."
+  description = "The contents of guarantees.json, which Desk's commands read. Save it with `terraform output -raw desk >guarantees.json`."
   value       = local.description
 }
 
 output "desk_urls" {
-  description = "The addresses of the desk's pages, by view and operate; null without a desk."
+  description = "The URLs of Desk's web pages, under the keys `view` and `operate`. Null if Desk is not deployed."
   value       = one(module.desk[*].urls)
 }

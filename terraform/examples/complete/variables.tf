@@ -1,20 +1,20 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "project_number" {
-  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`. It is not read here, because a plan that reads it after other changes does not know the members of its grants, and replaces them."
+  description = "The project number, from `gcloud projects describe PROJECT --format='value(projectNumber)'`. It is a variable because Terraform would replace the grants that contain it whenever a plan defers the lookup."
   type        = string
 
   validation {
     condition     = can(regex("^[0-9]+$", var.project_number))
-    error_message = "project_number must be a number such as 123456789012, not the ID of the project."
+    error_message = "project_number must be a number such as 123456789012, not the project ID."
   }
 }
 
 variable "region" {
-  description = "Region of everything."
+  description = "The region for all resources."
   type        = string
   default     = "europe-west1"
 }
@@ -26,42 +26,42 @@ variable "packages" {
 }
 
 variable "app_engine_location" {
-  description = "Region of a new App Engine app, which is there for ever; null where the project has one, in the region of the queues. It may be left out once the app is there."
+  description = "The location of a new App Engine app. You can never delete or move the app. Use null if the project already has an app in the queues' region."
   type        = string
   default     = null
 }
 
 variable "app_engine_service" {
-  description = "The App Engine service of the republisher: default in an app that has none yet, or another. Tasks that wait call the service that they were made for, so it stays the same."
+  description = "The republisher's App Engine service. Use `default` if the app has no service yet. Don't change it later, because waiting tasks still call the old service."
   type        = string
 }
 
 variable "queues" {
-  description = "IDs of the queues of delayed messages."
+  description = "The IDs of the Cloud Tasks queues for delayed messages."
   type        = set(string)
   default     = ["delay-a", "delay-b"]
 }
 
 variable "draining_queues" {
-  description = "IDs of queues that nothing new is sent to, and that are served until they are empty."
+  description = "The IDs of queues that get no new tasks, but whose remaining tasks are still delivered."
   type        = set(string)
   default     = []
 }
 
 variable "notification_channels" {
-  description = "Full names of the channels that alerts go to."
+  description = "The full names of the notification channels for alerts."
   type        = list(string)
   default     = []
 }
 
 variable "outbox" {
-  description = "Functions whose sweep also publishes what outboxes left behind, each with the IDs of the topics that this is for."
+  description = "The functions that also publish pending outbox rows, each with the IDs of the topics that it may publish them to."
   type        = map(set(string))
   default     = {}
 }
 
 variable "saga" {
-  description = "An orchestrator of sagas: the ID of its topic, of the topics of all steps, and the file with the definitions, which the package of functions must have (npm run package -- --sagas FILE). Null: none."
+  description = "Deploys a saga function. Set its topic ID, the topic IDs of all steps, and the definitions file that `npm run package -- --sagas FILE` adds to the zip."
   type = object({
     topic  = optional(string, "saga")
     topics = set(string)
@@ -71,18 +71,18 @@ variable "saga" {
 }
 
 variable "outbox_triggers" {
-  description = "Of the functions in `outbox`, and order-sagas, those that Eventarc tells of each row as it is committed; one is enough."
+  description = "The functions that Eventarc notifies of each new outbox row. Use names from `outbox`, or `order-sagas`. One function is enough."
   type        = set(string)
   default     = []
 
   validation {
     condition     = length(setsubtract(var.outbox_triggers, concat(keys(var.outbox), var.saga == null ? [] : ["order-sagas"]))) == 0
-    error_message = "outbox_triggers must be names that outbox has, or order-sagas with saga."
+    error_message = "Each name in outbox_triggers must be a key of outbox, or order-sagas if saga is set."
   }
 }
 
 variable "jobs" {
-  description = "Where a program works jobs in Postgres and exports its metrics: limits of the alerts on them, as the module monitoring has them. Null: no alerts on jobs."
+  description = "Adds alerts for job workers that export metrics. See `jobs` in the monitoring module."
   type = object({
     metric_domain   = optional(string)
     backlog         = optional(number)
@@ -92,7 +92,7 @@ variable "jobs" {
 }
 
 variable "desk" {
-  description = "The desk: `{}` stores dead letters and gives each function a return topic; `web`, as the module desk has it, adds the pages. Null: none."
+  description = "Deploys Desk, the operator console. `{}` stores dead letters and gives each function a return topic. Add `web`, as in the desk module, for the web pages."
   type = object({
     web = optional(any)
   })
@@ -100,7 +100,7 @@ variable "desk" {
 }
 
 variable "redis_network" {
-  description = "A network and a subnetwork in the region, where claims are to be kept in Redis as well as in Firestore."
+  description = "A network and a subnetwork in the region. If set, the dedup function keeps its claims in Redis."
   type = object({
     network    = string
     subnetwork = string
@@ -109,30 +109,30 @@ variable "redis_network" {
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }
 
 variable "kms_key" {
-  description = "Key of Cloud KMS for topics, Firestore, Redis and secrets. Null: Google's."
+  description = "The full name of a Cloud KMS key for topics, Firestore, Redis and secrets. If null, Google manages the key."
   type        = string
   default     = null
 
   validation {
     condition     = var.kms_key == null ? true : can(regex("^projects/[^/]+/locations/[^/]+/keyRings/[^/]+/cryptoKeys/[^/]+$", var.kms_key))
-    error_message = "kms_key must be a full name, projects/P/locations/L/keyRings/R/cryptoKeys/K."
+    error_message = "kms_key must be a full name such as projects/P/locations/L/keyRings/R/cryptoKeys/K."
   }
 }
 
 variable "storage_regions" {
-  description = "Regions that messages may be stored in; empty: as the organisation's policy has it."
+  description = "The regions in which Pub/Sub may store messages. If empty, the organization's policy applies."
   type        = set(string)
   default     = []
 }
 
 variable "worker_pool" {
-  description = "Private pool of Cloud Build that functions are built in. Null: Google's own."
+  description = "The full name of a private Cloud Build pool for building the functions. If null, Google's default pool is used."
   type        = string
   default     = null
 }

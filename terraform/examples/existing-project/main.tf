@@ -1,5 +1,5 @@
-# Into a project that already holds topics, a bucket and a Firestore database, and has no App Engine: only what the
-# delay itself needs is created, and nothing that is there is changed but for rights on the two topics.
+# Adds a delay function to a project that has topics, a bucket and a Firestore database, but no App Engine app. Of the
+# existing resources, only IAM policies and the toolkit's indexes change.
 
 provider "google" {
   project = var.project_id

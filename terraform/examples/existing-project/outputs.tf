@@ -1,5 +1,5 @@
 output "dead_letters" {
-  description = "The subscriptions that keep dead letters."
+  description = "The subscriptions that keep the dead letters."
   value = [
     module.later.dead_letter_subscription.name,
     module.republisher.dead_letter_subscription.name,
@@ -7,7 +7,7 @@ output "dead_letters" {
 }
 
 output "desk" {
-  description = "The text of guarantees.json, for the commands of the desk: `terraform output -raw desk >guarantees.json`."
+  description = "The contents of guarantees.json, which Desk's commands read. Save it with `terraform output -raw desk >guarantees.json`."
   value = jsonencode({
     version       = 1
     project       = var.project_id

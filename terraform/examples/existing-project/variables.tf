@@ -1,20 +1,20 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "project_number" {
-  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`. It is not read here, because a plan that reads it after other changes does not know the members of its grants, and replaces them."
+  description = "The project number, from `gcloud projects describe PROJECT --format='value(projectNumber)'`. It is a variable because Terraform would replace the grants that contain it whenever a plan defers the lookup."
   type        = string
 
   validation {
     condition     = can(regex("^[0-9]+$", var.project_number))
-    error_message = "project_number must be a number such as 123456789012, not the ID of the project."
+    error_message = "project_number must be a number such as 123456789012, not the project ID."
   }
 }
 
 variable "region" {
-  description = "Region of everything."
+  description = "The region for all resources."
   type        = string
   default     = "europe-west1"
 }
@@ -26,33 +26,33 @@ variable "packages" {
 }
 
 variable "source_topic" {
-  description = "ID of the topic that publishers publish to."
+  description = "The ID of the topic that your publishers publish to."
   type        = string
 }
 
 variable "target_topic" {
-  description = "ID of the topic that delayed messages are forwarded to."
+  description = "The ID of the topic that receives messages when they are due."
   type        = string
 }
 
 variable "bucket" {
-  description = "Name of a bucket for sources."
+  description = "The name of an existing bucket for source zips."
   type        = string
 }
 
 variable "build_service_account" {
-  description = "Full name of the account that builds, projects/P/serviceAccounts/E; null: the project's default."
+  description = "The full name of the service account for builds (projects/P/serviceAccounts/EMAIL). If null, the project's default account is used."
   type        = string
   default     = null
 }
 
 variable "republisher_image" {
-  description = "Container image of the republisher."
+  description = "The republisher's container image."
   type        = string
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }

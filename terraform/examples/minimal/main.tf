@@ -1,4 +1,4 @@
-# One topic whose messages arrive once: from an empty project.
+# One dedup function in an empty project.
 
 provider "google" {
   project = var.project_id

@@ -1,15 +1,15 @@
 output "publish_to" {
-  description = "Publish here."
+  description = "The topic to publish to."
   value       = google_pubsub_topic.topics["orders"].id
 }
 
 output "subscribe_to" {
-  description = "Subscribe here."
+  description = "The topic that receives the deduplicated messages."
   value       = google_pubsub_topic.topics["orders-unique"].id
 }
 
 output "desk" {
-  description = "The text of guarantees.json, for the commands of the desk: `terraform output -raw desk >guarantees.json`."
+  description = "The contents of guarantees.json, which Desk's commands read. Save it with `terraform output -raw desk >guarantees.json`."
   value = jsonencode({
     version       = 1
     project       = var.project_id

@@ -1,4 +1,4 @@
-# One topic whose messages arrive once, with the claims in Cloud SQL and no Firestore at all.
+# One dedup function that keeps its claims in Cloud SQL and needs no Firestore database.
 
 provider "google" {
   project = var.project_id

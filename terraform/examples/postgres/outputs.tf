@@ -1,10 +1,10 @@
 output "address" {
-  description = "The private IP address of the instance, for `claims migrate`."
+  description = "The instance's private IP address, for `claims migrate`."
   value       = module.store.address
 }
 
 output "desk" {
-  description = "The text of guarantees.json, for the commands of the desk: `terraform output -raw desk >guarantees.json`."
+  description = "The contents of guarantees.json, which Desk's commands read. Save it with `terraform output -raw desk >guarantees.json`."
   value = jsonencode({
     version       = 1
     project       = var.project_id

@@ -1,5 +1,5 @@
 variable "project_number" {
-  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`."
+  description = "The project number, from `gcloud projects describe PROJECT --format='value(projectNumber)'`."
   type        = string
 }
 

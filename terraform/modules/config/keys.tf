@@ -7,7 +7,7 @@ locals {
   boolean  = { pattern = "true|false", expected = "true or false" }
   topic    = { pattern = "\"${local.topic_id}\"", expected = "a topic ID: 3 to 255 letters, digits and -._~+%, beginning with a letter" }
   duration = { pattern = "\"[0-9]{1,9}[smhd]\"", expected = "a duration such as 90s, 15m, 12h or 8d" }
-  integer  = { pattern = "\"?[1-9][0-9]{0,14}\"?", expected = "a whole number from 1" }
+  integer  = { pattern = "\"?[1-9][0-9]{0,14}\"?", expected = "a positive integer" }
   text     = { pattern = "\"\\S(.*\\S)?\"|-?[0-9.]+", expected = "a string" }
 
   selector = { pattern = local.selector_json, expected = "attribute:NAME, or body: with a JSON Pointer such as body:/order/id" }
@@ -68,7 +68,7 @@ locals {
     {
       "project"        = { pattern = "\"([a-z0-9.-]+:)?[a-z][a-z0-9-]{4,28}[a-z0-9]\"", expected = "a project ID such as my-shop" }
       "region"         = { pattern = "\"[a-z]+-[a-z]+[0-9]+\"", expected = "a region such as europe-west1" }
-      "serviceAccount" = { pattern = "\"[^@\\s:/]+@[a-z0-9.-]+\\.gserviceaccount\\.com\"", expected = "the e-mail address of a service account" }
+      "serviceAccount" = { pattern = "\"[^@\\s:/]+@[a-z0-9.-]+\\.gserviceaccount\\.com\"", expected = "the email address of a service account" }
       "desk"           = local.boolean
 
       "topics"            = local.mapping
@@ -83,7 +83,7 @@ locals {
       "subscribers.*.later"   = local.boolean
 
       "database"          = local.mapping
-      "database.name"     = { pattern = "\"(\\(default\\)|[a-z][a-z0-9-]{2,61}[a-z0-9])\"", expected = "(default), or 4 to 63 lower-case letters, digits and hyphens" }
+      "database.name"     = { pattern = "\"(\\(default\\)|[a-z][a-z0-9-]{2,61}[a-z0-9])\"", expected = "(default), or 4 to 63 lowercase letters, digits and hyphens" }
       "database.existing" = local.boolean
       "database.prefix"   = { pattern = "\"[A-Za-z][A-Za-z0-9-]{0,99}\"", expected = "up to 100 letters, digits and hyphens, beginning with a letter" }
 
@@ -113,7 +113,7 @@ locals {
       "functions.*.env.ORDER_GAP_TIMEOUT"        = local.duration
       "functions.*.env.ORDER_LEASE"              = local.duration
       "functions.*.env.ORDER_MAX_ATTEMPTS"       = local.integer
-      "functions.*.env.ORDER_START"              = { pattern = "${local.integer.pattern}|\"counter\"", expected = "a whole number from 1, or counter" }
+      "functions.*.env.ORDER_START"              = { pattern = "${local.integer.pattern}|\"counter\"", expected = "a positive integer, or counter" }
       "functions.*.env.OTEL_*"                   = local.text
       "functions.*.env.OUTBOX_RETENTION"         = local.duration
       "functions.*.env.OUTBOX_SHARDS"            = local.integer

@@ -103,7 +103,7 @@ locals {
   problems = length(local.key_problems) > 0 ? local.key_problems : flatten([
     [for key in ["project", "region"] : "${key} is required for a deployment." if !can(local.file[key])],
     [
-      for name in local.names : "The name ${name} must have 3 to 20 lower-case letters, digits and hyphens, begin with a letter and not end with a hyphen."
+      for name in local.names : "The name ${name} must have 3 to 20 lowercase letters, digits and hyphens, begin with a letter and not end with a hyphen."
       if !can(regex("^[a-z][a-z0-9-]{1,18}[a-z0-9]$", name))
     ],
     [for name in local.names : "The name ${name} is reserved. Choose another." if can(regex("^(republisher|sweep|desk|desk-.*|goog.*)$", name))],

@@ -1,5 +1,5 @@
 output "config" {
-  description = "The file with its defaults. `topics` has every topic that the file names, and `seconds` of a function has the durations of its `env`."
+  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds."
   value = {
     project        = try(local.file.project, "")
     region         = try(local.file.region, "")

@@ -1,8 +1,8 @@
-# The queues that hold delayed messages. They try without limit: after a last attempt Cloud Tasks deletes a task, and
-# with it the message.
+# The queues that hold delayed messages. They retry without limit, because Cloud Tasks deletes a task after its last
+# attempt.
 #
-# A queue that is deleted takes its tasks with it, and its name cannot be used again for days. So Terraform refuses to
-# delete one: it drains first, under the same address (docs/deploy.md, "Changes that could lose messages").
+# Deleting a queue deletes its tasks and blocks its name for days, so the queues have prevent_destroy. A draining queue
+# keeps its Terraform address (see README.md).
 
 resource "google_cloud_tasks_queue" "queues" {
   for_each = merge(var.queues, var.draining_queues)

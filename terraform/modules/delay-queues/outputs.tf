@@ -1,10 +1,10 @@
 output "queues" {
-  description = "The queues, by the keys of the variable."
+  description = "The queue resources, under the keys of the input variables."
   value       = google_cloud_tasks_queue.queues
 }
 
 output "ids" {
-  description = "Full names of the queues that messages are sent to, by the same keys, as the modules guarantee and republisher take them."
+  description = "The full names of the queues that get new tasks, by key. Pass them to the guarantee and republisher modules."
   value = {
     for key, queue in google_cloud_tasks_queue.queues :
     key => "projects/${var.project_id}/locations/${queue.location}/queues/${queue.name}" if contains(keys(var.queues), key)
@@ -12,7 +12,7 @@ output "ids" {
 }
 
 output "draining_ids" {
-  description = "Full names of the queues that drain, as the modules republisher and monitoring take them."
+  description = "The full names of the draining queues. Pass them to the republisher and monitoring modules."
   value = {
     for key, queue in google_cloud_tasks_queue.queues :
     key => "projects/${var.project_id}/locations/${queue.location}/queues/${queue.name}" if contains(keys(var.draining_queues), key)

@@ -1,15 +1,15 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "location" {
-  description = "Region of the queues. With App Engine as the republisher it must be the app's (europe-west is europe-west1 here)."
+  description = "The region of the queues. If the republisher runs on App Engine, use the app's region (europe-west1 for an app in europe-west)."
   type        = string
 }
 
 variable "queues" {
-  description = "The queues by ID. `max_dispatches_per_second` is at most 500, the platform's limit for each; for more, add queues."
+  description = "The queues, by ID. Cloud Tasks limits `max_dispatches_per_second` to 500 per queue, so add queues if you need more."
   type = map(object({
     max_dispatches_per_second = optional(number, 500)
     max_concurrent_dispatches = optional(number, 1000)
@@ -27,12 +27,12 @@ variable "queues" {
 
   validation {
     condition     = alltrue([for id in keys(var.queues) : can(regex("^[A-Za-z0-9-]{1,80}$", id))])
-    error_message = "The keys of queues must be IDs of 1 to 80 letters, digits and hyphens."
+    error_message = "Each key of queues must have 1 to 80 letters, digits and hyphens."
   }
 
   validation {
     condition     = alltrue([for queue in values(var.queues) : queue.max_dispatches_per_second > 0 && queue.max_dispatches_per_second <= 500])
-    error_message = "max_dispatches_per_second must be above 0 and at most 500, the platform's limit for one queue; for more, add queues."
+    error_message = "max_dispatches_per_second must be above 0 and at most 500, which is the Cloud Tasks limit for one queue. Add queues if you need more."
   }
 
   validation {
@@ -42,7 +42,7 @@ variable "queues" {
 }
 
 variable "draining_queues" {
-  description = "Queues that nothing new is sent to, and that the republisher serves until they are empty: to take a queue away, move its entry here from `queues`, 31 days before it is deleted."
+  description = "Queues that get no new tasks, but whose remaining tasks are still delivered. To remove a queue, move its entry here from `queues` and wait until it is empty (up to 31 days)."
   type = map(object({
     max_dispatches_per_second = optional(number, 500)
     max_concurrent_dispatches = optional(number, 1000)
@@ -55,12 +55,12 @@ variable "draining_queues" {
 
   validation {
     condition     = length(setintersection(keys(var.draining_queues), keys(var.queues))) == 0
-    error_message = "draining_queues must not have a key that queues has: a queue drains, or messages are sent to it."
+    error_message = "The same key is in both queues and draining_queues. Remove it from one of them."
   }
 }
 
 variable "name_suffix" {
-  description = "Appended to each ID, of all queues and from the beginning: the name of a deleted queue cannot be used again for days. A change would replace every queue with what waits in it, which Terraform refuses: add queues with other IDs, and drain the old ones."
+  description = "A suffix for every queue ID, useful because Google blocks the name of a deleted queue for several days. Set it before the first apply. Changing it would delete the queues and their tasks, so Terraform rejects that."
   type        = string
   default     = ""
 

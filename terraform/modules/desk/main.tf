@@ -1,5 +1,5 @@
-# The accounts of the desk and their rights. IAM is what makes a desk read-only: the account `view` gets no right to
-# write, and no password of a store either, because a password lets its holder write.
+# Desk's service accounts and their roles. IAM keeps the viewers' service read-only: the `view` account cannot write,
+# and gets no store password, because a password would allow writes.
 
 locals {
   modes = var.web == null ? {} : {
@@ -14,7 +14,7 @@ locals {
     COLLECTION_PREFIX  = var.firestore.collection_prefix
   }
 
-  # For writers alone. IDs of secrets: by the variable that gets the value, and by the folder that gets it as ca.pem.
+  # Only for accounts that can write. Secret IDs, keyed by environment variable and by the folder that mounts ca.pem.
   secret_variables = merge(
     var.claims == null ? {} : { "${upper(var.claims.store)}_URL" = var.claims.url_secret },
     var.database_url_secret == null ? {} : { DATABASE_URL = var.database_url_secret },
@@ -31,7 +31,7 @@ locals {
   secret_grants = { for pair in setproduct(local.writers, local.secrets) : join(" ", pair) => pair }
   topic_grants  = { for pair in setproduct(local.writers, var.topics) : join(" ", pair) => pair }
 
-  # Firestore has no policy of its own: a condition narrows a grant to the database.
+  # Firestore has no IAM policy of its own, so a condition limits the grant to the database.
   in_database = "resource.name == \"projects/${var.project_id}/databases/${var.firestore.database}\""
 }
 

@@ -1,10 +1,10 @@
 output "urls" {
-  description = "The addresses of the pages, by view and operate."
+  description = "The URLs of the web pages, under the keys `view` and `operate`."
   value       = { for mode, service in google_cloud_run_v2_service.web : mode => service.uri }
 }
 
 output "worker" {
-  description = "The function that stores dead letters and its subscriptions, as `desk` of the module monitoring takes them."
+  description = "The worker function and its subscriptions. Pass it as `desk` to the monitoring module."
   value = {
     function      = google_cloudfunctions2_function.worker.name
     subscriptions = [for subscription in google_pubsub_subscription.store : subscription.name]
@@ -12,6 +12,6 @@ output "worker" {
 }
 
 output "sweep" {
-  description = "Name of the job that drives the plans, for `sweeps` of the module monitoring."
+  description = "The name of the Cloud Scheduler job that continues bulk changes. Add it to `sweeps` in the monitoring module."
   value       = module.sweep.job.name
 }

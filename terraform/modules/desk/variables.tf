@@ -1,57 +1,57 @@
 variable "project_id" {
-  description = "The project. Topics, queues and secrets are in it too."
+  description = "The ID of the project, which must also contain the topics, queues and secrets."
   type        = string
 }
 
 variable "project_number" {
-  description = "Number of the project."
+  description = "The project number."
   type        = string
 }
 
 variable "region" {
-  description = "Region of the function and of the pages."
+  description = "The region of the worker function and the web pages."
   type        = string
 }
 
 variable "name" {
-  description = "First part of the names of services, accounts and roles."
+  description = "The prefix for the names of services, service accounts and roles."
   type        = string
   default     = "desk"
 
   validation {
     condition     = can(regex("^[a-z][a-z0-9-]{1,15}[a-z0-9]$", var.name))
-    error_message = "name must have 3 to 17 lower-case letters, digits and hyphens, beginning with a letter."
+    error_message = "name must have 3 to 17 lowercase letters, digits and hyphens, and start with a letter."
   }
 }
 
 variable "description" {
-  description = "The text of guarantees.json, which the example complete assembles from the outputs `description` of the other modules."
+  description = "The contents of guarantees.json. The complete example builds it from the `description` outputs of the other modules."
   type        = string
 
   validation {
     # https://cloud.google.com/run/quotas
     condition     = length(var.description) <= 32000
-    error_message = "description must fit an environment variable, 32,000 bytes or about 20 functions: deploy a desk, with a collection prefix of its own, for each group of functions."
+    error_message = "description is longer than 32,000 characters (about 20 functions), so it does not fit in an environment variable. Split the functions into groups, each with its own Desk and collection prefix."
   }
 }
 
 variable "dead_letter_topics" {
-  description = "IDs of the topics whose dead letters are stored, by the name of their function."
+  description = "The IDs of the dead-letter topics whose messages Desk stores, by function name."
   type        = map(string)
 
   validation {
     condition     = !contains(keys(var.dead_letter_topics), "sweep")
-    error_message = "dead_letter_topics must not have the key sweep: its dead letters would be pushed to /sweep, and not be stored."
+    error_message = "dead_letter_topics must not have the key sweep, because those dead letters would be pushed to /sweep and not stored. Use another key."
   }
 }
 
 variable "topics" {
-  description = "IDs of the topics that the desk may publish to: `topics` of each module guarantee."
+  description = "The IDs of the topics that Desk may publish to. Combine the `topics` outputs of the guarantee modules."
   type        = set(string)
 }
 
 variable "firestore" {
-  description = "The database of the functions, where the desk keeps its records too: `firestore` of the module store-firestore."
+  description = "The functions' database, in which Desk also keeps its records. Pass the `firestore` output of the store-firestore module."
   type = object({
     database          = string
     collection_prefix = string
@@ -59,7 +59,7 @@ variable "firestore" {
 }
 
 variable "web" {
-  description = "The pages; null: the commands alone. `image` is built from build/desk. `viewers` may open the read-only service and `operators` the one that acts (user:…, group:… or domain:…); a service without any is not made. `roles`: viewer (the default), reader, operator or editor, by e-mail address or domain. `allow_replay` lets the operating service create, read and delete any subscription of the project."
+  description = "Deploys the web pages. `image` is Desk's container image. `viewers` can open the read-only service, and `operators` the service that makes changes (as user:…, group:… or domain:…). A service without members is not created. `roles` maps email addresses or domains to viewer (the default), reader, operator or editor. `allow_replay` lets the operators' service create, read and delete any subscription in the project."
   type = object({
     image         = string
     viewers       = optional(set(string), [])
@@ -72,22 +72,22 @@ variable "web" {
 
   validation {
     condition     = var.web == null ? true : length(var.web.viewers) + length(var.web.operators) > 0 && alltrue([for member in setunion(var.web.viewers, var.web.operators) : can(regex("^(user|group|domain):.", member))])
-    error_message = "web must have viewers or operators, each as user:…, group:… or domain:…: the desk is never public."
+    error_message = "web must have viewers or operators, each written as user:…, group:… or domain:…. Desk cannot be public."
   }
 
   validation {
     condition     = var.web == null ? true : alltrue([for holder, role in var.web.roles : can(regex("^([^@\\s:=,A-Z]+@)?[a-z0-9-]+(\\.[a-z0-9-]+)+=(viewer|reader|operator|editor)$", "${holder}=${role}"))])
-    error_message = "web.roles must give viewer, reader, operator or editor to e-mail addresses or domains in lower case, without user: before them."
+    error_message = "web.roles must map lowercase email addresses or domains, without the user: prefix, to viewer, reader, operator or editor."
   }
 
   validation {
     condition     = var.web == null ? true : length(var.web.operators) == 0 || length(setintersection(values(var.web.roles), ["operator", "editor"])) > 0
-    error_message = "web.roles must give operator or editor to the addresses or the domain of web.operators: without a role they can only look."
+    error_message = "web.operators is set, but nobody could make changes. In web.roles, give operator or editor to the operators' addresses or domain."
   }
 }
 
 variable "claims" {
-  description = "Where functions keep claims outside Firestore: `store` (redis or postgres), and the IDs of the secrets with its URL and its certificates. Null: the desk reports such claims as unknown."
+  description = "The store for deduplication claims, if it is not Firestore. Set `store` to redis or postgres, and give the IDs of the secrets with its URL and certificates. If null, Desk reports such claims as unknown."
   type = object({
     store      = string
     url_secret = string
@@ -97,25 +97,25 @@ variable "claims" {
 
   validation {
     condition     = var.claims == null ? true : contains(["redis", "postgres"], var.claims.store) && var.claims.url_secret != null && var.network != null
-    error_message = "claims must have the store redis or postgres and a url_secret (the desk cannot log in by IAM), and network must be set."
+    error_message = "claims needs a store (redis or postgres) and a url_secret, and network must be set. Desk cannot log in with IAM."
   }
 }
 
 variable "database_url_secret" {
-  description = "ID of a secret with the URL of the database that has jobs (Postgres or MongoDB) and sagas (Postgres). The desk then needs the packages of `npm run package -- --postgres` or `--mongodb`."
+  description = "The ID of a secret with the URL of the database for jobs (Postgres or MongoDB) and sagas (Postgres). Build Desk with `pubsub-guarantees package --postgres` or `--mongodb` to include the client."
   type        = string
   default     = null
 }
 
 variable "jobs_schema" {
-  description = "Schema or collection of the jobs in that database; `none` where it has sagas alone."
+  description = "The schema or collection of the jobs in that database. Use `none` if the database has no jobs."
   type        = string
   default     = "jobs"
   nullable    = false
 
   validation {
     condition     = can(regex("^[\\p{L}\\p{N}_][\\p{L}\\p{M}\\p{N}_.@+-]{0,62}$", var.jobs_schema))
-    error_message = "jobs_schema must have at most 63 characters: letters, digits, _ and, after the first character, -.@+."
+    error_message = "jobs_schema must have at most 63 characters. Use letters, digits and _, and after the first character also - . @ and +."
   }
 }
 
@@ -126,12 +126,12 @@ variable "outbox_schema" {
 
   validation {
     condition     = var.outbox_schema == null || can(regex("^[\\p{L}\\p{N}_][\\p{L}\\p{M}\\p{N}_.@+-]{0,62}$", var.outbox_schema))
-    error_message = "outbox_schema must have at most 63 characters: letters, digits, _ and, after the first character, -.@+."
+    error_message = "outbox_schema must have at most 63 characters. Use letters, digits and _, and after the first character also - . @ and +."
   }
 }
 
 variable "bundle" {
-  description = "Bucket of sources, and path of the `functions.zip` that `npm run package` makes."
+  description = "The bucket for source zips, and the path of the `functions.zip` that `pubsub-guarantees package` writes."
   type = object({
     bucket = string
     zip    = string
@@ -139,12 +139,12 @@ variable "bundle" {
 
   validation {
     condition     = try(fileexists(var.bundle.zip), false)
-    error_message = "bundle.zip must be the path of a file: run npm run package, and give the path of build/functions.zip."
+    error_message = "bundle.zip is not the path of a file. Run pubsub-guarantees package (in a clone, npm run package) and pass the path of functions.zip."
   }
 }
 
 variable "network" {
-  description = "Direct VPC egress, which Redis and Postgres are reached through: names of a network and a subnetwork (/26 or larger) in the function's region. With `all_traffic` what the function calls goes through it as well: the subnetwork then needs Private Google Access."
+  description = "The network and subnetwork (/26 or larger, in the function's region) for direct VPC egress to Redis or Postgres. With `all_traffic`, all outgoing requests use it, and the subnetwork needs Private Google Access."
   type = object({
     network     = string
     subnetwork  = string
@@ -154,25 +154,25 @@ variable "network" {
 }
 
 variable "runtime" {
-  description = "Runtime of Cloud Functions: nodejs22 or nodejs24."
+  description = "The Cloud Functions runtime: nodejs22 or nodejs24."
   type        = string
   default     = "nodejs22"
 }
 
 variable "build_service_account" {
-  description = "Full name of the account that builds: `build_account` of the module project. Null: the project's default, which in younger projects lacks the rights."
+  description = "The full name of the service account for builds. Pass the `build_account` output of the project module. If null, the project's default account is used, which lacks the required roles in newer projects."
   type        = string
   default     = null
 }
 
 variable "worker_pool" {
-  description = "Private pool of Cloud Build that the function is built in, a full name. Null: Google's own."
+  description = "The full name of a private Cloud Build pool for building the function. If null, Google's default pool is used."
   type        = string
   default     = null
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }

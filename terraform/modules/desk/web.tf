@@ -1,4 +1,4 @@
-# --- the pages: one service for viewers and one for operators, each behind Identity-Aware Proxy
+# The web pages: one service for viewers and one for operators, each protected by Identity-Aware Proxy.
 
 locals {
   iap_agent = "serviceAccount:service-${var.project_number}@gcp-sa-iap.iam.gserviceaccount.com"
@@ -13,10 +13,10 @@ resource "google_cloud_run_v2_service" "web" {
   location = var.region
   name     = "${var.name}-${each.key}"
   labels   = var.labels
-  # Browsers come from outside. Only the proxy may invoke the service, and the desk verifies the proxy's signature.
+  # Browsers connect from the internet. Only the proxy may invoke the service, and Desk verifies the proxy's signature.
   ingress     = "INGRESS_TRAFFIC_ALL"
   iap_enabled = true
-  # It keeps no state.
+  # The service is stateless.
   deletion_protection = false
 
   template {
@@ -94,7 +94,7 @@ resource "google_cloud_run_v2_service" "web" {
     }
 
     dynamic "vpc_access" {
-      # Viewers reach no store in the network: their service joins it only where all traffic must.
+      # The viewers' service uses no store in the network, so it joins the network only if all traffic must.
       for_each = [for network in var.network[*] : network if each.key == "operate" || network.all_traffic]
 
       content {
@@ -164,7 +164,7 @@ resource "google_project_iam_member" "doctor" {
   member  = google_service_account.runtime[each.key].member
 }
 
-# A replay reads through a subscription that it makes for itself, so these rights are on the project.
+# A replay creates its own subscription, so these permissions must apply to the whole project.
 resource "google_project_iam_custom_role" "replay" {
   for_each = local.replays
 

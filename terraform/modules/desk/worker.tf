@@ -1,4 +1,4 @@
-# --- the function `dead-letters`: it stores dead letters as they arrive, and its sweep drives the plans
+# The worker function. It stores dead letters as they arrive, and its sweep continues running plans.
 
 resource "google_storage_bucket_object" "source" {
   bucket = var.bundle.bucket
@@ -93,7 +93,7 @@ resource "google_cloud_run_service_iam_member" "push" {
   member   = google_service_account.push.member
 
   lifecycle {
-    # A function that is made anew under its name has lost the roles that were granted on the old one.
+    # Recreating a function removes the roles that were granted on it.
     replace_triggered_by = [google_cloudfunctions2_function.worker.id]
   }
 }
@@ -107,7 +107,7 @@ resource "google_service_account_iam_member" "pubsub_agent" {
   role               = "roles/iam.serviceAccountTokenCreator"
   member             = local.pubsub_agent
 
-  # Google makes the account with the first topic of a project.
+  # Google creates Pub/Sub's service agent with the project's first topic.
   depends_on = [google_pubsub_topic_iam_member.publishes]
 }
 
@@ -124,7 +124,7 @@ resource "google_pubsub_subscription" "store" {
   message_retention_duration = "2678400s"
 
   push_config {
-    # The path names the consumer of a dead letter that does not say whose it is.
+    # The path identifies the consumer if the dead letter's attributes do not.
     push_endpoint = "${google_cloudfunctions2_function.worker.service_config[0].uri}/${each.key}"
 
     oidc_token {

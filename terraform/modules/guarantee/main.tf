@@ -1,6 +1,6 @@
-# One function with all that is its own: two accounts, a push subscription with a deadline and a dead-letter topic, and
-# rights on exactly the topics, queues, database and secrets that it uses. An event trigger is not used, because its
-# subscription could be given neither a deadline nor a dead-letter topic.
+# One function with two service accounts, a push subscription, a dead-letter topic, and access to only the resources
+# that it uses. An event trigger would not work, because its subscription cannot have a custom ack deadline or
+# dead-letter topic.
 
 module "policy" {
   source = "../policy"
@@ -43,13 +43,13 @@ locals {
   is_redis    = var.redis != null
   is_postgres = var.postgres != null
   is_saga     = var.function == "saga"
-  # What an orchestrator sends are rows of its commits: without the outbox a crash would lose them.
+  # An orchestrator commits its outgoing messages as outbox rows, so it always needs the outbox sweep.
   has_outbox     = var.outbox != null || local.is_saga
   uses_firestore = contains(["fifo", "pipeline"], var.function) || (var.function == "dedup" && !local.is_redis && !local.is_postgres) || local.keeps_delays || local.has_outbox
   keeps_delays   = var.delay == null ? false : var.delay.ledger != "off" || var.delay.payloads
   pubsub_agent   = "serviceAccount:service-${local.project_number}@gcp-sa-pubsub.iam.gserviceaccount.com"
-  # The sweep publishes to them what outboxes and inbox left behind; the target has its grant anyway. An orchestrator's
-  # commands go to the topics of its steps, and its timers to its own.
+  # The topics that the sweep publishes pending rows to, except the target, which has its own grant. An orchestrator
+  # sends commands to its step topics and timers to its own topic.
   outbox_topics = setsubtract(
     setunion(
       var.outbox == null ? [] : var.outbox.topics,
@@ -58,14 +58,14 @@ locals {
     ),
     compact([var.target_topic]),
   )
-  # Known before the function is, unlike its own attribute: the function gets its own URL as a variable.
+  # The function needs its own URL as a variable, so the URL is computed instead of read from the resource.
   own_url       = "https://${local.names.function}-${local.project_number}.${var.region}.run.app"
   redis_secrets = var.redis == null ? {} : { for key, secret in { url = var.redis.url_secret, ca = var.redis.ca_secret } : key => secret if secret != null }
 
   postgres_secrets = var.postgres == null ? {} : { for key, secret in { url = var.postgres.url_secret, ca = var.postgres.ca_secret } : key => secret if secret != null }
   logs_in_by_iam   = var.postgres == null ? false : var.postgres.url_secret == null
 
-  # IDs of secrets: by the variable that gets the value, and by the folder that gets it as ca.pem.
+  # Secret IDs, keyed by environment variable and by the folder that mounts ca.pem.
   secret_variables = { for name, secrets in {
     POSTGRES_URL = local.postgres_secrets
     REDIS_URL    = local.redis_secrets
@@ -75,7 +75,7 @@ locals {
     "/etc/redis"    = local.redis_secrets
   } : folder => secrets["ca"] if contains(keys(secrets), "ca") }
 
-  # Known before anything is created, unlike a URL; and without try(), which makes unknown what a part of is unknown.
+  # This must be known at plan time, unlike a URL. try() would make it unknown if any part of its argument is unknown.
   republisher   = var.delay == null ? null : var.delay.republisher
   to_app_engine = var.delay == null ? false : var.delay.republisher.app_engine_service != null
   to_url        = var.delay == null ? false : var.delay.republisher.app_engine_service == null
@@ -86,7 +86,7 @@ locals {
       DEAD_LETTER_TOPIC    = google_pubsub_topic.dead_letters.name
       SOURCE_SUBSCRIPTION  = local.names.subscription
       CONSUMER             = var.name
-      # Cloud Functions sets it anyway; unsaid, every plan would show a difference.
+      # Cloud Functions sets this anyway. If it were omitted, every plan would show a difference.
       LOG_EXECUTION_ID = "true"
     },
     module.policy.environment,
@@ -115,7 +115,7 @@ locals {
     } : {},
     var.function == "pipeline" ? { SOURCE_TOPIC = var.source_topic } : {},
     local.is_redis ? { DEDUP_STORE = "redis" } : {},
-    # Read by Node as it starts: the certificates of Memorystore are signed by an authority of its own.
+    # Node reads this at startup. Memorystore's certificates are signed by a private authority.
     contains(keys(local.redis_secrets), "ca") ? { NODE_EXTRA_CA_CERTS = "/etc/redis/ca.pem" } : {},
     var.postgres == null ? {} : {
       DEDUP_STORE          = "postgres"
@@ -162,7 +162,7 @@ resource "google_service_account" "push" {
 
 resource "google_storage_bucket_object" "source" {
   bucket = var.bundle.bucket
-  # A new name for new contents: what has the same name is not deployed again.
+  # The name includes the hash, because an object with an unchanged name is not redeployed.
   name   = "${var.name}/functions-${filemd5(var.bundle.zip)}.zip"
   source = var.bundle.zip
 }
@@ -244,7 +244,7 @@ resource "google_cloudfunctions2_function" "function" {
     }
   }
 
-  # It reads secrets as it starts, and may be called as soon as it is there.
+  # The function reads secrets at startup, and can be called as soon as it exists.
   depends_on = [
     google_secret_manager_secret_iam_member.redis,
     google_secret_manager_secret_iam_member.postgres,
@@ -261,7 +261,7 @@ resource "google_cloudfunctions2_function" "function" {
   ]
 }
 
-# --- what the function may do
+# --- The function's permissions
 
 resource "google_pubsub_topic_iam_member" "target" {
   count = local.is_saga ? 0 : 1
@@ -288,7 +288,7 @@ resource "google_pubsub_topic_iam_member" "outbox" {
   member  = google_service_account.runtime.member
 }
 
-# It compares the subscription's limits with its own when it starts.
+# The function reads its subscription to check for conflicting timeouts.
 resource "google_pubsub_subscription_iam_member" "viewer" {
   project      = var.project_id
   subscription = google_pubsub_subscription.push.name
@@ -296,7 +296,7 @@ resource "google_pubsub_subscription_iam_member" "viewer" {
   member       = google_service_account.runtime.member
 }
 
-# Firestore has no policy of its own: the condition narrows the grant to the database.
+# Firestore has no IAM policy of its own, so a condition limits the grant to the database.
 resource "google_project_iam_member" "firestore" {
   count = local.uses_firestore ? 1 : 0
 
@@ -329,7 +329,7 @@ resource "google_cloud_tasks_queue_iam_member" "enqueuer" {
   member   = google_service_account.runtime.member
 }
 
-# An account that may look at the app may make a task for it. There is no smaller thing to grant this on.
+# Creating a task for App Engine requires permission to read the app, which can only be granted on the project.
 resource "google_project_iam_member" "app_engine" {
   count = local.to_app_engine ? 1 : 0
 
@@ -338,7 +338,7 @@ resource "google_project_iam_member" "app_engine" {
   member  = google_service_account.runtime.member
 }
 
-# An account that may act as the token's account may make a task with that token.
+# Creating a task with a token requires permission to act as the token's account.
 resource "google_service_account_iam_member" "caller" {
   count = local.to_url ? 1 : 0
 
@@ -347,7 +347,7 @@ resource "google_service_account_iam_member" "caller" {
   member             = google_service_account.runtime.member
 }
 
-# A wake-up is a task that calls the function itself, as the account that Pub/Sub calls it as.
+# A wake-up task calls the function itself, as the push account.
 resource "google_cloud_tasks_queue_iam_member" "wake" {
   count = var.wake_queue == null ? 0 : 1
 
@@ -384,7 +384,7 @@ resource "google_pubsub_topic" "dead_letters" {
   }
 }
 
-# Without a subscription the topic would keep nothing.
+# Pub/Sub discards messages that are published to a topic without a subscription.
 resource "google_pubsub_subscription" "dead_letters" {
   project                    = var.project_id
   name                       = local.names.dead_letter_subscription
@@ -434,13 +434,12 @@ resource "google_pubsub_subscription" "push" {
     ttl = ""
   }
 
-  # What waits in it would be lost: another name, source or filter is another subscription (docs/deploy.md, "Changes
-  # that could lose messages").
+  # Changing the name, source or filter replaces the subscription and loses its backlog (see docs/deploy.md).
   lifecycle {
     prevent_destroy = true
   }
 
-  # A delivery that is refused for want of a right counts as an attempt.
+  # A push that is rejected for a missing role uses up a delivery attempt.
   depends_on = [
     google_cloud_run_service_iam_member.push,
     google_service_account_iam_member.pubsub_agent,
@@ -455,12 +454,12 @@ resource "google_cloud_run_service_iam_member" "push" {
   member   = google_service_account.push.member
 
   lifecycle {
-    # A function that is made anew under its name has lost the roles that were granted on the old one.
+    # Recreating a function removes the roles that were granted on it.
     replace_triggered_by = [google_cloudfunctions2_function.function.id]
   }
 }
 
-# --- what Pub/Sub's own account must be allowed to do
+# --- Permissions for Pub/Sub's service agent
 
 resource "google_pubsub_topic_iam_member" "pubsub_agent" {
   project = var.project_id
@@ -483,6 +482,6 @@ resource "google_service_account_iam_member" "pubsub_agent" {
   role               = "roles/iam.serviceAccountTokenCreator"
   member             = local.pubsub_agent
 
-  # Google makes the account with the first topic of a project.
+  # Google creates Pub/Sub's service agent with the project's first topic.
   depends_on = [google_pubsub_topic.dead_letters]
 }

@@ -1,5 +1,5 @@
 output "function" {
-  description = "Name and URL of the function, and how long it works at one request, as the module sweep takes it."
+  description = "The function's name, URL and handler timeout. Pass it to the sweep module."
   value = {
     name                    = google_cloudfunctions2_function.function.name
     uri                     = google_cloudfunctions2_function.function.service_config[0].uri
@@ -8,32 +8,32 @@ output "function" {
 }
 
 output "function_resource" {
-  description = "The function."
+  description = "The Cloud Function resource."
   value       = google_cloudfunctions2_function.function
 }
 
 output "subscription" {
-  description = "The push subscription."
+  description = "The function's push subscription."
   value       = google_pubsub_subscription.push
 }
 
 output "dead_letter_topic" {
-  description = "The dead-letter topic."
+  description = "The function's dead-letter topic."
   value       = google_pubsub_topic.dead_letters
 }
 
 output "dead_letter_subscription" {
-  description = "The subscription that keeps dead letters, for 31 days."
+  description = "The subscription that keeps dead letters for 31 days."
   value       = google_pubsub_subscription.dead_letters
 }
 
 output "runtime_account" {
-  description = "The account that the function runs as."
+  description = "The service account that the function runs as."
   value       = google_service_account.runtime
 }
 
 output "topics" {
-  description = "IDs of all topics that the function reads or publishes to, for `topics` of the module desk."
+  description = "The IDs of all topics that the function reads or publishes to. Add them to `topics` in the desk module."
   value = setunion(
     compact([var.source_topic, var.target_topic, google_pubsub_topic.dead_letters.name]),
     google_pubsub_topic.return[*].name,

@@ -1,7 +1,7 @@
 # Selectors, expiry, debounce and newest wins: docs/policies.md.
 
 variable "select" {
-  description = "Reads values from the body or other attributes. Each is `attribute:NAME` or `body:POINTER`; the ID and the keys may be lists of these. `on_missing`: deadLetter or continue."
+  description = "Reads delivery settings from the message body or from other attributes. Each selector is `attribute:NAME` or `body:POINTER`, and the ID and the keys also accept a list. `on_missing` is deadLetter or continue."
   type = object({
     dedup_id     = optional(any)
     delay        = optional(string)
@@ -15,19 +15,19 @@ variable "select" {
 }
 
 variable "expire" {
-  description = "Stops a message from starting once it is older than `after`, such as 10m. `on_expired`: deadLetter or ack."
+  description = "Stops messages that are older than `after`, such as 10m, from being processed. `on_expired` is deadLetter or ack."
   type        = object({ after = string, on_expired = optional(string) })
   default     = null
 }
 
 variable "debounce" {
-  description = "For delay: delivers only the last message of a burst. `key` is a selector or a list; `wait` and `max_wait` are durations such as 30s."
+  description = "For delay functions: delivers only the last message of a burst. `key` is a selector or a list of selectors. `wait` and `max_wait` are durations such as 30s."
   type        = object({ key = any, wait = string, max_wait = string })
   default     = null
 }
 
 variable "latest" {
-  description = "For dedup on Firestore: newest wins. `key` is a selector or a list, `version` a selector and `retention` a duration such as 8d."
+  description = "For dedup functions on Firestore: drops a message if a newer version of its key was already processed. `key` is a selector or a list, `version` is a selector, and `retention` is a duration such as 8d."
   type        = object({ key = any, version = string, retention = optional(string) })
   default     = null
 }

@@ -20,7 +20,7 @@ resource "google_sql_user" "runtime" {
   deletion_policy = "ABANDON"
 }
 
-# An instance has no policy of its own: the condition narrows the grant to it.
+# A Cloud SQL instance has no IAM policy of its own, so a condition limits the grant to the instance.
 resource "google_project_iam_member" "postgres" {
   count = local.logs_in_by_iam ? 1 : 0
 

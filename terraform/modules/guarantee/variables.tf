@@ -1,52 +1,52 @@
 variable "project_id" {
-  description = "The project. Topics, queues and secrets are in it too."
+  description = "The ID of the project, which must also contain the topics, queues and secrets."
   type        = string
 }
 
 variable "project_number" {
-  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`. Always set it. Otherwise the module reads it, and a plan that defers the read until after other changes replaces the grants that contain the number."
+  description = "The project number, from `gcloud projects describe PROJECT --format='value(projectNumber)'`. Always set it. Otherwise the module looks it up, and Terraform replaces the grants that contain it whenever a plan defers that lookup."
   type        = string
   default     = null
 
   validation {
     condition     = var.project_number == null || can(regex("^[0-9]+$", var.project_number))
-    error_message = "project_number must be a number such as 123456789012, not the ID of the project."
+    error_message = "project_number must be a number such as 123456789012, not the project ID."
   }
 }
 
 variable "region" {
-  description = "Region of the function."
+  description = "The function's region."
   type        = string
 
   validation {
     condition     = can(regex("^[a-z]+-[a-z]+[0-9]+$", var.region))
-    error_message = "region must be a region such as europe-west1, not a zone or a continent."
+    error_message = "region must be a region such as europe-west1, not a zone or a multi-region."
   }
 }
 
 variable "name" {
-  description = "Name of the function and first part of every name that belongs to it: 3 to 20 lower-case letters, digits and hyphens."
+  description = "The function's name, which is also the prefix of its other resources. Use 3 to 20 lowercase letters, digits and hyphens."
   type        = string
 }
 
 variable "function" {
-  description = "The guarantee: dedup (once), delay (later), fifo (in order) or pipeline (all three); or saga, the orchestrator of sagas."
+  description = "The kind of function: dedup (deduplication), delay (delayed delivery), fifo (ordering), pipeline (all three) or saga (a saga orchestrator)."
   type        = string
 }
 
 variable "source_topic" {
-  description = "ID of the topic that publishers publish to; of saga the orchestrator's own, to which starts, replies and timers come."
+  description = "The ID of the topic that the function reads. For a saga function, this topic receives start requests, replies and timers."
   type        = string
 }
 
 variable "target_topic" {
-  description = "ID of the topic that messages are forwarded to; null for saga, whose steps name their topics."
+  description = "The ID of the topic that the function forwards messages to. Use null for a saga function, whose steps name their own topics."
   type        = string
   default     = null
 }
 
 variable "bundle" {
-  description = "Bucket of sources, and path of the `functions.zip` that `npm run package` makes."
+  description = "The bucket for source zips, and the path of the `functions.zip` that `pubsub-guarantees package` writes."
   type = object({
     bucket = string
     zip    = string
@@ -54,12 +54,12 @@ variable "bundle" {
 
   validation {
     condition     = try(fileexists(var.bundle.zip), false)
-    error_message = "bundle.zip must be the path of a file: run npm run package, and give the path of build/functions.zip."
+    error_message = "bundle.zip is not the path of a file. Run pubsub-guarantees package (in a clone, npm run package) and pass the path of functions.zip."
   }
 }
 
 variable "firestore" {
-  description = "Where claims, order, schedules, sagas and large payloads are kept: `firestore` of the module store-firestore."
+  description = "The database for claims, streams, schedules, sagas and large payloads. Pass the `firestore` output of the store-firestore module."
   type = object({
     database          = optional(string, "(default)")
     collection_prefix = optional(string, "pubsub-guarantees")
@@ -68,7 +68,7 @@ variable "firestore" {
 }
 
 variable "redis" {
-  description = "For dedup and pipeline: claims in Redis instead. `secrets` of the module store-redis."
+  description = "For dedup and pipeline functions: keeps deduplication claims in Redis. Pass the `secrets` output of the store-redis module."
   type = object({
     url_secret = string
     ca_secret  = optional(string)
@@ -78,12 +78,12 @@ variable "redis" {
 
   validation {
     condition     = var.redis == null ? true : var.redis.region == null || var.redis.region == var.region
-    error_message = "redis.region must be region, the function's: an instance is reached from its own region alone."
+    error_message = "redis.region must be the function's region, because a Redis instance is reachable only from its own region."
   }
 }
 
 variable "postgres" {
-  description = "For dedup and pipeline: claims in Postgres instead. `postgres` of the module store-postgres, or for a server of your own either `url_secret` (ID of a secret with the URL) or `iam` (a Cloud SQL instance of the project, and what follows the @ in its URL). The secret `ca_secret` is mounted as /etc/postgres/ca.pem. `connections`: of one instance of the function; `max_connections`: of the server."
+  description = "For dedup and pipeline functions: keeps deduplication claims in Postgres. Pass the `postgres` output of the store-postgres module. For your own server, set either `url_secret` (the ID of a secret with the URL) or `iam` (a Cloud SQL instance in the project, and the part of its URL after the @). The secret `ca_secret` is mounted as /etc/postgres/ca.pem. `connections` is the pool size of one function instance, and `max_connections` is the server's limit."
   type = object({
     iam             = optional(object({ instance = string, endpoint = string }))
     url_secret      = optional(string)
@@ -101,28 +101,28 @@ variable "postgres" {
 
   validation {
     condition     = var.postgres == null ? true : can(regex("^[\\p{L}\\p{N}_][\\p{L}\\p{M}\\p{N}_.@+-]{0,62}$", var.postgres.schema))
-    error_message = "postgres.schema must have at most 63 characters: letters, digits, _ and, after the first character, -.@+."
+    error_message = "postgres.schema must have at most 63 characters. Use letters, digits and _, and after the first character also - . @ and +."
   }
 
   validation {
     condition     = var.postgres == null ? true : contains(range(1, 101), var.postgres.connections)
-    error_message = "postgres.connections must be a whole number from 1 to 100."
+    error_message = "postgres.connections must be an integer from 1 to 100."
   }
 
   validation {
     condition     = var.postgres == null ? true : var.postgres.max_connections == null ? true : var.postgres.connections * var.service.max_instances < var.postgres.max_connections
-    error_message = "postgres.connections times service.max_instances must be below postgres.max_connections: the server would refuse instances under load."
+    error_message = "postgres.connections times service.max_instances must be below postgres.max_connections. Otherwise the server rejects connections under load."
   }
 
   validation {
-    # By the bill of materials beside the zip, where there is one.
+    # Checks the bill of materials beside the zip, if there is one.
     condition     = var.postgres == null || try(strcontains(file("${trimsuffix(var.bundle.zip, ".zip")}.cdx.json"), "pkg:npm/pg@"), true)
-    error_message = "bundle.zip has no client for Postgres: run npm run package -- --postgres."
+    error_message = "bundle.zip has no client for Postgres. Run pubsub-guarantees package --postgres (in a clone, npm run package -- --postgres)."
   }
 }
 
 variable "delay" {
-  description = "For delay, pipeline and saga: the queues (`ids` of the module delay-queues) and what the queues call back (`target` of the module republisher)."
+  description = "For delay, pipeline and saga functions. Set `queues` to the `ids` output of the delay-queues module, and `republisher` to the `target` output of the republisher module."
   type = object({
     queues = map(string)
     republisher = object({
@@ -143,7 +143,7 @@ variable "delay" {
 
   validation {
     condition     = alltrue([for queue in try(values(var.delay.queues), []) : can(regex("^projects/[^/]+/locations/[^/]+/queues/[^/]+$", queue))])
-    error_message = "delay.queues must have full names, projects/P/locations/L/queues/Q: the ids of the module delay-queues."
+    error_message = "delay.queues must have full names such as projects/P/locations/L/queues/Q. Pass the ids output of the delay-queues module."
   }
 
   validation {
@@ -158,12 +158,12 @@ variable "delay" {
 
   validation {
     condition     = (try(var.delay.republisher.url, null) == null) == (try(var.delay.republisher.caller, null) == null)
-    error_message = "delay.republisher.caller, the account whose token the queue sends, must be set together with delay.republisher.url."
+    error_message = "delay.republisher.url and delay.republisher.caller must be set together. The caller is the service account whose token the queue sends."
   }
 }
 
 variable "saga" {
-  description = "For saga: the file of the package whose default export is the list of definitions (`module`), and the IDs of the topics that their steps name (`topics`). Give the function a sweep."
+  description = "For saga functions. `module` is the file in the zip whose default export is the array of definitions. `topics` lists the topic IDs of their steps. The function also needs a sweep."
   type = object({
     module = optional(string, "sagas.js")
     topics = set(string)
@@ -172,7 +172,7 @@ variable "saga" {
 }
 
 variable "limits" {
-  description = "Times and limits, which must fit each other; what does not fit ends the plan with the reason. Units are in the names."
+  description = "Timeouts, retries and retention periods. If they conflict, the plan fails and names the conflict."
   type = object({
     handler_timeout_seconds   = optional(number, 60)
     function_timeout_seconds  = optional(number, 70)
@@ -189,7 +189,7 @@ variable "limits" {
 }
 
 variable "dedup" {
-  description = "For dedup, pipeline and saga: what becomes of a known `dedupId` with other data (`on_conflict`: deadLetter, ack or, not for saga, process), of messages while the store is down (`on_store_unavailable`: retry or, not for saga, process), and how keys in Redis begin. Null: as the function does by itself."
+  description = "For dedup, pipeline and saga functions. `on_conflict` (deadLetter, ack or process) applies if a known `dedupId` arrives with different data. `on_store_unavailable` (retry or process) applies while the store is down. Saga functions cannot use process. `redis_prefix` starts each Redis key. Omitted values use the function's defaults."
   type = object({
     on_conflict          = optional(string)
     on_store_unavailable = optional(string)
@@ -199,7 +199,7 @@ variable "dedup" {
 }
 
 variable "order" {
-  description = "For fifo and pipeline: the first number of a stream (`start`: a number, or counter), how often a number is started, what becomes of poison (`on_poison`: block or skip), of numbers that do not come (`on_gap`: wait or skip, after `gap_timeout_seconds`) and of numbers that are done and whose content is not remembered (`on_unknown_stale`: deadLetter or ack), and whether a stream belongs to one subscription or to all of the function (`scope`: source or consumer). `fast_hold` holds early messages without a transaction. Null: as the function does by itself."
+  description = "For fifo and pipeline functions. `start` is a stream's first sequence number, or counter. `on_poison` (block or skip) applies after a message has failed `max_attempts` times. `on_gap` (wait or skip) applies after a number has been missing for `gap_timeout_seconds`. `on_unknown_stale` (deadLetter or ack) applies to an already processed number that is too old to compare. `scope` (source or consumer) sets whether each subscription has its own streams. `fast_hold` stores early messages without a transaction. Omitted values use the function's defaults."
   type = object({
     start               = optional(string)
     max_attempts        = optional(number)
@@ -216,18 +216,18 @@ variable "order" {
 }
 
 variable "wake_queue" {
-  description = "For fifo and pipeline: full name of a queue (`id` of the module wake-queue) for tasks that wake a stream whose next message has failed. Null: the sweep alone does."
+  description = "For fifo and pipeline functions: the queue that triggers the retry of a failed message. Pass the `id` output of the wake-queue module. If null, retries wait for the next sweep."
   type        = string
   default     = null
 
   validation {
     condition     = var.wake_queue == null ? true : can(regex("^projects/[^/]+/locations/[^/]+/queues/[^/]+$", var.wake_queue))
-    error_message = "wake_queue must be a full name, projects/P/locations/L/queues/Q: the id of the module wake-queue."
+    error_message = "wake_queue must be a full name such as projects/P/locations/L/queues/Q. Pass the id output of the wake-queue module."
   }
 }
 
 variable "outbox" {
-  description = "Not null: the sweep also publishes what publishers' outboxes and the inbox left behind in the function's database, to these topics (IDs); for fifo and pipeline also to source_topic. The sweep of saga does so without it, to source_topic and saga.topics. shards: where the publishers' outbox has another number than 16. Give the function a sweep."
+  description = "Makes the function's sweep publish pending outbox and inbox rows from its database. `topics` lists the topic IDs that it may publish to. A fifo or pipeline function may also publish to `source_topic`. A saga function always does this for its own topics. Set `shards` if your publishers' outbox does not use 16. The function also needs a sweep."
   type = object({
     topics = optional(set(string), [])
     shards = optional(number)
@@ -236,13 +236,13 @@ variable "outbox" {
 }
 
 variable "counter_scope" {
-  description = "The `scope` option of the publishers' counters, with outbox or where order.start is counter. Null: they have none."
+  description = "The `scope` option of your publishers' counters, if they set one. It applies with `outbox`, or if `order.start` is counter."
   type        = string
   default     = null
 }
 
 variable "log_level" {
-  description = "info, or debug: a line for every delivery."
+  description = "The log level: info, or debug to log every delivery."
   type        = string
   default     = "info"
 
@@ -253,13 +253,13 @@ variable "log_level" {
 }
 
 variable "check_windows" {
-  description = "Whether the function reads its subscription when it starts, and says what does not fit."
+  description = "Whether the function reads its subscription's settings and logs conflicting timeouts and retention periods."
   type        = bool
   default     = true
 }
 
 variable "windows" {
-  description = "What the check of windows cannot find out by itself, as durations such as 12h: the variables of the same names in docs/reference.md. With `enforce` an instance does not start where a window does not fit."
+  description = "Durations, such as 12h, that the function's timeout check cannot discover itself. They set the variables of the same names in docs/variables.md. With `enforce`, an instance does not start if the check finds a conflict."
   type = object({
     enforce                  = optional(bool, false)
     publisher_repeats_within = optional(string)
@@ -271,7 +271,7 @@ variable "windows" {
 
   validation {
     condition     = alltrue([for name, value in var.windows : name == "enforce" || value == null || can(regex("^[0-9]+[smhd]$", value))])
-    error_message = "windows must have durations such as 90s, 15m, 12h or 8d."
+    error_message = "The values in windows must be durations such as 90s, 15m, 12h or 8d."
   }
 
   validation {
@@ -281,44 +281,44 @@ variable "windows" {
 
   validation {
     condition     = var.check_windows || !var.windows.enforce
-    error_message = "windows.enforce needs check_windows."
+    error_message = "windows.enforce requires check_windows = true."
   }
 }
 
 variable "return_topic" {
-  description = "Whether the function gets the topic NAME-return, through which the desk relaunches messages for it alone. A delay or pipeline function with `select`, `expire` or `debounce` always gets it."
+  description = "Whether to create the topic NAME-return, through which Desk retries dead letters for only this function. A delay or pipeline function with `select`, `expire` or `debounce` always gets this topic."
   type        = bool
   default     = false
 }
 
 variable "republisher_returns" {
-  description = "Required for delay and pipeline with `select`, `expire` or `debounce`: `returns` of the module republisher."
+  description = "The `returns` output of the republisher module. Required for delay and pipeline functions with `select`, `expire` or `debounce`."
   type        = object({ member = string, topics = set(string) })
   default     = { member = null, topics = [] }
 }
 
 variable "strict_attributes" {
-  description = "Whether attributes that only look like those of the wire contract make a message a dead letter. Otherwise they are passed on, with a warning."
+  description = "Whether a message becomes a dead letter if an attribute name looks like a misspelled delivery attribute. If false, the function logs a warning and forwards the message."
   type        = bool
   default     = false
 }
 
 variable "service" {
-  description = "Size of the function. Deliveries of one instance share requests to the store, so a few large instances are cheaper than many small ones. `max_bytes_in_flight`: bytes of messages that an instance takes at once, what is more is refused and comes again; null: (memory - 160 MiB) / 5."
+  description = "The function's size and scaling. Deliveries on one instance share store requests, so a few large instances are cheaper than many small ones. `max_bytes_in_flight` limits the message bytes that one instance handles at once, and Pub/Sub redelivers the excess. It defaults to (memory - 160 MiB) / 5."
   type = object({
     cpu           = optional(number, 1)
     memory        = optional(string, "512Mi")
     concurrency   = optional(number, 80)
     min_instances = optional(number, 0)
     max_instances = optional(number, 20)
-    # Null: as many as fit the memory.
+    # If null, it is derived from the memory.
     max_bytes_in_flight = optional(number)
   })
   default = {}
 }
 
 variable "runtime" {
-  description = "Runtime of Cloud Functions: nodejs22 or nodejs24."
+  description = "The Cloud Functions runtime: nodejs22 or nodejs24."
   type        = string
   default     = "nodejs22"
 
@@ -329,28 +329,28 @@ variable "runtime" {
 }
 
 variable "environment" {
-  description = "More environment variables: NODE_OPTIONS, OTEL_SERVICE_NAME and the like. What other variables set is refused here, and so is a secret."
+  description = "Additional environment variables, such as NODE_OPTIONS or OTEL_SERVICE_NAME. Secrets, and variables that the module sets itself, are rejected."
   type        = map(string)
   default     = {}
 
   validation {
-    # By their beginnings, so that a misspelt one is refused as well.
+    # Matches prefixes, so that a misspelled variable is rejected too.
     condition = length([
       for name in keys(var.environment) : name if can(regex(
         "^(CHECK_|COLLECTION_|CONSUMER|COUNTER_|DEAD_LETTER_|DEDUP_|DELAY_|FIRESTORE_|FUNCTION_|GOOGLE_CLOUD_PROJECT|HANDLER_|K_|LOG_|MAX_BYTES_|NODE_EXTRA_CA_CERTS|ORDER_|OUTBOX|PORT$|POSTGRES_|PUBLISHER_|REDIS_|REPUBLISHER_|SAGA_|SOURCE_|STRICT_|TARGET_|TASKS_|WAKE_)", name
       ))
     ]) == 0
-    error_message = "environment has a variable that the module or the platform sets itself: set dedup, order, limits, firestore, redis, postgres, delay, saga, outbox, wake_queue, counter_scope, log_level, check_windows, windows, strict_attributes or the topics instead."
+    error_message = "environment has a variable that the module or the platform sets itself. Remove it, and set dedup, order, limits, firestore, redis, postgres, delay, saga, outbox, wake_queue, counter_scope, log_level, check_windows, windows, strict_attributes or the topics instead."
   }
 
   validation {
     condition     = length([for name, value in var.environment : name if can(regex("(?i)(password|secret|token|api_?key)", name)) || can(regex("^(rediss?|postgres(ql)?)://", value))]) == 0
-    error_message = "environment is readable by every account that may look at the function: a secret does not belong in it."
+    error_message = "environment has a variable that looks like a secret. Remove it, because anyone who can view the function can read its variables."
   }
 }
 
 variable "network" {
-  description = "Direct VPC egress, which Redis and Postgres are reached through: names of a network and a subnetwork (/26 or larger) in the function's region. With `all_traffic` what the function calls goes through it as well: the subnetwork then needs Private Google Access."
+  description = "The network and subnetwork (/26 or larger, in the function's region) for direct VPC egress to Redis or Postgres. With `all_traffic`, all outgoing requests use it, and the subnetwork needs Private Google Access."
   type = object({
     network     = string
     subnetwork  = string
@@ -360,17 +360,17 @@ variable "network" {
 
   validation {
     condition     = var.network != null || var.redis == null
-    error_message = "network must be set together with redis: it is not to be reached without."
+    error_message = "network must be set together with redis, because the function connects to a private address."
   }
 
   validation {
     condition     = var.network != null || var.postgres == null
-    error_message = "network must be set together with postgres: the function connects to a private address."
+    error_message = "network must be set together with postgres, because the function connects to a private address."
   }
 }
 
 variable "ingress" {
-  description = "Which callers can reach the function at all, besides the check of the token: ALLOW_INTERNAL_ONLY (Pub/Sub and Cloud Scheduler of the same project count as internal) or ALLOW_ALL."
+  description = "Which traffic can reach the function: ALLOW_INTERNAL_ONLY or ALLOW_ALL. Pub/Sub and Cloud Scheduler in the same project count as internal. Callers need a valid token in both cases."
   type        = string
   default     = "ALLOW_INTERNAL_ONLY"
 
@@ -381,58 +381,58 @@ variable "ingress" {
 }
 
 variable "filter" {
-  description = "Filter of the subscription. Cannot be changed later."
+  description = "The subscription's filter. Pub/Sub cannot change it later."
   type        = string
   default     = null
 }
 
 variable "build_service_account" {
-  description = "Full name of the account that builds: `build_account` of the module project. Null: the project's default, which in younger projects lacks the rights."
+  description = "The full name of the service account for builds. Pass the `build_account` output of the project module. If null, the project's default account is used, which lacks the required roles in newer projects."
   type        = string
   default     = null
 
   validation {
     condition     = var.build_service_account == null ? true : can(regex("^projects/[^/]+/serviceAccounts/[^/@]+@[^/]+$", var.build_service_account))
-    error_message = "build_service_account must be a full name, projects/P/serviceAccounts/E, not an e-mail address alone."
+    error_message = "build_service_account must be a full name such as projects/P/serviceAccounts/EMAIL, not only an email address."
   }
 }
 
 variable "grant_token_creator" {
-  description = "Whether Pub/Sub's own account is allowed to make tokens of the push account. Only projects whose Pub/Sub is older than April 2021 need it; elsewhere it changes nothing."
+  description = "Whether to let Pub/Sub's service agent create tokens for the push account. Only projects that enabled Pub/Sub before April 2021 need this."
   type        = bool
   default     = true
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }
 
 variable "kms_key" {
-  description = "Key of Cloud KMS that dead letters are encrypted with, a full name, in a location that fits. Pub/Sub's own account must be allowed to use it. Null: Google's."
+  description = "The full name of a Cloud KMS key for the dead-letter topic. Pub/Sub's service agent must be allowed to use it. If null, Google manages the key."
   type        = string
   default     = null
 
   validation {
     condition     = var.kms_key == null ? true : can(regex("^projects/[^/]+/locations/[^/]+/keyRings/[^/]+/cryptoKeys/[^/]+$", var.kms_key))
-    error_message = "kms_key must be a full name, projects/P/locations/L/keyRings/R/cryptoKeys/K."
+    error_message = "kms_key must be a full name such as projects/P/locations/L/keyRings/R/cryptoKeys/K."
   }
 }
 
 variable "storage_regions" {
-  description = "Regions that messages may be stored in; empty: as the organisation's policy has it."
+  description = "The regions in which Pub/Sub may store messages. If empty, the organization's policy applies."
   type        = set(string)
   default     = []
 }
 
 variable "worker_pool" {
-  description = "Private pool of Cloud Build that the function is built in, a full name. Null: Google's own."
+  description = "The full name of a private Cloud Build pool for building the function. If null, Google's default pool is used."
   type        = string
   default     = null
 
   validation {
     condition     = var.worker_pool == null ? true : can(regex("^projects/[^/]+/locations/[^/]+/workerPools/[^/]+$", var.worker_pool))
-    error_message = "worker_pool must be a full name, projects/P/locations/L/workerPools/W."
+    error_message = "worker_pool must be a full name such as projects/P/locations/L/workerPools/W."
   }
 }

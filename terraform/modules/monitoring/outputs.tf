@@ -1,5 +1,5 @@
 output "alerts" {
-  description = "The alert policies, by what they are about and their key."
+  description = "The alert policies, by subject and key."
   value = merge(
     { for key, policy in google_monitoring_alert_policy.backlog : "backlog/${key}" => policy },
     { for key, policy in google_monitoring_alert_policy.dead_letters : "dead-letters/${key}" => policy },
@@ -16,6 +16,6 @@ output "alerts" {
 }
 
 output "dashboard" {
-  description = "The dashboard; null where none is created."
+  description = "The dashboard, or null if `create_dashboard` is false."
   value       = one(google_monitoring_dashboard.dashboard)
 }

@@ -1,16 +1,16 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "name" {
-  description = "First part of the names of alerts, metric and dashboard."
+  description = "The prefix for the names of the alerts, the metric and the dashboard."
   type        = string
   default     = "pubsub-guarantees"
 }
 
 variable "functions" {
-  description = "The functions by name: their push subscription (`subscription.name` of the module guarantee), and how old its oldest message may become before an alert opens."
+  description = "The functions to monitor, by name. Give each function's push subscription (`subscription.name` from the guarantee module), and the age of its oldest message that opens an alert."
   type = map(object({
     subscription       = string
     oldest_age_seconds = optional(number, 600)
@@ -23,7 +23,7 @@ variable "functions" {
 }
 
 variable "subscribers" {
-  description = "Your own subscribers by name: `names` of the subscriber module. An alert opens on a backlog older than 10 minutes. If they log to Cloud Logging, it also opens on blocked streams, old gaps and parked sagas."
+  description = "Your own subscribers, by name. Pass the `names` output of the subscriber module. An alert opens if a backlog is older than 10 minutes. If the subscribers log to Cloud Logging, alerts also open for blocked streams, old gaps and parked sagas."
   type = map(object({
     subscription        = string
     return_subscription = string
@@ -32,12 +32,12 @@ variable "subscribers" {
 }
 
 variable "dead_letter_subscriptions" {
-  description = "Names of the subscriptions that keep dead letters, by any key (`dead_letter_subscription.name` of the modules guarantee and republisher)."
+  description = "The names of the dead-letter subscriptions, under any keys. Pass `dead_letter_subscription.name` from the guarantee and republisher modules."
   type        = map(string)
 }
 
 variable "desk" {
-  description = "`worker` of the module desk. An alert then opens when a dead letter is stored or waits to be stored, and none on `dead_letter_subscriptions`, whose copies stay after a relaunch."
+  description = "The `worker` output of the desk module. If set, alerts open when Desk stores a dead letter or falls behind. `dead_letter_subscriptions` then gets no alerts, because its copies remain after a retry."
   type = object({
     function      = string
     subscriptions = set(string)
@@ -46,69 +46,69 @@ variable "desk" {
 }
 
 variable "queues" {
-  description = "The queues: `ids` of the module delay-queues."
+  description = "The delay queues to monitor. Pass the `ids` output of the delay-queues module."
   type        = map(string)
   default     = {}
 
   validation {
     condition     = alltrue([for queue in values(var.queues) : can(regex("^projects/[^/]+/locations/[^/]+/queues/[^/]+$", queue))])
-    error_message = "queues must have full names, projects/P/locations/L/queues/Q: the ids of the module delay-queues."
+    error_message = "queues must have full names such as projects/P/locations/L/queues/Q. Pass the ids output of the delay-queues module."
   }
 }
 
 variable "lateness_seconds" {
-  description = "How long after its time a task may be called before an alert opens."
+  description = "An alert opens if tasks are dispatched more than this many seconds late."
   type        = number
   default     = 60
 }
 
 variable "depth_tasks" {
-  description = "How many tasks a queue may hold before an alert opens, those included that wait for their time. Null: any number."
+  description = "An alert opens if a queue holds more than this many tasks, including tasks that are not due yet. Null disables the alert."
   type        = number
   default     = 100000
 
   validation {
     condition     = var.depth_tasks == null ? true : var.depth_tasks >= 1
-    error_message = "depth_tasks must be at least 1, or null for any number."
+    error_message = "depth_tasks must be at least 1, or null to disable the alert."
   }
 }
 
 variable "sweeps" {
-  description = "Names of the jobs that call sweeps (`job.name` of the module sweep): an alert opens when one fails, or does not run."
+  description = "The names of the sweeps' Cloud Scheduler jobs (`job.name` from the sweep module). An alert opens if a job fails or stops running."
   type        = set(string)
   default     = []
 }
 
 variable "streams" {
-  description = "Names of the functions fifo and pipeline, whose streams raise an alert when one is blocked, or waits for a missing number for longer than `order.gap_timeout_seconds` of the module guarantee."
+  description = "The names of the fifo and pipeline functions. An alert opens if one of their streams is blocked, or waits longer than its gap timeout for a missing sequence number."
   type        = set(string)
   default     = []
 
   validation {
     condition     = length(setsubtract(var.streams, keys(var.functions))) == 0
-    error_message = "streams must be names that functions has."
+    error_message = "Each name in streams must be a key of functions."
   }
 }
 
 variable "outboxes" {
-  description = "Names of the functions with `outbox`, and of the functions saga: an alert opens when the sweep of one cannot publish a row of the outbox or the inbox."
+  description = "The names of the saga functions and the functions with `outbox`. An alert opens if one of them cannot publish an outbox or inbox row."
   type        = set(string)
   default     = []
 
   validation {
     condition     = length(setsubtract(var.outboxes, keys(var.functions))) == 0
-    error_message = "outboxes must be names that functions has."
+    error_message = "Each name in outboxes must be a key of functions."
   }
 }
 
 variable "sagas" {
-  description = "Names of the functions saga: an alert opens when a saga of one is parked."
+  description = "The names of the saga functions. An alert opens if a saga is parked, which means that it waits for an operator."
   type        = set(string)
   default     = []
 
   validation {
     condition     = length(setsubtract(var.sagas, keys(var.functions))) == 0
-    error_message = "sagas must be names that functions has."
+    error_message = "Each name in sagas must be a key of functions."
   }
 }
 
@@ -139,7 +139,7 @@ variable "jobs" {
 }
 
 variable "republisher" {
-  description = "The republisher's service, `service` of the module republisher: an alert opens when it refuses a task. Null: there is none."
+  description = "The `service` output of the republisher module. An alert opens if the republisher rejects a task. Use null if you have no republisher."
   type = object({
     app_engine = optional(string)
     cloud_run  = optional(string)
@@ -148,18 +148,18 @@ variable "republisher" {
 
   validation {
     condition     = var.republisher == null ? true : (var.republisher.app_engine == null) != (var.republisher.cloud_run == null)
-    error_message = "republisher must have one of app_engine and cloud_run: the service of the module republisher."
+    error_message = "republisher must have either app_engine or cloud_run. Pass the service output of the republisher module."
   }
 }
 
 variable "notification_channels" {
-  description = "Full names of the channels that incidents are sent to. Empty: incidents open, and are sent to no channel."
+  description = "The full names of the notification channels. If empty, incidents still open but nobody is notified."
   type        = list(string)
   default     = []
 
   validation {
     condition     = alltrue([for channel in var.notification_channels : can(regex("^projects/[^/]+/notificationChannels/[^/]+$", channel))])
-    error_message = "notification_channels must be full names, projects/P/notificationChannels/N."
+    error_message = "notification_channels must have full names such as projects/P/notificationChannels/N."
   }
 }
 
@@ -170,7 +170,7 @@ variable "create_dashboard" {
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }

@@ -1,5 +1,5 @@
-# Eventarc tells a function of each row of the outbox as it is committed, so that the rows of a program that died are
-# published within a second and not with the next sweep. The sweep stays: an event may be lost.
+# Eventarc notifies a function of each new outbox row, so the rows of a crashed program don't wait for the next sweep.
+# The sweep is still needed, because an event can be lost.
 
 locals {
   account = "${var.function.name}-outbox"
@@ -11,7 +11,7 @@ resource "google_service_account" "outbox" {
   display_name = "Eventarc calls ${var.function.name} as this account"
 }
 
-# Not known when the function is made anew: then its grants are gone, and this one has to be made again.
+# This value is unknown while the function is recreated, which forces the lost grant to be recreated too.
 resource "terraform_data" "function" {
   input = var.function.uri
 }
@@ -28,7 +28,7 @@ resource "google_cloud_run_service_iam_member" "outbox" {
   }
 }
 
-# There is no smaller thing than the project to grant this on.
+# This role can only be granted on the project.
 resource "google_project_iam_member" "receiver" {
   project = var.project_id
   role    = "roles/eventarc.eventReceiver"

@@ -1,4 +1,4 @@
 output "trigger" {
-  description = "The trigger."
+  description = "The Eventarc trigger."
   value       = google_eventarc_trigger.outbox
 }

@@ -1,25 +1,25 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "region" {
-  description = "Region of the function."
+  description = "The function's region."
   type        = string
 
   validation {
     condition     = can(regex("^[a-z]+-[a-z]+[0-9]+$", var.region))
-    error_message = "region must be a region such as europe-west1, not a zone or a continent."
+    error_message = "region must be a region such as europe-west1, not a zone or a multi-region."
   }
 }
 
 variable "location" {
-  description = "Location of the Firestore database, a region or a multi-region such as eur3: Eventarc delivers its events from there alone. It may be another one than the function's."
+  description = "The location of the Firestore database, such as europe-west1 or eur3. Eventarc requires the trigger to be there. It can differ from the function's region."
   type        = string
 }
 
 variable "function" {
-  description = "The function with `outbox`, or `saga`, that is notified of the rows, as the module guarantee puts it out: its name and its URL. One is enough for all publishers of a database."
+  description = "The function to notify. Pass the `function` output of a guarantee module that has `outbox` or `saga`. One function is enough for all publishers that use the database."
   type = object({
     name = string
     uri  = string
@@ -27,7 +27,7 @@ variable "function" {
 }
 
 variable "firestore" {
-  description = "Where the rows are: `firestore` of the module store-firestore, as the function has it."
+  description = "The database that holds the outbox. Pass the same `firestore` value as for the function."
   type = object({
     database          = optional(string, "(default)")
     collection_prefix = optional(string, "pubsub-guarantees")
@@ -47,7 +47,7 @@ variable "wait_seconds" {
 }
 
 variable "labels" {
-  description = "Labels of the trigger."
+  description = "Labels for the trigger."
   type        = map(string)
   default     = {}
 }

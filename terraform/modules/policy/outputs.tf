@@ -1,5 +1,5 @@
 output "names" {
-  description = "The name of everything that belongs to the function."
+  description = "The names of the function's resources."
   value = {
     function                 = var.name
     subscription             = "${var.name}-push"
@@ -11,17 +11,17 @@ output "names" {
 }
 
 output "limits" {
-  description = "The limits with their defaults."
+  description = "The `limits` variable with defaults filled in."
   value       = var.limits
 }
 
 output "service" {
-  description = "The size with its defaults."
+  description = "The `service` variable with defaults filled in."
   value       = var.service
 }
 
 output "environment" {
-  description = "The function's environment variables that are about times and policies. What is not set is left to the function."
+  description = "The function's environment variables for timeouts and policies. Omitted variables use the function's defaults."
   value = merge(
     {
       HANDLER_TIMEOUT  = "${var.limits.handler_timeout_seconds}s"
@@ -62,7 +62,7 @@ output "environment" {
 }
 
 output "retry" {
-  description = "Backoffs and retention as Pub/Sub writes durations."
+  description = "The backoffs and the retention period, in Pub/Sub's duration format."
   value = {
     minimum_backoff   = "${var.limits.minimum_backoff_seconds}s"
     maximum_backoff   = "${var.limits.maximum_backoff_seconds}s"

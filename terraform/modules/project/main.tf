@@ -1,5 +1,4 @@
-# What one project needs once: its APIs, a bucket for the packed sources, and an account that builds, with no more
-# rights than building takes. In a project that has all this, leave the module out.
+# The resources that a project needs once: enabled APIs, a bucket for source zips, and a build account.
 
 locals {
   services = setunion(var.services, [
@@ -24,7 +23,7 @@ resource "google_project_service" "services" {
 
   project = var.project_id
   service = each.value
-  # Others in the project may use them.
+  # Other services in the project may use these APIs.
   disable_on_destroy = false
 }
 
@@ -35,7 +34,7 @@ resource "google_storage_bucket" "sources" {
   labels                      = var.labels
   uniform_bucket_level_access = true
   public_access_prevention    = "enforced"
-  # What is in it can be packed again from the source.
+  # The zips can be rebuilt from source.
   force_destroy = true
 
   depends_on = [google_project_service.services]

@@ -1,16 +1,16 @@
 output "bucket" {
-  description = "The bucket of sources."
+  description = "The bucket for source zips."
   value       = google_storage_bucket.sources
 }
 
 output "build_account" {
-  description = "The account that builds, as `build_service_account` of the module guarantee takes it. It has its roles once this is known."
+  description = "The service account for builds. Pass it as `build_service_account` to the guarantee module. Resources that use this output wait for the account's roles."
   value       = google_service_account.build.name
 
   depends_on = [terraform_data.build_grants]
 }
 
 output "services" {
-  description = "The enabled APIs. What refers to them waits for them."
+  description = "The enabled APIs. Resources that use this output wait until the APIs are enabled."
   value       = [for service in google_project_service.services : service.service]
 }

@@ -1,33 +1,33 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "location" {
-  description = "Where the bucket of sources is, for example europe-west1 or EU."
+  description = "The location of the source bucket, such as europe-west1 or EU."
   type        = string
 }
 
 variable "services" {
-  description = "APIs to enable besides those that every deployment needs. For Redis: redis.googleapis.com and secretmanager.googleapis.com; for App Engine: appengine.googleapis.com."
+  description = "Additional APIs to enable. Redis needs redis.googleapis.com and secretmanager.googleapis.com. App Engine needs appengine.googleapis.com."
   type        = set(string)
   default     = []
 }
 
 variable "bucket_name" {
-  description = "Name of the bucket of sources. Default: PROJECT-pubsub-guarantees-sources."
+  description = "The name of the source bucket. If null, it is PROJECT-pubsub-guarantees-sources."
   type        = string
   default     = null
 }
 
 variable "build_account_id" {
-  description = "ID of the account that Cloud Build builds with."
+  description = "The ID of the service account that Cloud Build uses."
   type        = string
   default     = "guarantees-build"
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }

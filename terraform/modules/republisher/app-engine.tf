@@ -1,9 +1,9 @@
-# --- on App Engine standard: the queue's calls are recognised by headers that the platform strips from outside
+# The republisher on App Engine standard. It recognizes tasks by headers that App Engine strips from external requests.
 
 locals {
   creates_app = var.app_engine == null ? false : var.app_engine.create_application
   version     = local.is_app_engine ? "v${substr(sha256(jsonencode([filemd5(var.app_engine.zip), local.environment, local.of_version])), 0, 12)}" : null
-  # Whether the app is made here is nothing of the version: that may be left out later.
+  # Whether this module creates the app must not affect the version, because users may remove that setting later.
   of_version = var.app_engine == null ? null : {
     for key, value in var.app_engine : key => value if !contains(["create_application", "location", "internal_only"], key)
   }
@@ -86,8 +86,8 @@ resource "terraform_data" "build_grants" {
   ]
 }
 
-# An account that makes a task for App Engine must be allowed to look at the app. The smallest role of Google's for that also
-# shows its services, versions and instances.
+# Creating a task for App Engine requires permission to read the app. Google's smallest role for that would also expose
+# its services, versions and instances.
 resource "google_project_iam_custom_role" "tasks" {
   count = local.is_app_engine ? 1 : 0
 
@@ -127,7 +127,7 @@ resource "google_app_engine_standard_app_version" "version" {
   instance_class  = var.app_engine.instance_class
   service_account = google_service_account.runtime.email
   env_variables   = local.environment
-  # Kept when a newer one takes over, so that going back is one command; without calls it costs nothing.
+  # Old versions are kept for rollback. They cost nothing without traffic.
   noop_on_destroy = true
 
   deployment {
@@ -167,7 +167,7 @@ resource "google_app_engine_standard_app_version" "version" {
   ]
 }
 
-# A further version gets no calls by itself.
+# A new version gets no traffic automatically.
 resource "google_app_engine_service_split_traffic" "traffic" {
   count = local.is_app_engine ? 1 : 0
 

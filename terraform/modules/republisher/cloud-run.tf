@@ -1,5 +1,5 @@
-# --- on Cloud Run: the queue's calls carry a token, which Cloud Run checks for the right to call and the republisher
-# for its audience and account
+# The republisher on Cloud Run. Each task carries a token. Cloud Run checks the invoker role, and the republisher checks
+# the token's audience and account.
 
 # Deprecated fallback for callers that do not set project_number.
 data "google_project" "project" {
@@ -11,11 +11,11 @@ data "google_project" "project" {
 locals {
   is_cloud_run   = var.cloud_run != null
   project_number = local.is_cloud_run && var.project_number == null ? data.google_project.project[0].number : var.project_number
-  # Known before the service is: the service gets its own URL as a variable.
+  # The service needs its own URL as a variable, so the URL is computed instead of read from the resource.
   url = local.is_cloud_run ? "https://${var.name}-${local.project_number}.${var.cloud_run.region}.run.app" : null
 
   cloud_run_environment = merge(local.environment, {
-    # App Engine sets it by itself.
+    # Only App Engine sets this automatically.
     GOOGLE_CLOUD_PROJECT = var.project_id
     OIDC_AUDIENCE        = local.url
     OIDC_SERVICE_ACCOUNT = one(google_service_account.caller[*].email)
@@ -30,7 +30,7 @@ resource "google_service_account" "caller" {
   display_name = "Cloud Tasks calls the republisher as this account"
 }
 
-# It makes the next task of a long delay.
+# The republisher creates the next task of a long delay.
 resource "google_service_account_iam_member" "caller" {
   count = local.is_cloud_run ? 1 : 0
 
@@ -64,7 +64,7 @@ resource "google_cloud_run_v2_service" "service" {
       image = var.cloud_run.image
 
       resources {
-        # Unsaid it would be false where limits are set, and idle instances be paid for.
+        # This defaults to false when limits are set, which would bill idle instances.
         cpu_idle = true
 
         limits = {

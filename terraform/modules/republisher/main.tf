@@ -1,10 +1,10 @@
-# What a delayed message's task calls when its time has come: it may publish to the topics on its list, and to its own
-# dead-letter topic, and nowhere else.
+# The service that Cloud Tasks calls when a delayed message is due. It may publish only to its allowed topics and its
+# own dead-letter topic.
 
 locals {
   is_app_engine = var.app_engine != null
 
-  # As for functions: what fits the memory (modules/policy).
+  # Derived from the memory, as in modules/policy.
   memory_bytes = local.is_app_engine ? {
     F1 = 384000000, F2 = 768000000, F4 = 1536000000, F4_1G = 3072000000
     }[var.app_engine.instance_class] : (
@@ -29,7 +29,7 @@ resource "google_service_account" "runtime" {
   display_name = "Runs the republisher"
 }
 
-# --- what it may do
+# --- The republisher's permissions
 
 resource "google_pubsub_topic_iam_member" "targets" {
   for_each = var.allowed_topics
@@ -47,7 +47,7 @@ resource "google_pubsub_topic_iam_member" "dead_letters" {
   member  = google_service_account.runtime.member
 }
 
-# Beyond 30 days a message travels in several tasks.
+# A delay longer than 30 days uses a chain of tasks.
 resource "google_cloud_tasks_queue_iam_member" "enqueuer" {
   for_each = var.queues
 
@@ -58,7 +58,7 @@ resource "google_cloud_tasks_queue_iam_member" "enqueuer" {
   member   = google_service_account.runtime.member
 }
 
-# Firestore has no policy of its own: the condition narrows the grant to the database.
+# Firestore has no IAM policy of its own, so a condition limits the grant to the database.
 resource "google_project_iam_member" "firestore" {
   project = var.project_id
   role    = "roles/datastore.user"
@@ -88,7 +88,7 @@ resource "google_pubsub_topic" "dead_letters" {
   }
 }
 
-# Without a subscription the topic would keep nothing.
+# Pub/Sub discards messages that are published to a topic without a subscription.
 resource "google_pubsub_subscription" "dead_letters" {
   project                    = var.project_id
   name                       = "${var.name}-dead-letters"

@@ -1,5 +1,5 @@
 output "target" {
-  description = "What the queue calls, as `delay.republisher` of the module guarantee takes it."
+  description = "The address that delayed tasks call. Pass it as `delay.republisher` to the guarantee module."
   value = {
     app_engine_service = local.is_app_engine ? var.app_engine.service : null
     app_engine_role    = one(google_project_iam_custom_role.tasks[*].name)
@@ -9,7 +9,7 @@ output "target" {
 }
 
 output "returns" {
-  description = "Its account and `return_topics`, as `republisher_returns` of the module guarantee takes them."
+  description = "The republisher's service account and `return_topics`. Pass it as `republisher_returns` to the guarantee module."
   value       = { member = google_service_account.runtime.member, topics = var.return_topics }
 
   # A function must not name its return topic in a task before the republisher allows that topic.
@@ -17,7 +17,7 @@ output "returns" {
 }
 
 output "service" {
-  description = "Name of its service, as `republisher` of the module monitoring takes it."
+  description = "The republisher's service name. Pass it as `republisher` to the monitoring module."
   value = {
     app_engine = local.is_app_engine ? var.app_engine.service : null
     cloud_run  = one(google_cloud_run_v2_service.service[*].name)
@@ -25,32 +25,32 @@ output "service" {
 }
 
 output "app_engine_version" {
-  description = "The version on App Engine; null on Cloud Run."
+  description = "The App Engine version, or null on Cloud Run."
   value       = one(google_app_engine_standard_app_version.version)
 }
 
 output "cloud_run_service" {
-  description = "The service on Cloud Run; null on App Engine."
+  description = "The Cloud Run service, or null on App Engine."
   value       = one(google_cloud_run_v2_service.service)
 }
 
 output "dead_letter_topic" {
-  description = "The dead-letter topic."
+  description = "The function's dead-letter topic."
   value       = google_pubsub_topic.dead_letters
 }
 
 output "dead_letter_subscription" {
-  description = "The subscription that keeps dead letters, for 31 days."
+  description = "The subscription that keeps dead letters for 31 days."
   value       = google_pubsub_subscription.dead_letters
 }
 
 output "runtime_account" {
-  description = "The account that the republisher runs as."
+  description = "The service account that the republisher runs as."
   value       = google_service_account.runtime
 }
 
 output "description" {
-  description = "`republisher` of guarantees.json."
+  description = "The `republisher` entry of guarantees.json."
   value = {
     environment = local.is_app_engine ? local.environment : local.cloud_run_environment
     url         = local.url

@@ -1,42 +1,42 @@
 variable "project_id" {
-  description = "The project. Topics and queues are in it too."
+  description = "The ID of the project, which must also contain the topics and queues."
   type        = string
 }
 
 variable "project_number" {
-  description = "Number of the project, used on Cloud Run: `gcloud projects describe PROJECT --format='value(projectNumber)'`. Always set it there. Otherwise the module reads it."
+  description = "The project number, from `gcloud projects describe PROJECT --format='value(projectNumber)'`. Always set it with `cloud_run`. Otherwise the module looks it up."
   type        = string
   default     = null
 
   validation {
     condition     = var.project_number == null || can(regex("^[0-9]+$", var.project_number))
-    error_message = "project_number must be a number such as 123456789012, not the ID of the project."
+    error_message = "project_number must be a number such as 123456789012, not the project ID."
   }
 }
 
 variable "name" {
-  description = "First part of the names of its account and dead-letter topic, and the name of the service on Cloud Run: 3 to 20 lower-case letters, digits and hyphens."
+  description = "The name of the Cloud Run service, and the prefix of the service account and the dead-letter topic. Use 3 to 20 lowercase letters, digits and hyphens."
   type        = string
   default     = "republisher"
 
   validation {
     condition     = can(regex("^[a-z]([a-z0-9-]{1,18}[a-z0-9])$", var.name))
-    error_message = "name must have 3 to 20 characters: lower-case letters, digits and hyphens, beginning with a letter and not ending with a hyphen."
+    error_message = "name must have 3 to 20 lowercase letters, digits and hyphens. It must start with a letter and must not end with a hyphen."
   }
 }
 
 variable "allowed_topics" {
-  description = "IDs of the topics that it may publish to: `target_topic` of each delay, `source_topic` of each pipeline."
+  description = "The IDs of the topics that the republisher may publish to. List the `target_topic` of each delay function, and the `source_topic` of each pipeline and saga function."
   type        = set(string)
 
   validation {
     condition     = length(var.allowed_topics) >= 1
-    error_message = "allowed_topics must have at least one topic: a task for any other is refused."
+    error_message = "allowed_topics must have at least one topic, because the republisher rejects tasks for any topic that is not listed."
   }
 
   validation {
     condition     = !contains(var.allowed_topics, "${var.name}-dead-letters")
-    error_message = "NAME-dead-letters is the name of the dead-letter topic: allowed_topics must be others."
+    error_message = "allowed_topics must not include NAME-dead-letters, which is the republisher's dead-letter topic."
   }
 }
 
@@ -47,7 +47,7 @@ variable "return_topics" {
 }
 
 variable "queues" {
-  description = "The queues: `ids` of the module delay-queues."
+  description = "The delay queues to monitor. Pass the `ids` output of the delay-queues module."
   type        = map(string)
 
   validation {
@@ -57,23 +57,23 @@ variable "queues" {
 
   validation {
     condition     = alltrue([for queue in values(var.queues) : can(regex("^projects/[^/]+/locations/[^/]+/queues/[^/]+$", queue))])
-    error_message = "queues must have full names, projects/P/locations/L/queues/Q: the ids of the module delay-queues."
+    error_message = "queues must have full names such as projects/P/locations/L/queues/Q. Pass the ids output of the delay-queues module."
   }
 }
 
 variable "draining_queues" {
-  description = "Queues that nothing new is sent to, and whose calls it still takes: `draining_ids` of the module delay-queues."
+  description = "Queues that get no new tasks, but whose remaining tasks the republisher still accepts. Pass the `draining_ids` output of the delay-queues module."
   type        = map(string)
   default     = {}
 
   validation {
     condition     = alltrue([for queue in values(var.draining_queues) : can(regex("^projects/[^/]+/locations/[^/]+/queues/[^/]+$", queue))])
-    error_message = "draining_queues must have full names, projects/P/locations/L/queues/Q: the draining_ids of the module delay-queues."
+    error_message = "draining_queues must have full names such as projects/P/locations/L/queues/Q. Pass the draining_ids output of the delay-queues module."
   }
 }
 
 variable "firestore" {
-  description = "Where schedules and large payloads are kept: the same as the functions'."
+  description = "The database for schedules and large payloads. Pass the same `firestore` value as for the functions."
   type = object({
     database          = optional(string, "(default)")
     collection_prefix = optional(string, "pubsub-guarantees")
@@ -82,7 +82,7 @@ variable "firestore" {
 }
 
 variable "app_engine" {
-  description = "On App Engine standard: bucket and path of `republisher.zip`. The first service of an app must be `default`. With `create_application` the app is made, in `location`: once for a project, for ever. With `internal_only` the service answers nothing from outside: Cloud Tasks counts as inside, which is documented for the firewall alone, so see that a delayed message arrives."
+  description = "Runs the republisher on App Engine standard. Set the source bucket and the path of `republisher.zip`. An app's first service must be `default`. `create_application` creates the app in `location`, which you cannot undo. `internal_only` blocks external traffic. If you set it, check that a delayed message still arrives."
   type = object({
     bucket             = string
     zip                = string
@@ -98,12 +98,12 @@ variable "app_engine" {
 
   validation {
     condition     = var.app_engine == null || try(fileexists(var.app_engine.zip), false)
-    error_message = "app_engine.zip must be the path of a file: run npm run package, and give the path of build/republisher.zip."
+    error_message = "app_engine.zip is not the path of a file. Run pubsub-guarantees package (in a clone, npm run package) and pass the path of republisher.zip."
   }
 
   validation {
     condition     = contains(["F1", "F2", "F4", "F4_1G"], try(var.app_engine.instance_class, "F1"))
-    error_message = "app_engine.instance_class must be F1, F2, F4 or F4_1G: the version scales automatically."
+    error_message = "app_engine.instance_class must be F1, F2, F4 or F4_1G, because the republisher uses automatic scaling."
   }
 
   validation {
@@ -111,22 +111,22 @@ variable "app_engine" {
     condition = !try(var.app_engine.create_application, false) || alltrue([
       for queue in values(var.queues) : try(split("/", queue)[3], "") == replace(coalesce(try(var.app_engine.location, null), "none"), "/^(europe-west|us-central)$/", "$${1}1")
     ])
-    error_message = "app_engine.location must be the region of the queues: App Engine is called by queues of its own region alone."
+    error_message = "app_engine.location must be the region of the queues, because a queue can call App Engine only in its own region."
   }
 
   validation {
     condition     = !try(var.app_engine.create_application, false) || try(var.app_engine.location, null) != null
-    error_message = "app_engine.location must be set where create_application is true, for example europe-west."
+    error_message = "app_engine.location is required if create_application is true. Use a location such as europe-west."
   }
 
   validation {
     condition     = !try(var.app_engine.create_application, false) || try(var.app_engine.service, "") == "default"
-    error_message = "app_engine.service must be default where create_application is true: an app's first service has that name."
+    error_message = "app_engine.service must be default if create_application is true, because an app's first service must have that name."
   }
 }
 
 variable "cloud_run" {
-  description = "On Cloud Run instead, for projects without App Engine: a container image of the republisher and the region."
+  description = "Runs the republisher on Cloud Run instead of App Engine. Set its container image and region."
   type = object({
     region        = string
     image         = string
@@ -143,12 +143,12 @@ variable "cloud_run" {
 
   validation {
     condition     = can(regex("^(2[3-9][0-9]|[3-9][0-9]{2}|[1-9][0-9]{3,})Mi$|^[1-9][0-9]*Gi$", try(var.cloud_run.memory, "512Mi")))
-    error_message = "cloud_run.memory must be at least 230Mi, such as 512Mi or 1Gi: one message of 10 MB would not fit."
+    error_message = "cloud_run.memory must be a size of at least 230Mi, such as 512Mi or 1Gi, so that a 10 MB message fits."
   }
 }
 
 variable "environment" {
-  description = "More environment variables: NODE_OPTIONS, OTEL_SERVICE_NAME and the like. What other variables set is refused here."
+  description = "Additional environment variables, such as NODE_OPTIONS or OTEL_SERVICE_NAME. Variables that the module sets itself are rejected."
   type        = map(string)
   default     = {}
 
@@ -158,35 +158,35 @@ variable "environment" {
         "^(ALLOWED_TOPICS|COLLECTION_|DEAD_LETTER_|DELAY_|DRAINING_|FIRESTORE_|GAE_|GOOGLE_CLOUD_PROJECT|K_|MAX_BYTES_|OIDC_|PORT$|QUEUE_|REPUBLISHER_|TASKS_)", name
       ))
     ]) == 0
-    error_message = "environment has a variable that the module or the platform sets itself: set allowed_topics, queues or firestore instead."
+    error_message = "environment has a variable that the module or the platform sets itself. Remove it, and set allowed_topics, queues or firestore instead."
   }
 }
 
 variable "deletion_protection" {
-  description = "Whether Terraform refuses to delete the service on Cloud Run."
+  description = "Whether to prevent Terraform from deleting the Cloud Run service."
   type        = bool
   default     = false
 }
 
 variable "labels" {
-  description = "Labels of all that can have them."
+  description = "Labels for every resource that supports them."
   type        = map(string)
   default     = {}
 }
 
 variable "kms_key" {
-  description = "Key of Cloud KMS that dead letters are encrypted with, a full name, in a location that fits. Pub/Sub's own account must be allowed to use it. Null: Google's."
+  description = "The full name of a Cloud KMS key for the dead-letter topic. Pub/Sub's service agent must be allowed to use it. If null, Google manages the key."
   type        = string
   default     = null
 
   validation {
     condition     = var.kms_key == null ? true : can(regex("^projects/[^/]+/locations/[^/]+/keyRings/[^/]+/cryptoKeys/[^/]+$", var.kms_key))
-    error_message = "kms_key must be a full name, projects/P/locations/L/keyRings/R/cryptoKeys/K."
+    error_message = "kms_key must be a full name such as projects/P/locations/L/keyRings/R/cryptoKeys/K."
   }
 }
 
 variable "storage_regions" {
-  description = "Regions that messages may be stored in; empty: as the organisation's policy has it."
+  description = "The regions in which Pub/Sub may store messages. If empty, the organization's policy applies."
   type        = set(string)
   default     = []
 }

@@ -7,7 +7,7 @@ output "environment" {
 }
 
 output "service_account" {
-  description = "E-mail address of the account to run your code as."
+  description = "The email address of the service account to run your code as."
   value       = local.app_email
 }
 

@@ -1,21 +1,21 @@
 variable "config" {
-  description = "The topology: `yamldecode(file(\"pubsub-guarantees.yaml\"))`. It must set `project` and `region`."
+  description = "The decoded config file: `yamldecode(file(\"pubsub-guarantees.yaml\"))`. It must set `project` and `region`."
   type        = any
 }
 
 variable "project_number" {
-  description = "Number of the project: `gcloud projects describe PROJECT --format='value(projectNumber)'`."
+  description = "The project number, from `gcloud projects describe PROJECT --format='value(projectNumber)'`."
   type        = string
   nullable    = false
 
   validation {
     condition     = can(regex("^[0-9]+$", var.project_number))
-    error_message = "project_number must be a number such as 123456789012, not the ID of the project."
+    error_message = "project_number must be a number such as 123456789012, not the project ID."
   }
 }
 
 variable "packages" {
-  description = "The folder with `functions.zip` and `republisher.zip`. Null means DIR of `pubsub-guarantees package --out DIR`, two levels above this module."
+  description = "The folder with `functions.zip` and `republisher.zip`. If null, it is the folder two levels above this module, where `pubsub-guarantees package` writes them."
   type        = string
   default     = null
 }
@@ -27,19 +27,19 @@ variable "labels" {
 }
 
 variable "kms_key" {
-  description = "Full name of the Cloud KMS key for topics and a new database. Null uses Google's key."
+  description = "The full name of a Cloud KMS key for topics and a new database. If null, Google manages the key."
   type        = string
   default     = null
 }
 
 variable "storage_regions" {
-  description = "Regions that may store messages. Empty follows the organisation's policy."
+  description = "The regions in which Pub/Sub may store messages. If empty, the organization's policy applies."
   type        = set(string)
   default     = []
 }
 
 variable "worker_pool" {
-  description = "Full name of a private Cloud Build pool for building the functions. Null uses Google's pool."
+  description = "The full name of a private Cloud Build pool for building the functions. If null, Google's default pool is used."
   type        = string
   default     = null
 }

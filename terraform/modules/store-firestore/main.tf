@@ -1,14 +1,13 @@
-# The database, and how the toolkit's collections are indexed in it: nothing but the fields that are queried, because
-# every index entry is paid for with each write, and an ascending time in an index is a hot spot: `pendingAt` is a map with
-# a field for each shard, which inherit its index, and `sweep` and `wake` are texts that begin with one. No query needs a
-# composite index. What has an expiry has a TTL policy; what is work has none.
+# The database and its indexes. Only queried fields are indexed, because each index entry slows writes and an index on
+# an ascending time is a hot spot. For that reason `pendingAt` is a map with one field per shard, and the `sweep` and
+# `wake` strings start with a shard. Documents that expire have a TTL policy, and pending work has none.
 
 locals {
   database = var.create_database ? google_firestore_database.database[0].name : var.database
 
   of_desk = { byTime = "BOTH", byGroup = "BOTH", byKey = "BOTH" }
 
-  # By the suffix of the collection's name: the order of the fields that are queried, and the one with a TTL policy.
+  # For each collection suffix: the index order of its queried fields, and its TTL field.
   collections = {
     audit          = { indexed = local.of_desk, ttl = null }
     claims         = { indexed = {}, ttl = "expiresAt" }
@@ -89,7 +88,7 @@ resource "google_firestore_field" "fields" {
     content {}
   }
 
-  # Where documents are there already, each is looked at: longer than the provider's 20 minutes.
+  # Indexing existing documents can take longer than the provider's default of 20 minutes.
   timeouts {
     create = "120m"
     update = "120m"

@@ -1,9 +1,9 @@
-# Cloud SQL for PostgreSQL as a claim store: a private address and no public one, TLS with the instance's own certificate
-# authority, and logins by IAM unless a password is asked for.
+# Cloud SQL for PostgreSQL as a claim store. It has only a private address, uses TLS with its own certificate authority,
+# and uses IAM login unless a password is set.
 
 locals {
-  # The module guarantee mounts the certificate at this path. The certificate names the instance, not its address; its
-  # authority signs for this instance alone, so verify-ca identifies the server.
+  # The guarantee module mounts the certificate at this path. The certificate does not name the instance's address, but
+  # its authority signs only for this instance, so verify-ca identifies the server.
   endpoint = "${google_sql_database_instance.claims.private_ip_address}:5432/${google_sql_database.claims.name}?uselibpqcompat=true&sslmode=verify-ca&sslrootcert=/etc/postgres/ca.pem"
 
   flags = {
@@ -12,7 +12,7 @@ locals {
   }
 }
 
-# --- private services access, which a network has once for all of Google's services
+# --- Private services access. A network has one such connection for all Google services.
 
 resource "google_compute_global_address" "peering" {
   count = var.create_peering ? 1 : 0
@@ -32,7 +32,7 @@ resource "google_service_networking_connection" "peering" {
   network                 = var.network
   service                 = "servicenetworking.googleapis.com"
   reserved_peering_ranges = [google_compute_global_address.peering[0].name]
-  # Other instances may have come to use it.
+  # Other instances may use this connection.
   deletion_policy = "ABANDON"
 }
 
@@ -100,7 +100,7 @@ resource "google_sql_user" "functions" {
   deletion_policy = "ABANDON"
 }
 
-# --- what the functions read. The certificate is no secret, but Secret Manager is how a function gets a file.
+# --- Secrets for the functions. The certificate is not secret, but Secret Manager is the way to mount a file.
 
 resource "google_secret_manager_secret" "secrets" {
   for_each = toset(var.iam_authentication ? ["ca"] : ["ca", "url"])
@@ -140,7 +140,7 @@ resource "google_secret_manager_secret_version" "url" {
   count = var.iam_authentication ? 0 : 1
 
   secret = google_secret_manager_secret.secrets["url"].id
-  # urlencode writes a space as "+", which means a space in a query alone.
+  # urlencode writes a space as "+", which means a space only in a query string.
   secret_data = "postgresql://${google_sql_user.functions[0].name}:${replace(urlencode(var.password), "+", "%20")}@${local.endpoint}"
 
   lifecycle {

@@ -1,10 +1,10 @@
 output "address" {
-  description = "The private IP address of the instance."
+  description = "The instance's private IP address."
   value       = google_sql_database_instance.claims.private_ip_address
 }
 
 output "postgres" {
-  description = "How a function connects and logs in, as `postgres` of the module guarantee takes it. The secrets have their values once this is known."
+  description = "The connection settings. Pass them as `postgres` to the guarantee module. Resources that use this output wait until the secrets have values."
   value = {
     iam             = var.iam_authentication ? { instance = google_sql_database_instance.claims.name, endpoint = local.endpoint } : null
     url_secret      = var.iam_authentication ? null : google_secret_manager_secret.secrets["url"].secret_id

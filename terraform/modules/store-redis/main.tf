@@ -1,6 +1,5 @@
-# Memorystore for Redis as a claim store: with AUTH, with TLS, and without eviction, because a record that is evicted
-# lets its message run again. Password and certificates go to the functions by Secret Manager; they are in Terraform's
-# state too, which is to be kept as a secret.
+# Memorystore for Redis as a claim store, with AUTH and TLS. Eviction is off, because an evicted record would let a
+# duplicate through. The password is in Secret Manager and in the Terraform state, so keep the state secret.
 
 resource "google_redis_instance" "claims" {
   project                 = var.project_id
@@ -62,7 +61,7 @@ resource "google_secret_manager_secret_version" "url" {
   secret      = google_secret_manager_secret.url.id
   secret_data = "rediss://:${google_redis_instance.claims.auth_string}@${google_redis_instance.claims.host}:${google_redis_instance.claims.port}"
 
-  # Functions read the latest: the old one stays until there is a new one.
+  # Functions read the latest version, so the old version stays until the new one exists.
   lifecycle {
     create_before_destroy = true
   }
@@ -104,7 +103,7 @@ resource "google_secret_manager_secret" "ca" {
   }
 }
 
-# Several while they are rotated.
+# There are several certificates during a rotation.
 resource "google_secret_manager_secret_version" "ca" {
   secret      = google_secret_manager_secret.ca.id
   secret_data = join("\n", google_redis_instance.claims.server_ca_certs[*].cert)

@@ -1,11 +1,11 @@
 output "instance" {
-  description = "The instance. Its password is in it."
+  description = "The Redis instance, including its password."
   value       = google_redis_instance.claims
   sensitive   = true
 }
 
 output "secrets" {
-  description = "IDs of the secrets with the URL and the certificates, and where the instance is, as `redis` of the module guarantee takes them. Their versions exist once this is known."
+  description = "The instance's region, and the IDs of the secrets with its URL and certificates. Pass it as `redis` to the guarantee module. Resources that use this output wait until the secrets have values."
   value = {
     url_secret = google_secret_manager_secret.url.secret_id
     ca_secret  = google_secret_manager_secret.ca.secret_id

@@ -1,5 +1,5 @@
 output "names" {
-  description = "IDs of the subscriber's topics and subscriptions."
+  description = "The IDs of the subscriber's topics and subscriptions."
   value = {
     subscription             = google_pubsub_subscription.pull["main"].name
     return_topic             = var.return_topic

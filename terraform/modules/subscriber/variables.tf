@@ -1,30 +1,30 @@
 variable "project_id" {
-  description = "The project. The topic is in it too."
+  description = "The ID of the project, which must also contain the topic."
   type        = string
 }
 
 variable "project_number" {
-  description = "Number of the project, which is part of the name of Pub/Sub's service agent."
+  description = "The project number, which is part of the address of Pub/Sub's service agent."
   type        = string
 }
 
 variable "name" {
-  description = "Name of the subscriber and of its subscription."
+  description = "The name of the subscriber and of its subscription."
   type        = string
 }
 
 variable "topic" {
-  description = "ID of the topic to subscribe to."
+  description = "The ID of the topic to subscribe to."
   type        = string
 }
 
 variable "return_topic" {
-  description = "ID of a topic that no other subscriber reads, where delayed messages come back."
+  description = "The ID of the topic through which this subscriber's delayed messages return. No other subscriber may read it."
   type        = string
 }
 
 variable "service_account" {
-  description = "E-mail address of the account that your code runs as."
+  description = "The email address of the service account that your code runs as."
   type        = string
 }
 
@@ -35,13 +35,13 @@ variable "labels" {
 }
 
 variable "kms_key" {
-  description = "Full name of the Cloud KMS key for the dead-letter topic. Null uses Google's key."
+  description = "The full name of a Cloud KMS key for the dead-letter topic. If null, Google manages the key."
   type        = string
   default     = null
 }
 
 variable "storage_regions" {
-  description = "Regions that may store messages. Empty follows the organisation's policy."
+  description = "The regions in which Pub/Sub may store messages. If empty, the organization's policy applies."
   type        = set(string)
   default     = []
 }

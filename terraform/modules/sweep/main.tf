@@ -1,5 +1,5 @@
-# Cloud Scheduler asks a function every minute to sweep: to look for what is due and no delivery processes. The next
-# sweep makes up for one that fails, so the job itself tries only once.
+# Cloud Scheduler starts a function's sweep every minute. The job does not retry, because the next sweep makes up for a
+# failure.
 
 resource "google_service_account" "sweep" {
   project      = var.project_id
@@ -7,7 +7,7 @@ resource "google_service_account" "sweep" {
   display_name = "Calls the sweep of ${var.function.name}"
 }
 
-# Not known when the function is made anew: then its grants are gone, and this one has to be made again.
+# This value is unknown while the function is recreated, which forces the lost grant to be recreated too.
 resource "terraform_data" "function" {
   input = var.function.uri
 }

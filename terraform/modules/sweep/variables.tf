@@ -1,20 +1,20 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "region" {
-  description = "Region of the function, and of the job."
+  description = "The region of the function and the job."
   type        = string
 
   validation {
     condition     = can(regex("^[a-z]+-[a-z]+[0-9]+$", var.region))
-    error_message = "region must be a region such as europe-west1, not a zone or a continent."
+    error_message = "region must be a region such as europe-west1, not a zone or a multi-region."
   }
 }
 
 variable "function" {
-  description = "The function to sweep, as the module guarantee puts it out: its name, its URL, and how long it works at one request."
+  description = "The function to call. Pass the `function` output of the guarantee module."
   type = object({
     name                    = string
     uri                     = string
@@ -23,23 +23,23 @@ variable "function" {
 }
 
 variable "schedule" {
-  description = "How often, as cron writes it. What waits longest for a sweep waits for this interval."
+  description = "The schedule, as a cron expression. Work that depends on a sweep can be delayed by up to this interval."
   type        = string
   default     = "* * * * *"
 }
 
 variable "attempt_deadline_seconds" {
-  description = "How long one sweep may take; the function ends it by itself after its HANDLER_TIMEOUT."
+  description = "How long Cloud Scheduler waits for a sweep. The function ends each sweep after its HANDLER_TIMEOUT."
   type        = number
   default     = 180
 
   validation {
     condition     = var.attempt_deadline_seconds >= 15 && var.attempt_deadline_seconds <= 1800
-    error_message = "attempt_deadline_seconds must be from 15 to 1800, what Cloud Scheduler accepts."
+    error_message = "attempt_deadline_seconds must be from 15 to 1800, which is the range that Cloud Scheduler accepts."
   }
 
   validation {
     condition     = var.attempt_deadline_seconds > var.function.handler_timeout_seconds
-    error_message = "attempt_deadline_seconds must be above function.handler_timeout_seconds: a sweep that is still at work would count as failed, and the next one run beside it."
+    error_message = "attempt_deadline_seconds must be above function.handler_timeout_seconds. Otherwise a running sweep would count as failed and could overlap with the next one."
   }
 }

@@ -4,7 +4,7 @@ terraform {
   required_providers {
     google = {
       source = "hashicorp/google"
-      # From 7.26 on a function may be given direct VPC egress.
+      # Direct VPC egress for functions needs 7.26.
       version = ">= 7.26, < 8"
     }
   }

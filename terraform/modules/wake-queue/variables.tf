@@ -1,10 +1,10 @@
 variable "project_id" {
-  description = "The project."
+  description = "The ID of the Google Cloud project."
   type        = string
 }
 
 variable "location" {
-  description = "Region of the queue: near the functions."
+  description = "The queue's region. Choose one near the functions."
   type        = string
 
   validation {
@@ -14,7 +14,7 @@ variable "location" {
 }
 
 variable "name" {
-  description = "ID of the queue."
+  description = "The queue ID."
   type        = string
   default     = "wake"
 
@@ -25,7 +25,7 @@ variable "name" {
 }
 
 variable "name_suffix" {
-  description = "Appended to the ID. The name of a deleted queue cannot be used again for days: change the suffix to create the queue anew before that."
+  description = "A suffix for the queue ID. Google blocks the name of a deleted queue for several days, so change the suffix if you recreate the queue."
   type        = string
   default     = ""
 
@@ -36,23 +36,23 @@ variable "name_suffix" {
 }
 
 variable "max_dispatches_per_second" {
-  description = "How many wake-ups a second at most; the platform's limit is 500."
+  description = "The maximum number of tasks dispatched per second, up to the Cloud Tasks limit of 500."
   type        = number
   default     = 500
 
   validation {
     condition     = var.max_dispatches_per_second > 0 && var.max_dispatches_per_second <= 500
-    error_message = "max_dispatches_per_second must be above 0 and at most 500, the platform's limit for one queue."
+    error_message = "max_dispatches_per_second must be above 0 and at most 500, which is the Cloud Tasks limit for one queue."
   }
 }
 
 variable "max_concurrent_dispatches" {
-  description = "How many wake-ups at once at most."
+  description = "The maximum number of tasks that run at once."
   type        = number
   default     = 100
 
   validation {
     condition     = var.max_concurrent_dispatches >= 1 && var.max_concurrent_dispatches <= 5000
-    error_message = "max_concurrent_dispatches must be from 1 to 5000, the platform's limit for one queue."
+    error_message = "max_concurrent_dispatches must be from 1 to 5000, which is the Cloud Tasks limit for one queue."
   }
 }

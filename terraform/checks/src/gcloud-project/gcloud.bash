@@ -249,7 +249,8 @@ change() {
       ;;
   esac
   thing "$@"
-  case "$all" in
+  # Without the flags, because an alert's text may contain a verb such as "resume".
+  case "${words[*]} " in
     *' delete '*)
       [ -f "$STATE/$named" ] || [ "$1" != run ] || { fail "Service [$4] could not be found."; return; }
       [ -f "$STATE/$named" ] || { fail "NOT_FOUND: $named: it is not there"; return; }
