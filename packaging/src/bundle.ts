@@ -1,9 +1,8 @@
 /**
- * One entry point bundled: code of this repository inside, third parties' packages outside, because Google's client
- * libraries look for files beside their own. What the code imports dynamically stays a file of its own, so that a
- * process loads only what its configuration needs.
+ * Bundles this repository's code. Third-party packages stay outside, because Google's clients read files beside their
+ * own. Dynamic imports become separate chunks, so a process loads only the code that its configuration needs.
  *
- * The same sources give the same bytes: names and comments hold paths relative to the repository, never its place.
+ * The output is reproducible, because it contains only paths relative to the repository.
  */
 import { dirname, relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
@@ -60,10 +59,10 @@ export async function bundle(
   };
 }
 
-/** A file that is imported dynamically, and `option`, with which it would be there. */
+/** A dynamically imported file to leave out, and the command-line `option` that includes it. */
 export type LeftOut = Readonly<{ file: string; option: string }>;
 
-/** In the place of each file stands an error, and what only it would import is not there either. */
+/** Replaces each file with a module that throws, which also drops the modules that only that file imports. */
 function leavingOut(root: string, without: readonly LeftOut[]): Plugin {
   return {
     name: 'leaving-out',

@@ -1,9 +1,9 @@
 /**
- * `npm run package`: the three deployables under `build/`, each as a folder and as a zip, with a list of what it is made of beside it. The same sources give the same
- * hash, so that it can stand in an object's name and an unchanged deployable is not deployed again.
+ * `npm run package` writes the three deployables to `build/`, each as a folder, a zip and a bill of materials. The same
+ * sources give the same hash, so an unchanged deployable is not redeployed.
  *
- * `--sagas FILE` packs the definitions of FILE into the functions, as `sagas.js`, for the function `saga`. `--postgres` packs the
- * client of Postgres, for `DEDUP_STORE=postgres` and for the desk's `DATABASE_URL`; `--mongodb` packs that of MongoDB for the latter.
+ * `--sagas FILE` adds saga definitions to the functions as `sagas.js`. `--postgres` adds the Postgres client, for
+ * `DEDUP_STORE=postgres` and Desk's `DATABASE_URL`. `--mongodb` adds the MongoDB client for Desk.
  */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -22,11 +22,11 @@ const [option, file, ...rest] = given.flatMap((word) => word.split(/(?<=^--sagas
 if (given.length > 0 && (option !== '--sagas' || file === undefined || rest.length > 0)) {
   const accepted =
     'no arguments, --postgres, --mongodb, or --sagas FILE with a file whose default export is the list of sagas';
-  console.error(`error: ${JSON.stringify(given.join(' '))}; accepted: ${accepted}`);
+  console.error(`error: Invalid arguments ${JSON.stringify(given.join(' '))}. Expected: ${accepted}.`);
   process.exit(2);
 }
 
-/** npm runs a script in the root; a path is meant from where npm was called. */
+/** npm runs scripts in the repository root, but paths are relative to the folder where the user ran npm. */
 async function definitions(path: string): Promise<Files> {
   const whole = resolve(process.env['INIT_CWD'] ?? '.', path);
   try {
@@ -37,7 +37,7 @@ async function definitions(path: string): Promise<Files> {
   }
 }
 
-// Before anything is written: a mistake in them leaves the packages of before.
+// Compile the sagas first, so that an error in them leaves the previous packages intact.
 const sagas = file === undefined ? new Map<string, Uint8Array>() : await definitions(file);
 for (const deployable of [...DEPLOYABLES, DESK]) {
   const own = await deployedFiles(root, deployable, chosen);

@@ -1,17 +1,17 @@
 /**
- * What is deployed: the folder that Google's builders are given, besides what esbuild and the lock file say. Nothing
- * in it is run while it is built: `gcp-build` is empty, so that no script needs a development dependency there.
+ * Describes the folders that Google's builders receive. `gcp-build` is empty, so the build runs no script that could
+ * need a development dependency.
  */
 
-/** Both runtimes of Google's that the code is tested on. An open range would let a builder take any newer one. */
+/** The two tested runtimes. An open range would let a builder choose a newer version. */
 const ENGINES = { node: '^22.0.0 || ^24.0.0' };
 
-/** node_modules of a local trial must not be uploaded: the builder installs its own. */
+/** Keeps a local node_modules folder out of the upload, because the builder installs its own. */
 const GCLOUD_IGNORE = '.git\n.gitignore\nnode_modules/\n*.log\n';
 
 /**
- * App Engine standard. No `handlers`: `secure: always` would answer the queue's calls with a redirect, which it does
- * not follow, and what the callers have to prove is checked by the republisher itself.
+ * The App Engine config has no `handlers`, because `secure: always` would redirect tasks and Cloud Tasks does not
+ * follow redirects. The republisher authenticates its callers itself.
  */
 const APP_YAML = `# The republisher on App Engine standard. On Cloud Run this file is not read.
 # Add env_variables at the end before deploying (GOOGLE_CLOUD_PROJECT is set by App Engine):
@@ -33,20 +33,23 @@ automatic_scaling:
 `;
 
 export type Deployable = Readonly<{
-  /** Of the folder, the archive and the generated package. */
+  /** The name of the folder, the archive and the generated package. */
   name: string;
   /** The workspace that is packed, a folder under the root. */
   workspace: string;
-  /** Relative to the workspace. It becomes `main.js`, which `index.js` reads once it has looked at the version of Node. */
+  /**
+   * The entry point, relative to the workspace. It becomes `main.js`, which `index.js` loads after checking the Node
+   * version.
+   */
   entry: string;
-  /** By option of the command: files that are left out without it, with what only they import. Relative to the root. */
+  /** The files that are included only with a command-line option, by option. Paths are relative to the root. */
   optional: Readonly<Record<string, readonly string[]>>;
   engines: Readonly<Record<string, string>>;
-  /** How plain Cloud Run, App Engine without an entrypoint, and a trial on a laptop start it. */
+  /** The `start` script, which Cloud Run, App Engine and local runs use. */
   start: string;
-  /** Files that are there as they stand here. */
+  /** Additional files, with their contents. */
   files: Readonly<Record<string, string>>;
-  /** Folders whose files are copied: by their path in the package, their path in the repository. */
+  /** Folders to copy. Maps a path in the package to a path in the repository. */
   assets?: Readonly<Record<string, string>>;
 }>;
 
@@ -81,7 +84,7 @@ export const DEPLOYABLES: readonly Deployable[] = [
   },
 ];
 
-/** Apart from those above, because it takes no message: only a deployment that wants its pages needs it. */
+/** Desk is a separate deployable, because it handles no messages and only deployments with web pages need it. */
 export const DESK: Deployable = {
   name: 'desk',
   workspace: 'desk',

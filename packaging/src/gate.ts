@@ -1,16 +1,16 @@
-/** A server of TCP in front of another, for tests: it holds connections back until the test opens it. The test that starts it closes it. */
+/** A TCP proxy for tests that holds connections until the test opens it. The test must close it. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export type Gate = Readonly<{
   /** `host:port` */
   address: string;
-  /** Lets through what has arrived and what arrives from now on. */
+  /** Forwards the waiting connections and all later ones. */
   open(): void;
   close(): Promise<void>;
 }>;
 
-/** In front of `behind`, a `host:port`. Closed at first. */
+/** Starts a closed gate in front of `behind`, a `host:port`. */
 export async function gate(behind: string): Promise<Gate> {
   const [host = '', port = ''] = behind.split(':');
   const sockets = new Set<Socket>();

@@ -1,12 +1,12 @@
-/** A request that is known to be in a process before its answer is waited for, for tests. */
+/** Lets a test know that a process has received a request, before the response arrives. */
 import { once } from 'node:events';
 import { request } from 'node:http';
 
 export type Answer = Readonly<{ status: number; text: string }>;
 
 /**
- * Resolves once the process has taken the request (it says so: `Expect: 100-continue`) and the whole body is sent. The
- * answer rejects where the connection ends without one.
+ * Resolves when the process has accepted the request (`Expect: 100-continue`) and the whole body is sent. The response
+ * promise rejects if the connection closes without a response.
  */
 export async function inFlight(
   url: string,

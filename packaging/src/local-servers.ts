@@ -1,10 +1,12 @@
-/** The three local servers with what the packaged processes are set to, for tests. The test that starts them closes them. */
+/**
+ * Starts the three emulators for tests, and provides the variables for packaged processes. The test must close them.
+ */
 import { PubSub } from '@google-cloud/pubsub';
 import { cloudTasksClient } from 'pubsub-guarantees/tasks/cloud-tasks';
 import { startCloudTasks, startFirestore, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
 
 export type Servers = Readonly<{
-  /** For every deployable: each reads its own. */
+  /** The variables for all deployables. Each deployable ignores those that it does not use. */
   env: Readonly<Record<string, string>>;
   /** The data of the first `count` messages on the target topic, sorted. */
   delivered(count: number): Promise<readonly string[]>;

@@ -1,6 +1,6 @@
 /**
- * A deployable as its files: the bundle, a manifest with exact versions, and the lock file that goes with it, so that
- * `npm ci --omit=dev` installs what the tests ran with. The same sources give the same bytes.
+ * Builds a deployable's files: the bundle, a manifest with exact versions, and a matching lock file, so `npm ci
+ * --omit=dev` installs the tested versions. The output is reproducible.
  *
  * The code that `pubsub-guarantees package` shares with this workspace is in the emulator package. It is imported by
  * path, because a clone's command runs without the `source` condition.
@@ -29,8 +29,8 @@ export async function buildDeployables(root: string, chosen: readonly string[]):
 }
 
 /**
- * Of the repository at `root`, an absolute path. `chosen`: options of the deployable, whose files it leaves out without them.
- * Rejects when a version is not to be had from its lock file.
+ * `root` is the repository's absolute path, and `chosen` lists the options whose optional files to include. Rejects if
+ * the lock file lacks a required package.
  */
 export async function deployedFiles(
   root: string,
@@ -39,7 +39,7 @@ export async function deployedFiles(
 ): Promise<Files> {
   const workspaces = await readWorkspaces(root);
   const workspace = [...workspaces.values()].find(({ folder }) => folder === deployable.workspace);
-  if (workspace === undefined) throw new Error(`there is no workspace ${deployable.workspace}`);
+  if (workspace === undefined) throw new Error(`The workspace ${deployable.workspace} does not exist.`);
   const lock = (await readJson(join(root, 'package-lock.json'))) as Lock;
   const without = Object.entries(deployable.optional)
     .filter(([option]) => !chosen.includes(option))
@@ -77,12 +77,12 @@ async function assetsOf(root: string, { assets = {} }: Deployable): Promise<File
 }
 
 /**
- * What is started. An older Node would end somewhere in a client, with a syntax error or a missing function; the main
- * file is read only after this.
+ * The entry file checks the Node version before it loads the main file. An older Node would otherwise fail with a
+ * confusing error inside a client.
  */
 const START = `const [major] = process.versions.node.split('.');
 if (Number(major) < 22) {
-  console.error(\`cannot start: this is Node \${process.versions.node}; accepted: 22 or later\`);
+  console.error(\`cannot start: this is Node \${process.versions.node}. Use Node 22 or later.\`);
   process.exit(1);
 }
 await import('./main.js');

@@ -83,5 +83,5 @@ test('refuses what the lock file does not hold, and what is a link in it', () =>
   assert.throws(() => pathsOf(lock, 'b'), /no b, which is imported/);
   assert.throws(() => pathsOf(lock, 'ours'), /ours is a link/);
   assert.throws(() => lockedVersion(lock, 'ours'), /no package ours at its top/);
-  assert.throws(() => prunedLock({ ...lock, lockfileVersion: 2 }, ROOT, {}), /accepted: 3/);
+  assert.throws(() => prunedLock({ ...lock, lockfileVersion: 2 }, ROOT, {}), /Expected: 3/);
 });

@@ -1,8 +1,8 @@
 /**
- * The part of a lock file that some packages need, as a lock file of its own. Every version is the one that the tests
- * ran with: nothing is resolved anew, and no registry is named. Pure; throws where the lock does not hold what is asked.
+ * Extracts the part of a lock file that some packages need. It resolves nothing again and names no registry, so every
+ * version is a tested one. Throws if the lock file lacks a package.
  *
- * Packages keep their places under node_modules, so that each of them still finds the same others.
+ * Packages keep their paths under node_modules, so each still resolves the same dependencies.
  */
 import { lockedPath } from '../../emulator/src/project/package/locked-path.ts';
 
@@ -17,7 +17,7 @@ export type Entry = Readonly<{
 
 export type Lock = Readonly<{ lockfileVersion: number; packages: Readonly<Record<string, Entry>> }>;
 
-/** The generated package, as its own entry of the lock says it. */
+/** The generated package's own entry in the lock file. */
 export type Root = Readonly<{ name: string; version: string }> & Readonly<Record<string, unknown>>;
 
 type PrunedLock = Root &
@@ -41,7 +41,8 @@ export function prunedLock(
   root: Root,
   dependencies: Readonly<Record<string, string>>,
 ): PrunedLock {
-  if (lock.lockfileVersion !== 3) throw new Error(`lock file version ${lock.lockfileVersion}; accepted: 3`);
+  if (lock.lockfileVersion !== 3)
+    throw new Error(`The lock file has version ${lock.lockfileVersion}. Expected: 3.`);
   const own: Entry = { dependencies };
   const needed = reach(lock, own, false);
   const everything = reach(lock, own, true);
@@ -53,7 +54,7 @@ export function prunedLock(
   return { name: root.name, version: root.version, lockfileVersion: 3, requires: true, packages };
 }
 
-/** The places of everything that is reached from `root`. */
+/** Returns the paths of all packages that `root` depends on, directly or indirectly. */
 function reach(lock: Lock, root: Entry, optionalToo: boolean): ReadonlySet<string> {
   const reached = new Set<string>();
   const waiting: [string, Entry][] = [['', root]];

@@ -1,6 +1,5 @@
 /**
- * Packaged processes for tests, started as the platforms start them, with an environment of their own. The test
- * that starts one closes it.
+ * Starts packaged processes for tests as their platforms do, each with its own environment. The test must close them.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,13 +9,13 @@ import { freePort, until } from 'pubsub-guarantees-emulator';
 
 export type Started = Readonly<{
   url: string;
-  /** Posts to the process: the status and the text of the answer. */
+  /** Posts to the process, and returns the response's status and text. */
   post(
     path: string,
     body: string,
     headers?: Readonly<Record<string, string>>,
   ): Promise<Readonly<{ status: number; text: string }>>;
-  /** Sends the signal, once for each call; how the process ends. */
+  /** Sends the signal, and resolves with the way that the process exited. */
   signal(name: NodeJS.Signals): Promise<Readonly<{ code: number | null; written: string }>>;
   pid: number;
   close(): Promise<void>;
@@ -25,13 +24,13 @@ export type Started = Readonly<{
 export type StartOptions = Readonly<{
   folder: string;
   env: Readonly<Record<string, string>>;
-  /** Of a function; absent: the republisher. */
+  /** The function's entry point. Omit it for the republisher. */
   target?: string;
   /** Before everything else that Node is given. */
   nodeOptions?: readonly string[];
 }>;
 
-/** Rejects, with what the process wrote, when it does not listen. */
+/** Rejects with the process's output if it does not start listening. */
 export async function started({ folder, env, target, nodeOptions = [] }: StartOptions): Promise<Started> {
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;

@@ -75,7 +75,7 @@ for (const { name } of DEPLOYABLES) {
       promisify(execFile)(process.execPath, [`--import=${old}`, join(folder, 'index.js')]),
       {
         code: 1,
-        stderr: 'cannot start: this is Node 20.19.0; accepted: 22 or later\n',
+        stderr: 'cannot start: this is Node 20.19.0. Use Node 22 or later.\n',
       },
     );
   });

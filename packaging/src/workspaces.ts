@@ -1,7 +1,6 @@
 /**
- * The packages of this repository, as its root manifest lists them, and where an import of one of them leads: to the
- * `source` condition of its `exports`, by its folder and not by a link in node_modules. So a bundle is made of the
- * sources beside it, wherever the repository stands.
+ * Lists this repository's workspaces, and resolves imports of them through the `source` export condition. It uses their
+ * folders instead of the links in node_modules, so a bundle always contains the sources of this checkout.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -43,7 +42,7 @@ export function packageOf(specifier: string): string {
   return parts.slice(0, specifier.startsWith('@') ? 2 : 1).join('/');
 }
 
-/** The file of a workspace that this import means; undefined for a package of a third party. */
+/** Returns the workspace file that an import refers to, or undefined for a third-party package. */
 export function sourceOf(workspaces: Workspaces, root: string, specifier: string): string | undefined {
   const name = packageOf(specifier);
   const workspace = workspaces.get(name);

@@ -1,8 +1,7 @@
 /**
- * The packages for npm as tarballs, the library and the local stack: of each the files that its manifest lists, with the
- * manifest that is published. What `tsc -b` made is taken as it is: the caller builds before.
+ * Packs the library and the emulator package as npm tarballs with their published manifests. Run `tsc -b` first.
  *
- * Writing replaces what was there before. A crash in between leaves a folder that is not whole; the next run replaces it.
+ * Each run replaces the output folder, including an incomplete one from a crashed run.
  */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, statSync } from 'node:fs';
@@ -21,7 +20,7 @@ export type Tarball = Readonly<{ manifest: Manifest; path: string; bytes: number
 
 const run = promisify(execFile);
 
-/** Of the repository at `root`, into `out`, both absolute paths. Rejects if a package has no build or an undeclared import. */
+/** `root` and `out` are absolute paths. Rejects if a package is not built or has an undeclared import. */
 export async function packTarballs(root: string, out: string): Promise<readonly Tarball[]> {
   return await Promise.all(PUBLISHED.map((folder) => packTarball(root, folder, out)));
 }
@@ -34,7 +33,7 @@ export async function packTarball(
   const from = join(root, workspace);
   const manifest = publishedManifest((await readJson(join(from, 'package.json'))) as Manifest);
   if (!existsSync(join(from, 'dist/index.js')))
-    throw new Error(`${workspace} is not built; accepted: npm run build before`);
+    throw new Error(`${workspace} is not built. Run "npm run build" first.`);
   const staged = join(out, manifest.name);
   await rm(staged, { recursive: true, force: true });
   // npm applies the exclusions when it packs. The asynchronous `cp` takes several times the CPU time.
@@ -66,6 +65,6 @@ async function npmPack(cwd: string, out: string): Promise<Listed<string>> {
   const { stdout } = await run('npm', all, { cwd, maxBuffer: 64 * 1_048_576 });
   // A list, and from npm 12 on an object by name.
   const [listed] = Object.values(JSON.parse(stdout) as Record<string, Listed<{ path: string }>>);
-  if (listed === undefined) throw new Error(`npm pack said nothing of ${cwd}`);
+  if (listed === undefined) throw new Error(`npm pack reported no tarball for ${cwd}.`);
   return { ...listed, files: listed.files.map(({ path }) => path) };
 }

@@ -31,7 +31,7 @@ test('the newest section of a changelog is its version, its date where it has on
   assert.deepEqual(undated, { version: '1.0.0', date: undefined, notes: 'New.\n\nAnd more.' });
   assert.throws(
     () => newestRelease('# Changelog\n'),
-    /the changelog has no section; accepted: a heading like/,
+    /The changelog has no release section\. Add a heading like/,
   );
 });
 

@@ -1,7 +1,4 @@
-/**
- * What the registry is given to read: the manifest of a published package, and the section of the changelog that a
- * release is made of. Pure: the same text gives the same result.
- */
+/** Pure functions that derive a package's published manifest and a release's section of the changelog. */
 
 type Strings = Readonly<Record<string, string>>;
 
@@ -17,12 +14,12 @@ export type Manifest = Readonly<{
   [field: string]: unknown;
 }>;
 
-/** What only this repository needs. */
+/** The manifest fields that only this repository needs. */
 const OWN: ReadonlySet<string> = new Set(['private', 'scripts', 'devDependencies']);
 
 /**
- * Without the condition `source`, under which everything here runs: another repository that runs under the same word
- * would be led to TypeScript below `node_modules`, which Node refuses.
+ * Removes the `source` export condition. A project that used the same condition would load TypeScript from
+ * `node_modules`, which Node rejects.
  */
 export function publishedManifest(manifest: Manifest): Manifest {
   const kept = Object.entries(manifest).filter(([key]) => !OWN.has(key));
@@ -37,23 +34,23 @@ export function publishedManifest(manifest: Manifest): Manifest {
 /** Returns the README's commands that install the tarballs in a project. Throws if it has none. */
 export function installLines(readme: string): readonly string[] {
   const lines = readme.match(/^npm install (?:--save-dev )?\.\/pubsub-guarantees-.*$/gm);
-  if (lines === null) throw new Error('the README has no line that installs the tarballs');
+  if (lines === null) throw new Error('The README has no line that installs the tarballs.');
   return lines;
 }
 
-/** The word of npm for it, where its errors say that no registry answered; undefined for any other failure. */
+/** Returns npm's error code if no registry was reachable, or undefined for any other failure. */
 export function noRegistry(stderr: string): string | undefined {
   return /\b(?:ENOTFOUND|ECONNREFUSED|ECONNRESET|EAI_AGAIN|ETIMEDOUT|ENOTCACHED|E5\d\d)\b/.exec(stderr)?.[0];
 }
 
 export type Release = Readonly<{ version: string; date: string | undefined; notes: string }>;
 
-/** The newest section, `## 1.2.3 (2030-01-31)`. Throws an error of one line where the file begins with none. */
+/** Returns the newest section, which starts like `## 1.2.3 (2030-01-31)`. Throws if there is none. */
 export function newestRelease(changelog: string): Release {
   const [, version, said, notes] =
     /^## (\d+\.\d+\.\d+)(?: \(([^)]*)\))?\n([\s\S]*?)(?=^## |$(?![\s\S]))/m.exec(changelog) ?? [];
   if (version === undefined || notes === undefined) {
-    throw new Error('the changelog has no section; accepted: a heading like "## 1.2.3 (2030-01-31)"');
+    throw new Error('The changelog has no release section. Add a heading like "## 1.2.3 (2030-01-31)".');
   }
   const date = said !== undefined && /^\d{4}-\d{2}-\d{2}$/.test(said) ? said : undefined;
   return { version, date, notes: notes.trim() };

@@ -1,4 +1,4 @@
-/** Suggests the name that a misspelt one stands for. */
+/** Suggests the intended name for a misspelled one. */
 
 /** Returns the known name with the smallest edit distance, or undefined if none is close. */
 export function nearest(name: string, known: readonly string[]): string | undefined {

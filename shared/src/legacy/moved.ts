@@ -1,4 +1,4 @@
-/** Names of the root entry point that work unchanged and have their home in another entry point. */
+/** Deprecated root exports that work unchanged and are now exported by another entry point. */
 export {
   /** @deprecated Import it from `pubsub-guarantees/attributes`. */
   ATTRIBUTE,

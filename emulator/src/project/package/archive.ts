@@ -1,12 +1,12 @@
 /**
- * A zip of files that depends on their names and contents alone: sorted by name, one fixed time, one fixed mode. The
- * compressor is JavaScript, pinned by the lock file, so it makes the same bytes on every machine.
+ * Builds a reproducible zip: entries are sorted by name and have a fixed time and mode. The compressor is pinned
+ * JavaScript, so every machine produces the same bytes.
  */
 import { type Zippable, zipSync } from 'fflate';
 
-/** The first time a zip can hold. It holds local time: the same fields in every time zone. */
+/** The earliest time that a zip can store. Zips store local time, so these fields are the same in every time zone. */
 const EPOCH = (): Date => new Date(1980, 0, 1, 0, 0, 0);
-/** Made on Unix: a plain file that its owner may write and every account may read. */
+/** A regular Unix file that its owner can write and everyone can read. */
 const UNIX = 3;
 const MODE = 0o100644;
 

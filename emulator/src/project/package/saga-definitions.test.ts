@@ -47,6 +47,9 @@ test('definitions of another project are packed whole, with the library, and the
 
 test('a file without a default export, and one that is not there, are refused', async (t) => {
   const file = await project(t, SAGAS);
-  await assert.rejects(packDefinitions(file), /has no default export; accepted: /);
+  await assert.rejects(
+    packDefinitions(file),
+    /has no default export\. Export the array of your saga definitions/,
+  );
   await assert.rejects(packDefinitions('/nowhere/sagas.ts'), /Could not resolve/);
 });

@@ -43,7 +43,9 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
   const [output] = outputFiles;
   const exported = Object.values(metafile.outputs).flatMap(({ exports }) => exports);
   if (output === undefined || !exported.includes('default'))
-    throw new Error(`${file} has no default export; accepted: a file that exports the list of its sagas`);
+    throw new Error(
+      `${file} has no default export. Export the array of your saga definitions as its default.`,
+    );
   return output.contents;
 }
 

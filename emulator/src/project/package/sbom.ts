@@ -1,7 +1,7 @@
 /**
- * What a package is made of, as CycloneDX 1.5 (https://cyclonedx.org/docs/1.5/json/): every third-party package of its
- * lock file, with the hash that npm checks when it installs it. The same package gives the same bytes: no time, and a
- * serial number that is made of the archive's hash.
+ * Writes a package's bill of materials in CycloneDX 1.5 (https://cyclonedx.org/docs/1.5/json/). It lists every
+ * third-party package in the lock file with its integrity hash. The output is reproducible: it has no timestamp, and
+ * its serial number comes from the archive's hash.
  */
 import { lockedPath } from './locked-path.ts';
 
@@ -20,7 +20,7 @@ type Locked = Readonly<{
   optionalDependencies?: Readonly<Record<string, string>>;
 }>;
 
-/** `sha256`: of the archive, in hexadecimal. */
+/** `sha256` is the archive's hash, in hexadecimal. */
 export function sbom(lock: SbomLock, sha256: string): object {
   const packages = Object.entries(lock.packages as Readonly<Record<string, Locked>>);
   const nameOf = (path: string): string => path.slice(path.lastIndexOf('node_modules/') + 13);
@@ -67,7 +67,7 @@ export function sbom(lock: SbomLock, sha256: string): object {
 const purl = (name: string, { version = '' }: Locked): string =>
   `pkg:npm/${name.replace(/^@/, '%40')}@${version}`;
 
-/** npm has them in base64, CycloneDX in hexadecimal. */
+/** npm writes hashes in base64, and CycloneDX in hexadecimal. */
 function hashesOf(integrity: string): readonly object[] {
   const names: Readonly<Record<string, string>> = { sha512: 'SHA-512', sha1: 'SHA-1' };
   return integrity.split(' ').flatMap((one) => {
@@ -78,7 +78,7 @@ function hashesOf(integrity: string): readonly object[] {
   });
 }
 
-/** Of version 8, which is for values of one's own (https://www.rfc-editor.org/rfc/rfc9562#name-uuid-version-8). */
+/** A version 8 UUID, which allows custom content (https://www.rfc-editor.org/rfc/rfc9562#name-uuid-version-8). */
 const uuid = (hex: string): string =>
   [
     hex.slice(0, 8),

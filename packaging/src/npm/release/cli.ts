@@ -1,11 +1,11 @@
 /**
- * `npm run release`: what a release would publish, and nothing published. The newest section of the changelog, the
- * versions of both packages and the tarballs must agree, and the tarballs must pass what their users rely on:
- * publint and attw (https://arethetypeswrong.github.io/, for ESM only), a load by `import` and `require` on the oldest
- * Node that has `require` of ES modules, the README's own lines to install them, and `npm publish --dry-run`.
+ * `npm run release` checks a release without publishing it. The changelog's newest section and both packages must have
+ * the same version. The tarballs must pass publint, attw (https://arethetypeswrong.github.io/, ESM only), the README's
+ * install commands and `npm publish --dry-run`. They must also load with `import` and `require` on the oldest supported
+ * Node.
  *
- * The tools come by npx in fixed versions, so that `npm ci` does not grow. Where no registry answers they are left out,
- * with a line that says so; what is wrong ends with exit code 1.
+ * The tools run through npx at fixed versions, which keeps them out of `npm ci`. If no registry is reachable, they are
+ * skipped with a notice. Any failure exits with code 1.
  */
 import { execFile } from 'node:child_process';
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -20,7 +20,10 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url)).replace(/\/$
 const OUT = join(ROOT, 'build/npm');
 const PUBLINT = 'publint@0.3.25';
 const ATTW = '@arethetypeswrong/cli@0.18.5';
-/** The first with `require` of ES modules without a flag: https://nodejs.org/api/modules.html#loading-ecmascript-modules-using-require */
+/**
+ * The first version that can `require` ES modules without a flag:
+ * https://nodejs.org/api/modules.html#loading-ecmascript-modules-using-require
+ */
 const OLDEST_NODE = 'node@22.12.0';
 const LIMIT_MS = 900_000;
 
@@ -31,7 +34,7 @@ function fail(text: string): never {
   process.exit(1);
 }
 
-/** Whether it ran; ends the process with what it wrote where it found something. */
+/** Returns whether the tool ran. If it finds a problem, prints its output and exits. */
 async function check(name: string, command: string, args: readonly string[], cwd = OUT): Promise<boolean> {
   try {
     await run(command, args, { cwd, timeout: LIMIT_MS, maxBuffer: 64 * 1_048_576 });
@@ -89,7 +92,7 @@ const tarballs = await packTarballs(ROOT, OUT);
 for (const { manifest } of tarballs) {
   if (manifest.version !== version) {
     fail(
-      `${manifest.name} is ${manifest.version}, the changelog's newest section ${version}; accepted: one version`,
+      `${manifest.name} has version ${manifest.version}, but the changelog's newest section is ${version}. Use the same version in both.`,
     );
   }
 }
@@ -110,7 +113,6 @@ for (const { path } of tarballs) {
 const file = join(OUT, 'release-notes.md');
 await writeFile(file, `${notes}\n`);
 console.log(`\n${version}: notes in ${relative(process.cwd(), file)}`);
-if (date === undefined)
-  console.log(`The changelog gives ${version} no date: give it one before it is published.`);
-console.log('Nothing was published. To do it, logged in to npm:');
+if (date === undefined) console.log(`The changelog has no date for ${version}. Add one before you publish.`);
+console.log('Nothing was published. To publish, log in to npm and run:');
 for (const { path } of tarballs) console.log(`  npm publish ${relative(process.cwd(), path)}`);
