@@ -252,11 +252,11 @@ test('a wake-up that names no stream is refused with a reason, and not for ever'
   const idle = await post('fifo', '/wake', known('known'));
   assert.deepEqual([idle.status, idle.answer['kind']], [200, 'left']);
   const refused: [string, number, RegExp][] = [
-    ['', 400, /the body is no wake-up; accepted: /],
-    ['{"v":3,"consumer":"fifo","key":"known"}', 400, /the body is no wake-up; accepted: /],
+    ['', 400, /The request body is not a wake-up task\. Expected: /],
+    ['{"v":3,"consumer":"fifo","key":"known"}', 400, /The request body is not a wake-up task\. Expected: /],
     ['x'.repeat(20_000), 400, /at most 16384 bytes/],
-    [known('known', 'another'), 400, /the wake-up is for "another"; accepted: fifo/],
-    [known('unknown'), 404, /no message of sequenceKey #[0-9a-f]{12} has come to fifo/],
+    [known('known', 'another'), 400, /The wake-up is for the consumer "another", but this is "fifo"/],
+    [known('unknown'), 404, /Consumer fifo has received no message with sequenceKey #[0-9a-f]{12}/],
   ];
   for (const [body, expected, error] of refused) {
     const { status, answer } = await post('fifo', '/wake', body);

@@ -133,7 +133,7 @@ test('a stream that is being retried is listed, and skipped only by its number',
   assert.match(output, /being retried.*\n.*\no1 +1 +\d+ +\S+ +projects\/shop\/topics\/orders\n$/);
   assert.deepEqual(await store.listFailures(10), { streams: [], rows: [] });
   assert.equal(await messages.skip('o1'), undefined);
-  await assert.rejects(messages.skip('o1', 2), /accepted: 1$/);
+  await assert.rejects(messages.skip('o1', 2), /It is blocked at 1\.$/);
 
   const ref = (await store.streamOf('o1'))!;
   const lease = async (leaseMs: number) => {

@@ -93,7 +93,10 @@ suite('outbox commands', () => {
     await pass({ signal });
     const wrong = await run('skip', 'k', '2');
     assert.deepEqual([wrong.code, wrong.out], [1, '']);
-    assert.match(wrong.err, /^error: .* is not blocked at 2; accepted: 1 \(STREAM_NOT_BLOCKED\)\n$/);
+    assert.match(
+      wrong.err,
+      /^error: .* is not blocked at 2\. It is blocked at 1\. \(STREAM_NOT_BLOCKED\)\n$/,
+    );
     const skipped = await run('skip', 'k', '1', '--json', '--epoch', `${epoch}`);
     assert.deepEqual(JSON.parse(skipped.out), { key: 'k', epoch, number: 1, skipped: true });
     assert.match(

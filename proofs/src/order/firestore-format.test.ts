@@ -64,7 +64,7 @@ for (const [name, open] of firestoreServers('off')) {
         await create(ref, { readyAt: 1, waitingSince: 1 });
         await (await document('streams')).update({ v });
         await create({ ...ref, key: 'new' }, { readyAt: 2, waitingSince: 2 });
-        await assert.rejects(store.read(ref), { code: 'UNREADABLE_STATE', message: /accepted: 3/ });
+        await assert.rejects(store.read(ref), { code: 'UNREADABLE_STATE', message: /Expected: 3/ });
         await assert.rejects(
           store.transact(ref, ({ read }) => read()),
           { code: 'UNREADABLE_STATE' },

@@ -110,7 +110,7 @@ test('a start that is neither a number nor a counter is refused', () => {
   for (const start of [0, 'counter', {}]) {
     assert.throws(
       () => orderedDelivery(store, { start: start as never }),
-      /start is .*\. Expected: (an integer of 1 or more|a whole number from 1, or a counter)/,
+      /start is .*\. Expected: an integer of 1 or more(\.$|, or a counter)/,
     );
   }
 });

@@ -65,7 +65,7 @@ test('B18: a number that the handler dead-letters blocks its stream visibly; oth
     [blocked?.code, blocked?.text, lease, readyAt, waitingSince],
     ['BAD', 'never', null, null, null],
   );
-  assert.match(errors.join(), /blocked at a message that cannot succeed/);
+  assert.match(errors.join(), /A poison message has blocked its stream/);
   assert.deepEqual(
     (await orderedDelivery(made.store, {}).list(CONSUMER, { state: 'blocked' })).streams.length,
     1,

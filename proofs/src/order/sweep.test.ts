@@ -43,7 +43,7 @@ test('every stream that is due is visited, and what cannot be read hides no othe
   const [line] = bed.lines;
   assert.deepEqual(
     [line?.text, line?.['code']],
-    ['in order: a stream was not swept; the next sweep tries again', 'UNREADABLE_STATE'],
+    ['Could not sweep a stream. The next sweep will try again.', 'UNREADABLE_STATE'],
   );
 });
 
@@ -123,7 +123,9 @@ test('a store that cannot be asked for what is due rejects; one that cannot be a
     drained: 2,
     failed: 1,
   });
-  assert.ok(half.lines.some(({ level, text }) => level === 'error' && text.includes('gaps were not closed')));
+  assert.ok(
+    half.lines.some(({ level, text }) => level === 'error' && text.includes('list the streams with gaps')),
+  );
 });
 
 test('every sweep reports the stream that has waited longest, if longer than the timeout, with its number', async () => {
@@ -137,7 +139,7 @@ test('every sweep reports the stream that has waited longest, if longer than the
   for (const _ of [1, 2]) await bed.sweep(bed.context());
   const line = {
     level: 'warn',
-    text: 'in order: a stream has waited for a number for longer than the gap timeout',
+    text: 'A sequence number has been missing for longer than the gap timeout. Publish or skip it.',
     event: 'order_gap_old',
     consumer: CONSUMER,
     source: 's',

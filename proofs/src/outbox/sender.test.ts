@@ -77,7 +77,7 @@ test('one bad message fails its own caller alone; a store that is down fails eve
   await assert.rejects(send('', message('f')), {
     name: 'PermanentError',
     code: 'INVALID_MESSAGE',
-    message: /^the sequenceKey has 0 bytes/,
+    message: /^The sequenceKey has 0 bytes/,
   });
 });
 

@@ -1,8 +1,9 @@
 /**
- * Looking at streams, and helping one that is blocked: the operator's side of in-order delivery.
+ * Operator commands for ordered streams: `inspect`, `list`, `resume` and `skip`.
  *
- * Nothing here runs a handler: `resume` and `skip` change the stream in one commit, and the next sweep goes on with it.
- * Both may be repeated. What is skipped as poison has its dead letter first; a crash in between publishes it twice.
+ * None of them runs a handler. `resume` and `skip` change the stream in one commit and are safe to repeat, and the next
+ * sweep continues the stream. A poison message is dead-lettered before it is skipped, so a crash in between duplicates
+ * the dead letter.
  */
 import { identifierHash } from '../core/hash.ts';
 import { withSignal } from '../async/time-limit.ts';
@@ -26,46 +27,52 @@ import {
 import type { HeldMessage, ListedState, StreamRef } from './stream-store.ts';
 import type { Gap } from './gaps.ts';
 
-/** `source` is ignored, and may be absent, with `streamScope: 'consumer'`. */
+/** Identifies a stream. `source` is its subscription, and is ignored with `streamScope: 'consumer'`. */
 export type StreamName = Readonly<{ consumer: string; source?: string; key: string }>;
 
 /** One page of streams. */
 export type StreamListing = Readonly<{
   streams: readonly StreamView[];
-  /** Streams whose document this version cannot read, with the reason. */
+  /** Streams whose documents this release cannot read, each with its error. */
   unreadable: readonly Readonly<{ key: string; source: string; error: unknown }>[];
-  /** For the next page; absent on the last one. */
+  /** Pass it as `pageToken` to get the next page. Absent on the last page. */
   nextPageToken?: string;
 }>;
 
 /** Which streams to list, and which page. */
 export type StreamListOptions = Readonly<{
-  /** Default `any`, in no particular order; the others come with the oldest first. */
+  /** Lists only streams in this state, oldest first. The default, `any`, lists all streams in no particular order. */
   state?: ListedState;
-  /** 1 to 500, default 100. A page may be shorter and still have a next one. */
+  /** The maximum number of streams per page (default 100, 1 to 500). A shorter page is not always the last page. */
   pageSize?: number;
-  /** `nextPageToken` of the page before, with the same state (default: the first page). */
+  /** The `nextPageToken` of the previous page for the same `state` (default: the first page). */
   pageToken?: string;
 }>;
 
-/** Each method rejects with ConfigError `INVALID_OPTION` for an argument that is not of its type. */
+/** Operator commands for streams. Each method rejects with ConfigError `INVALID_OPTION` for an invalid argument. */
 export type StreamOperations = Readonly<{
-  /** Undefined where no message of the stream has come. Two reads, and one for each 1,000 messages that are held. */
+  /**
+   * Returns the stream's details, or undefined if it has received no message. Costs two reads, plus one per 1,000 held
+   * messages.
+   */
   inspect(stream: StreamName): Promise<StreamDetails | undefined>;
-  /** Streams of a consumer, of all its sources. Rejects with ConfigError `INVALID_OPTION`. */
+  /** Returns one page of a consumer's streams, across all its subscriptions. */
   list(consumer: string, options?: StreamListOptions): Promise<StreamListing>;
   /**
-   * Lets a blocked stream try its number again, before anything behind it. False where it is not blocked. Rejects with
-   * PermanentError `STREAM_UNKNOWN`.
+   * Unblocks a stream, which then retries the message that blocked it. Returns false if the stream is not blocked.
+   * Rejects with PermanentError `STREAM_UNKNOWN` if the stream does not exist.
    */
   resume(stream: StreamName): Promise<boolean>;
   /**
-   * Skips what the stream waits for, up to and with `number`; the numbers are late from then on. Where the stream is
-   * blocked, `number` is the one that it is blocked at, and goes to the dead letters. True where it is skipped, also by
-   * an earlier call; false where it is done.
-   * Rejects with PermanentError `STREAM_UNKNOWN`, `NUMBER_HELD` (it waits its turn and will run),
-   * `DEAD_LETTER_TOPIC_MISSING`, `SEQUENCE_TOO_FAR_AHEAD`, `NO_PAYLOAD_STORE`; TransientError `STREAM_BUSY` while a
-   * process works on the stream, `DEAD_LETTER_UNPUBLISHED`.
+   * Skips the missing numbers up to and including `number`. If the stream is blocked at `number`, dead-letters that
+   * message and skips it. A skipped number that arrives later is dead-lettered as `LATE_ARRIVAL`.
+   *
+   * Returns true if the number is skipped, even by an earlier call, and false if it was already processed.
+   *
+   * Rejects with PermanentError `NUMBER_HELD` if the range includes a message that has arrived and is not poison. Other
+   * permanent errors are `STREAM_UNKNOWN`, `DEAD_LETTER_TOPIC_MISSING`, `SEQUENCE_TOO_FAR_AHEAD` and
+   * `NO_PAYLOAD_STORE`. Rejects with TransientError `STREAM_BUSY` while the stream is leased, or
+   * `DEAD_LETTER_UNPUBLISHED`.
    */
   skip(stream: StreamName, number: number): Promise<boolean>;
 }>;
@@ -84,7 +91,7 @@ const LIST_SHAPE: Shape<Required<StreamListOptions>> = {
 /** How long the publish of a dead letter may take. */
 const PUBLISH_MS = 30_000;
 
-/** `hasDeadLetters`: whether the options name where poison goes. Without it poison is not skipped. */
+/** If `hasDeadLetters` is false, poison messages cannot be skipped. */
 export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): StreamOperations {
   const { store, payloads, maxAhead } = policy;
   const refOf = (stream: StreamName): StreamRef => {
@@ -133,7 +140,7 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
       if (answer.kind === 'poison') {
         const { held } = answer;
         if (!hasDeadLetters) {
-          const text = `number ${number} is held: give a dead-letter topic, so that it is not lost`;
+          const text = `Cannot skip message ${number} without a dead-letter topic, because it would be lost. Specify a dead-letter topic.`;
           throw new PermanentError('DEAD_LETTER_TOPIC_MISSING', text);
         }
         await publishPoison(policy, ref, answer);
@@ -148,26 +155,26 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
         case 'tooFar':
           throw new PermanentError(
             'SEQUENCE_TOO_FAR_AHEAD',
-            `the number is ${number}; accepted: a whole number, at most ${maxAhead} beyond the last one done, ${answer.last}`,
+            `Cannot skip to ${number}. Expected: a positive integer at most ${maxAhead} past the last processed number, ${answer.last}.`,
           );
         case 'held':
           throw new PermanentError(
             'NUMBER_HELD',
-            `number ${answer.number} is here and will run in its turn; accepted: a missing number before it, or the one at which the stream is blocked`,
+            `Cannot skip message ${answer.number}, because it has arrived and is waiting to run. Skip a missing number before it, or the number that blocks the stream.`,
           );
         case 'busy':
           throw new TransientError(
             'STREAM_BUSY',
-            'a process works on the stream, or died in it; try again soon',
+            'A process is running this stream, or crashed while running it. Try again soon.',
           );
         case 'poison':
-          throw new TransientError('STREAM_BUSY', 'the stream changed meanwhile; try again');
+          throw new TransientError('STREAM_BUSY', 'The stream changed during the skip. Try again.');
       }
     },
   };
 }
 
-/** What goes on with a stream that waits for an operator. */
+/** The fields that unblock a stream and make it due. */
 const goingOn = ({ uncounted }: StreamState, nowMs: number): StreamFields => ({
   ...(uncounted !== undefined && { uncounted: { ...uncounted, failures: 0 } }),
   blocked: null,
@@ -176,35 +183,35 @@ const goingOn = ({ uncounted }: StreamState, nowMs: number): StreamFields => ({
   readyAt: nowMs,
 });
 
-/** Lets a blocked stream go on with the number that it is blocked at. */
+/** Unblocks a stream so that it retries the blocking number. */
 const resuming = ({ state, nowMs }: Looked): Decided<boolean> =>
   state.blocked === null ? { result: false } : { result: true, fields: goingOn(state, nowMs) };
 
 type Skipped =
   | Readonly<{ kind: 'skipped' }>
-  /** The stream has gone past it. */
+  /** The number was already processed. */
   | Readonly<{ kind: 'passed' }>
   | Readonly<{ kind: 'tooFar'; last: number }>
-  /** A process works on the stream. */
+  /** The stream is leased. */
   | Readonly<{ kind: 'busy' }>
-  /** A message with this number waits, and will run: only poison is skipped. */
+  /** This message is held and will run. Only a poison message can be skipped. */
   | Readonly<{ kind: 'held'; number: number }>
-  /** The message at which the stream is blocked needs its dead letter first. */
+  /** The blocking message must be dead-lettered first. */
   | Readonly<{ kind: 'poison'; held: HeldMessage; blocked: NonNullable<StreamState['blocked']> }>;
 
 /**
- * Skips what the stream waits for, up to and with `number`: missing numbers, or the poison at which it is blocked.
- * `deadLettered` is the held message that has its dead letter.
+ * Skips missing numbers up to and including `number`, or the poison message that blocks the stream. `deadLettered` is
+ * the held message whose dead letter is already published.
  */
 function skipping(number: number, maxAhead: number, deadLettered: HeldMessage | undefined) {
   return ({ state, first, nowMs }: Looked): Decided<Skipped> => {
     if (!Number.isSafeInteger(number) || number < 1 || number > state.last + maxAhead)
       return { result: { kind: 'tooFar', last: state.last } };
-    // Also its own commit, whose reply was lost.
+    // This also recognizes our own commit if its reply was lost.
     if (number <= state.last) return { result: { kind: isSkipped(state, number) ? 'skipped' : 'passed' } };
     if (state.lease !== null) return { result: { kind: 'busy' } };
     const result = { kind: 'skipped' } as const;
-    // A suspect that comes next keeps the attempt that its start in the batch was.
+    // If the next number is a suspect, its start in the crashed batch still counts as an attempt.
     const fields = { ...goingOn(state, nowMs), ...skippingTo(state, number), ...NO_GAP };
     if (first === undefined || first.number > number) return { result, fields };
     const isPoison = first.number === number && number === state.last + 1;
@@ -229,63 +236,69 @@ async function publishPoison(
     const outcome = await publishDeadLetter(await loadHeld(payloads, ref, held), context);
     if (isDeadLettered(outcome)) return;
     const cause = outcome.kind === 'ack' ? undefined : outcome.error;
-    const text = `the dead letter of number ${held.number} was not published`;
+    const text = `Could not publish the dead letter for message ${held.number}, so it was not skipped. Try again.`;
     throw new TransientError('DEAD_LETTER_UNPUBLISHED', text, { cause });
   });
 }
 
 function unknown({ consumer, source, key }: StreamRef): never {
-  const from = source === '' ? '' : ` through ${source}`;
-  const text = `no message of sequenceKey ${identifierHash(key)} has come to ${consumer}${from}`;
+  const from = source === '' ? '' : ` from ${source}`;
+  const text = `Consumer ${consumer} has received no message with sequenceKey ${identifierHash(key)}${from}. Check the key, the consumer and the source.`;
   throw new PermanentError('STREAM_UNKNOWN', text);
 }
 
 /**
- * `blocked`: stopped at poison. `running`: a process works on it. `stalled`: that process died, and the next sweep takes
- * over. `retrying`: its next message failed and is tried again. `due`: the next sweep, or delivery, goes on with it.
- * `waiting`: for a number that has not come. `idle`: nothing waits.
+ * The state of a stream.
+ *
+ * - `blocked`: a poison message has stopped it.
+ * - `running`: a process holds its lease.
+ * - `stalled`: its lease has expired, and the next sweep will take over.
+ * - `retrying`: its next message failed and will be retried after a backoff.
+ * - `due`: the next sweep or delivery will continue it.
+ * - `waiting`: it holds messages after a missing number.
+ * - `idle`: it has nothing to do.
  */
 export type StreamStatus = 'blocked' | 'running' | 'stalled' | 'retrying' | 'due' | 'waiting' | 'idle';
 
-/** How far an ordered stream has come, and what it waits for. */
+/** The position and status of an ordered stream. */
 export type StreamView = Readonly<{
   key: string;
-  /** Empty where a stream spans all sources of its consumer. */
+  /** The stream's subscription. Empty with `streamScope: 'consumer'`. */
   source: string;
   status: StreamStatus;
-  /** The highest number that is done or skipped. */
+  /** The highest number that was processed or skipped. */
   last: number;
-  /** The number that it waits for, or works on. */
+  /** The number that must run next. */
   next: number;
-  /** Messages that are held. */
+  /** The number of held messages. */
   held: number;
-  /** Failures and died processes of `next`. */
+  /** How many attempts of the `next` message have failed or crashed. */
   attempts: number;
   /** Failures of `next` that do not count as attempts, such as an outage of its target. Absent if there are none. */
   uncountedFailures?: number;
-  /** When a `next` that failed is tried again. */
+  /** When the failed `next` message may be retried. */
   nextTryAt?: Date;
-  /** Since when messages wait for a number that has not come. */
+  /** When the stream began to wait for a missing number. */
   waitingSince?: Date;
-  /** Why, and since when, it is blocked. */
+  /** The message that blocks the stream, with its error and the time of blocking. */
   poison?: Readonly<{ number: number; code: string; text: string; at: Date }>;
-  /** Until when a process has the stream. */
+  /** When the current lease expires. */
   leasedUntil?: Date;
   epoch?: string;
-  /** Numbers that were skipped; the oldest of more than 100 ranges are joined. */
+  /** The ranges of skipped numbers. Beyond 100 ranges, the oldest ranges are merged. */
   skipped: readonly Readonly<{ from: number; to: number }>[];
 }>;
 
-/** One stream with its gap and its lease, for an operator who inspects it. */
+/** The result of `inspect`: a stream with its gap and its lease. */
 export type StreamDetails = StreamView &
   Readonly<{
-    /** The first number that is held. */
+    /** The lowest held number. */
     firstHeld?: number;
-    /** The numbers that are missing in front of it. */
+    /** The missing numbers before `firstHeld`. */
     gap?: Gap;
-    /** Names the lease of the process that has the stream. */
+    /** The ID of the current lease. */
     leaseOwner?: string;
-    /** Messages that were counted, where they are other than `held` says: another program has changed them. */
+    /** The actual number of held messages. Present only if it differs from `held`, for example after a manual edit. */
     counted?: number;
   }>;
 

@@ -1,12 +1,11 @@
 /**
- * A batch: consecutive numbers of one stream that run one after the other under one lease. What became of them is
- * written by a commit afterwards; a crash before that runs them again, in their order. The `fifo` function's numbers
- * share Publish requests (batch-publish.ts).
+ * Runs a batch: consecutive numbers of one stream, one after another under one lease. A later commit records the
+ * results, so a crash before that commit reruns the numbers in order. In the `fifo` function, the numbers share Publish
+ * requests (batch-publish.ts).
  *
- * A delivery runs in its own asynchronous context, trace and time. A held message has no delivery: it runs in the time
- * of the batch's host, which is entered first, with the message's own span inside it. Its signal is aborted when the
- * lease's local deadline or the host's passes, or when the lease is known to be lost; a handler that does not listen is
- * left behind a second later, and nothing is written for it.
+ * A delivery runs with its own async context, trace and deadline. A held message has no delivery, so it borrows them
+ * from the batch's host (mailbox.ts). The handler's signal is aborted at the lease's or the host's deadline, or when
+ * the lease is lost. A handler that ignores the signal is abandoned one second later, and its result is not recorded.
  */
 import assert from 'node:assert/strict';
 import type { Context, Handler } from '../core/handler.ts';
@@ -40,26 +39,26 @@ export type Entry = Readonly<{ number: number; hash: string }> &
   );
 
 export type Batch = Readonly<{
-  /** The name of its lease. */
+  /** The ID of the batch's lease. */
   owner: string;
   entries: readonly Entry[];
-  /** Present where an entry is held. */
+  /** Present if any entry is a held message. */
   host: Delivery | Visit | undefined;
   /** Attempts of the first number before this start. */
   attempts: number;
   /** Its earlier failures that did not count as attempts. */
   uncounted: number;
-  /** Its processes have died so often that it is not started again: the policy for poison applies. */
+  /** Crashes have used up the first number's attempts, so it is poison and does not start. */
   isExhausted: boolean;
 }>;
 
-/** What has become of a batch so far. `done` grows while it runs. */
+/** The batch's results so far. `done` grows while the batch runs. */
 export type Progress = {
   readonly owner: string;
-  /** The batch's host, where that is a delivery: it stays unanswered until the batch has ended. */
+  /** If the host is a delivery, it stays unacknowledged until the batch ends. */
   readonly host: Delivery | Visit | undefined;
   readonly done: Readonly<{ entry: Entry; outcome: Outcome }>[];
-  /** Absent where the batch ended because all have run, or for want of time. */
+  /** Absent if every entry ran, or if the batch ran out of time. */
   end?: BatchEnd;
 };
 
@@ -76,9 +75,9 @@ type Ports = Pick<StreamPolicy, 'clock' | 'payloads' | 'deadLetters' | 'onPoison
 export const newProgress = ({ owner, host }: Batch): Progress => ({ owner, host, done: [] });
 
 /**
- * Runs the batch, and writes into `progress` what has become of it; never rejects. `stop` is aborted when no further
- * number may start, `lost` when another process has the lease. It ends after a third of the lease, so that the commit
- * behind it has its time.
+ * Runs the batch and records its results in `progress`. Never rejects. `stop` is aborted when no further number may
+ * start, and `lost` when another process has taken the lease. No number starts after a third of the lease, which leaves
+ * time for the commit.
  */
 export async function runBatch(
   ports: Ports,
@@ -100,7 +99,7 @@ export async function runBatch(
     !lease.isOver() && !signals.lost.aborted && !hostOf(entry).isOver();
   const mayStart = (entry: Entry): boolean => {
     const now = clock.monotonic();
-    // The first one starts as long as there is a lease: a batch with little time would never make progress.
+    // The first entry may start at any time within the lease. Otherwise a batch with little time would never progress.
     if (signals.stop.aborted || (entry !== batch.entries[0] && now >= endsAt)) return false;
     return maySend(entry) && (entry.held === undefined || now < hostOf(entry).startUntil);
   };
@@ -152,7 +151,7 @@ function runEntry(
   return withinHost(host, payloads, () =>
     runUnderLease(clock, lease, lost, sourceOf(entry), host.context, async (inner) => {
       if (held === undefined) return next(delivery.message, inner);
-      // Decoded inside the run: bytes that no reader understands are a failure of their number like any other.
+      // Decoding inside the run makes unreadable bytes an ordinary failure of this number.
       const message = await load(payloads, held);
       assertInTime(clock, inner);
       return observeHeld(message, () => next(message, inner));
@@ -160,7 +159,7 @@ function runEntry(
   );
 }
 
-/** A host outlives the messages that run in it: their payloads count as its bytes in flight only while they run. */
+/** A host outlives its messages, so each payload counts toward the host's bytes in flight only while it runs. */
 const withinHost = (
   host: Delivery | Visit,
   payloads: Ports['payloads'],
@@ -169,7 +168,7 @@ const withinHost = (
 
 const sourceOf = ({ delivery, held }: Entry): string => delivery?.context.source ?? held?.source ?? '';
 
-/** Under the policy `skip` the dead letter is published while the lease still keeps others from the stream. */
+/** With `onPoison: 'skip'`, publishes the dead letter while the lease still excludes other processes. */
 async function ended(
   ports: Ports,
   ref: StreamRef,
@@ -204,11 +203,11 @@ async function ended(
 
 type Lease = Readonly<{
   owner: string;
-  /** The version of the commit that wrote the lease: greater for every later lease of the stream. */
+  /** The version of the commit that wrote the lease. Every later lease of the stream has a greater token. */
   token: string;
-  /** Monotonic, counted from the sending of that commit: no number is started after this. */
+  /** Monotonic time after which no number starts. It counts from when that commit was sent. */
   deadline: number;
-  /** By the clock that has gone further: a machine may have been suspended. */
+  /** Checks both the monotonic and the wall clock, because the machine may have been suspended. */
   isOver(): boolean;
 }>;
 
@@ -219,7 +218,7 @@ type Ran =
 
 const GRACE_MS = 1_000;
 
-/** `lost`: aborted when another process has the lease. */
+/** `lost` is aborted when another process has taken the lease. */
 async function runUnderLease(
   clock: Clock,
   lease: Lease,
@@ -239,7 +238,7 @@ async function runUnderLease(
   let cancelAbandon = (): void => undefined;
   const abort = (): void => {
     if (controller.signal.aborted) return;
-    controller.abort(leaseLost('the time of the lease or of the delivery is over'));
+    controller.abort(leaseLost("The stream's lease expired or was lost, or the delivery timed out."));
     cancelAbandon = clock.after(GRACE_MS, abandon);
   };
   const cancelAbort = clock.after(left, abort);
@@ -266,15 +265,15 @@ async function runUnderLease(
 }
 
 /**
- * Throws `LEASE_LOST` once the time of the run is over. For what waits under the lease before it calls the handler: by
- * then another process may have the stream. The clock is asked too, because an answer may come before the timer.
+ * Throws `LEASE_LOST` if the run's time is over. Call it after any wait that precedes the handler. It also checks the
+ * clock, because a reply can arrive before the timer fires.
  */
 function assertInTime(clock: Clock, { signal, deadline }: Context): void {
   if (signal.aborted || clock.monotonic() >= deadline) throw overError('the message was read');
 }
 
 const overError = (before: string): Error =>
-  leaseLost(`the time of the lease or of the delivery was over before ${before}`);
+  leaseLost(`The stream's lease expired or the delivery timed out before ${before}.`);
 
 async function outcomeFrom(
   handle: (context: Context) => Promise<Outcome>,
@@ -282,11 +281,11 @@ async function outcomeFrom(
 ): Promise<Outcome> {
   try {
     const outcome = await handle(context);
-    // The outcome of a held message goes nowhere: what it wants published would be lost silently.
+    // Nothing receives a held message's outcome, so its outgoing messages would be lost silently.
     if (outcome.kind === 'ack' && outcome.publish !== undefined && outcome.publish.length > 0) {
-      const accepted = 'put the publishing middleware inside in-order delivery';
+      const advice = 'Put the publishing middleware inside the ordering middleware.';
       return retry(
-        new ConfigError('NOT_PUBLISHED', `the outcome still has messages to publish; ${accepted}`),
+        new ConfigError('NOT_PUBLISHED', `The handler returned messages that were not published. ${advice}`),
       );
     }
     return outcome;

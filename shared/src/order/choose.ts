@@ -1,6 +1,4 @@
-/**
- * Step 3 of the plan: which numbers the next batch runs, and in whose time. Pure.
- */
+/** Step 3 of the plan: chooses the numbers of the next batch, and the host for its held messages. Pure. */
 import type { Entry } from './batch.ts';
 import { type Answer, type Draft, heldAt, look, type Need, type Situation } from './draft.ts';
 import type { Waiting } from './judge.ts';
@@ -10,28 +8,28 @@ import { hasLiveLease, isMoving, isSuspect } from './stream-state.ts';
 
 export type Choice = Readonly<{
   kind: 'choice';
-  /** Empty: nothing starts in this cycle. */
+  /** Empty if nothing starts in this cycle. */
   entries: readonly Entry[];
   host: Delivery | Visit | undefined;
   /** The lease of another process has expired, and this worker may take the stream over. */
   takesOver: boolean;
-  /** It would start a number for which it has no permit yet. */
+  /** A number could start but needs a permit first. */
   asks?: Request;
-  /** A delivery would start its number, and waits for another stream's that runs alone. */
+  /** A delivery could start but must wait, because another stream's message is running alone. */
   waits?: true;
 }>;
 
-/** `starter` ends here, and comes again with the permit. */
+/** `starter` leaves the worker and returns when it has the permit. */
 export type Request = Readonly<{ starter: Delivery | Visit; permit: Permit }>;
 
-/** A batch is one commit, and a hundred writes of it are well below any store's limit. */
+/** The maximum batch size. A batch is one commit, and its writes must stay well below any store's limit. */
 const MOST = 50;
 
 const NOTHING: Choice = { kind: 'choice', entries: [], host: undefined, takesOver: false };
 
 /**
- * Consecutive numbers from the one after `last`, each of which is held or delivered. One alone where the first of them
- * has failed or has killed its process, so that it takes nothing with it.
+ * Chooses consecutive held or delivered numbers, starting after `last`. If the first number has failed or crashed
+ * before, the batch contains only that number, so it cannot harm the others.
  */
 export function choose(situation: Situation, draft: Draft, waiting: Waiting): Choice | Need {
   const { view, policy, running, isStopping, mayStart, nowMs } = situation;
@@ -46,7 +44,7 @@ export function choose(situation: Situation, draft: Draft, waiting: Waiting): Ch
   if (situation.mayHoldFast && !hasNext && isMoving(state, nowMs)) return NOTHING;
 
   const startsAlone = takesOver || state.attempts > 0 || isSuspect(state);
-  // With a single attempt, no number may be started together with others that could end its process.
+  // With a single attempt, a number must not share a batch with others that could crash the process.
   const most = startsAlone || policy.maxAttempts === 1 ? 1 : MOST;
   const entries: Entry[] = [];
   let host: Choice['host'];
@@ -67,7 +65,7 @@ export function choose(situation: Situation, draft: Draft, waiting: Waiting): Ch
       continue;
     }
     if (delivery === undefined) break;
-    // Only a visit starts what has killed its process; what can be held is held until then.
+    // Only a visit starts a suspect. Until then the suspect is held, if it fits the store.
     if (isSuspect(state) && visit === undefined && delivery.form() !== 'tooLarge') {
       if (delivery.form() === undefined) return { kind: 'encode', deliveries: [delivery] };
       break;
@@ -79,7 +77,7 @@ export function choose(situation: Situation, draft: Draft, waiting: Waiting): Ch
   const has = starter?.permit ?? 'open';
   const isSuspected = takesOver || isSuspect(state);
   const needs = isSuspected ? permitFor(state.attempts + (takesOver ? 1 : 0), policy.maxAttempts) : 'open';
-  // A permit is for one number, and that has run.
+  // A permit covers one number, which has already run.
   const isUsed = has !== 'open' && situation.progress !== undefined;
   if (mayStart && has === needs && !isUsed) return { kind: 'choice', entries, host, takesOver };
   if (starter === undefined) return NOTHING;
@@ -89,8 +87,8 @@ export function choose(situation: Situation, draft: Draft, waiting: Waiting): Ch
 }
 
 /**
- * What the start of a suspect needs that was started so often. With its last attempt it runs alone, so that no other
- * number can end the process, and the attempts, in its stead. At the limit it is not started again.
+ * Returns the permit that a suspect needs after `starts` attempts. Its last attempt runs alone, so that another
+ * message's crash cannot use up that attempt.
  */
 function permitFor(starts: number, maxAttempts: number): Permit {
   if (starts === maxAttempts - 1) return 'alone';
@@ -98,8 +96,8 @@ function permitFor(starts: number, maxAttempts: number): Permit {
 }
 
 /**
- * A visit; or a delivery that is unanswered anyway, the one with most time; or else one whose answer is ready, and that
- * is kept unanswered for this.
+ * Chooses the host for held messages. It prefers a visit, then the pending delivery with the most time left. As a last
+ * resort it delays the outcome of a finished delivery.
  */
 function hostOf(
   situation: Situation,
@@ -119,7 +117,7 @@ function hostOf(
   );
 }
 
-/** A delivery that is to come again is better answered at once. */
+/** A delivery that must be retried should be nacked immediately. */
 const isSafe = ({ outcome }: Answer): boolean => outcome.kind !== 'retry';
 
 const withMostTime = (situation: Situation, deliveries: readonly Delivery[]): Delivery | undefined =>

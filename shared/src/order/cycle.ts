@@ -1,28 +1,26 @@
 /**
- * One cycle of a stream's worker, from what is known to a commit that is applied: read, plan, look, encode, commit.
+ * One cycle of a stream's worker: read, plan, look up held messages, encode, commit.
  *
- * What is known of the stream belongs to one version of its document, and a commit under that version needs no read
- * before it. It is in one of four states:
+ * The worker's cache belongs to one version of the stream's document, and a commit that is conditional on that version
+ * needs no read first. The cache has four states:
  *
- *   nothing   entered at first, from `forget`, and where what was looked up contradicts the document. A read ends it.
- *   current   entered by a read, and by a commit that was applied. Plans are made of it. A commit that is sent ends it,
- *             and so does its age, a plan that must not rest on memory, and other processes at the stream.
- *   doubted   entered when one of these ends `current`: the commit may have changed the document, or another process.
- *             A read ends it; one that shows the same version keeps what is known of held messages.
- *   refused   entered when a commit was refused. A read ends it. Where that shows the version on which the commit
- *             rested, one of the messages that were to be held exists already, and they are looked up.
+ * - `nothing`: the initial state. Also follows `forget`, or held messages that contradict the document.
+ * - `current`: follows a read or an applied commit. Plans use only this state.
+ * - `doubted`: the document may have changed, because a commit was sent, the cache is old, or other processes share the
+ *   stream. If the next read shows the same version, the cached held messages are kept.
+ * - `refused`: a commit was rejected. If the next read shows the same version, one of the messages to hold already
+ *   exists, so they are looked up.
  *
- * Other processes at the stream are met in three steps:
+ * Contention has three levels:
  *
- *   alone     nothing else commits, as far as is known.
- *   met       entered by a refusal, which may have been no more than an old memory. What is known is doubted at the
- *             beginning of each cycle that has no batch to settle.
- *   queued    entered by a second refusal. The cycles run in transactions, in which the store lets processes queue up.
+ * - `alone`: no other process is known to commit.
+ * - `met`: one commit was rejected, perhaps only because the cache was stale. Each cycle without a batch to settle
+ *   reads first.
+ * - `queued`: a second commit was rejected. Cycles now run in transactions, which the store queues.
  *
- * A read that shows this process's own last commit leads from both of them back to `alone`. A commit whose reply is lost
- * is recognised by its ID, or by the name of the lease that it wrote.
- *
- * With `fastHold`, a cycle that only holds messages in `met` or `queued` writes them unconditionally (fast-hold.ts).
+ * A read that shows this process's own last commit resets the level to `alone`. A commit whose reply was lost is
+ * recognized by its ID or its lease ID. With `fastHold`, a cycle that only holds messages under contention writes them
+ * unconditionally (fast-hold.ts).
  */
 import { type Moment, momentOf, sleep } from '../core/clock.ts';
 import { codeOf, storeUnavailable } from '../core/errors.ts';
@@ -37,7 +35,7 @@ import { storedForm } from './stored-form.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
 import type { StreamChange, StreamRef } from './stream-store.ts';
 
-/** What the worker knows when a plan is made. It is asked each time, so that a plan has all that has arrived. */
+/** The worker's state. It is fetched for each plan, so that the plan includes every delivery so far. */
 export type Inputs = Pick<
   Situation,
   'mailbox' | 'visit' | 'progress' | 'running' | 'isStopping' | 'mayStart'
@@ -46,16 +44,16 @@ export type Inputs = Pick<
 /** A plan whose commit is applied. */
 export type Committed = Readonly<{
   plan: Complete;
-  /** The document's version behind the commit, which is the fencing token of a lease that it wrote. */
+  /** The document's version after the commit. It is the fencing token of any lease that the commit wrote. */
   token: string;
-  /** When the commit was sent. A lease that it wrote is counted from here. */
+  /** When the commit was sent. Its lease counts from this moment. */
   sentAt: Moment;
 }>;
 
 export type Cycle = Readonly<{
   /**
-   * Rejects with `STORE_UNAVAILABLE` when the store has not answered for ten seconds, or sooner where `isWanted` says
-   * that no answer is waited for any more; with `UNREADABLE_STATE`, and what `start` rejects with, at once.
+   * Rejects with `STORE_UNAVAILABLE` after ten seconds without a store reply, or sooner if `isWanted` returns false.
+   * Rejects immediately with `UNREADABLE_STATE` or an error from the `start` counter.
    */
   next(inputs: () => Inputs, isWanted: () => boolean): Promise<Committed>;
   forget(): void;
@@ -63,7 +61,7 @@ export type Cycle = Readonly<{
 
 type Seen = Readonly<{
   state: StreamState;
-  /** Undefined while the document is absent, and of a commit in a transaction, whose version is not known. */
+  /** Undefined if the document is absent, or after a transaction, which does not return the version. */
   version: string | undefined;
   view: HeldView;
   /** The store's clock minus this process's monotonic one. */
@@ -87,19 +85,21 @@ type Leftovers = Readonly<{ kind: 'leftovers'; leftovers: readonly number[]; see
 /** `contended`: the stream changes faster than it can be read without a transaction. */
 type Decided = Complete | Applied | Leftovers | Readonly<{ kind: 'contended' }>;
 
-/** Of the retries of one cycle together. */
+/** The total time for one cycle's retries. */
 const BUDGET_MS = 10_000;
 const PAUSE_MS = 500;
-/** Commits whose outcome is not known: by far more than fit into the time of one that can still be applied. */
+/**
+ * The maximum number of remembered commits with unknown outcomes. It far exceeds the number that can still be applied.
+ */
 const MOST_UNKNOWN = 200;
 /** After this many reads that raced with other commits, the cycle continues in a transaction. */
 const MAX_RACES = 3;
-/** What is older is read again: by then the difference between the clocks may be another one. */
+/** An older cache is read again, because the clock offset may have changed. */
 const REMEMBERED_MS = 60_000;
 
 /**
- * `fits` gets, after each cycle, how many bytes of messages are remembered (held messages, and those of commits whose
- * outcome is not known), and answers whether they may be.
+ * After each cycle, `fits` receives the bytes of cached messages and returns whether the cache may keep them. The bytes
+ * include held messages and the messages of commits with unknown outcomes.
  */
 export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: number) => boolean): Cycle {
   const { store, clock } = policy;
@@ -109,7 +109,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   const unknown = new Map<string, Sent>();
   const stored = new StoredMessages();
 
-  /** Reading, planning, looking and encoding, until the plan is complete. */
+  /** Reads, plans, looks up and encodes until the plan is complete. */
   async function decide(access: Access, inputs: () => Inputs): Promise<Decided> {
     let isFresh = false;
     /** The versions at which the held messages differed from the document's count. */
@@ -270,15 +270,15 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   }
 
   /**
-   * The same in one transaction. The version of its commit is not known, so what rests on it is read afterwards. A
-   * client may repeat a transaction whose caller has given it up: by then the worker is elsewhere, and a plan made of
-   * what it has now would settle a batch that is still running.
+   * One attempt inside a transaction. The commit's version is unknown, so it is read afterward if a batch needs it. The
+   * client may rerun a transaction that the worker has abandoned. `assertOpen` stops that rerun, which could otherwise
+   * settle a batch that is still running.
    */
   async function attemptInTransaction(inputs: () => Inputs): Promise<Committed | undefined> {
     const sentAt = momentOf(clock);
     let isOpen = true;
     const assertOpen = (): void => {
-      if (!isOpen) throw storeUnavailable('the transaction was abandoned');
+      if (!isOpen) throw storeUnavailable('The stream transaction was abandoned.');
     };
     const transacted = store.transact(ref, async (transaction) => {
       assertOpen();
@@ -307,12 +307,12 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
       unknown.clear();
       return { plan: decided, token: '', sentAt };
     }
-    // Shows the lease, and its token; or that another process has it already.
+    // The read shows our lease and its token, or that another process has already taken over.
     return recognised(await readAgain(direct))?.committed;
   }
 
   const current = (): Seen => {
-    if (known.kind !== 'current') throw new Error('a plan without a document');
+    if (known.kind !== 'current') throw new Error('Cannot plan before the stream document is read.');
     return known.seen;
   };
 
@@ -350,7 +350,9 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     );
   }
 
-  /** What is forgotten is read again: a commit that only its ID would have shown counts as another process's. */
+  /**
+   * Drops the cache if it does not fit. A forgotten commit with an unknown outcome then counts as another process's.
+   */
   function bound(): void {
     stored.clear();
     const held = known.kind === 'nothing' ? 0 : known.seen.view.bytes();
@@ -364,7 +366,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     async next(inputs, isWanted) {
       const until = clock.monotonic() + BUDGET_MS;
       let failures = 0;
-      // Under the lease the document changes seldom: only by what others hold.
+      // While we hold the lease, the document changes only if other processes hold messages.
       if (others.kind !== 'alone' && inputs().progress === undefined) doubt();
       for (const [id, { isCheckpoint }] of unknown) if (isCheckpoint) unknown.delete(id);
       for (;;) {
@@ -380,7 +382,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
             throw error;
           }
           failures += 1;
-          // One reply was lost, most likely: the document says at once what has become of the commit.
+          // The first failure is probably a lost reply, so read again without a pause.
           if (failures > 1) await sleep(clock, PAUSE_MS);
         }
       }

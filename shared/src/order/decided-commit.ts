@@ -1,9 +1,9 @@
 /**
- * A change of a stream that no batch makes: a skip, a resume, a mark. It reads, decides, and commits if the version
- * is unchanged; otherwise it reads again.
+ * Changes a stream outside a batch, for example to skip or resume. It reads, decides and commits if the version is
+ * unchanged. Otherwise it reads again.
  *
- * A commit whose outcome is unknown is recognised by its ID: in the document, or, where another commit has covered it,
- * by the decision itself, which finds its own work done.
+ * A commit with an unknown outcome is recognized by its ID in the document. If a later commit has overwritten that ID,
+ * the decision itself finds that its work is done.
  */
 import { TransientError } from '../core/errors.ts';
 import type { StreamPolicy } from './options.ts';
@@ -16,25 +16,25 @@ import type {
   StreamTransaction,
 } from './stream-store.ts';
 
-/** What a decision looks at: the stream's document, and the first message that is held behind `last`. */
+/** The input of a decision: the stream's document and the first held message after `last`. */
 export type Looked = Readonly<{ state: StreamState; nowMs: number; first: HeldMessage | undefined }>;
 
 export type Decided<Result> = Readonly<{
   result: Result;
-  /** Absent: nothing is written. */
+  /** If absent, nothing is written. */
   fields?: StreamFields;
   remove?: readonly number[];
 }>;
 
-/** So many commits are refused or stay unknown, and the change goes on in transactions, which queue up. */
+/** After this many rejected or unconfirmed commits, the change uses transactions, which the store queues. */
 const CONDITIONAL = 3;
 const MOST = 6;
-/** Longer than two calls of a store that does not answer; a sweep has other streams. */
+/** Longer than two store timeouts, but short enough to leave a sweep time for other streams. */
 const BUDGET_MS = 20_000;
 
 /**
- * `decide` is pure, and is called again after each commit that was refused. Undefined where no message of the stream has
- * come. Rejects with what the store rejects with; nothing is known then.
+ * `decide` must be pure, because it runs again after each rejected commit. Returns undefined if the stream does not
+ * exist. If this rejects with a store error, the outcome is unknown.
  */
 export async function decidedCommit<Result>(
   { store, clock, newId }: Pick<StreamPolicy, 'store' | 'clock' | 'newId'>,
@@ -76,14 +76,17 @@ export async function decidedCommit<Result>(
   };
 
   const until = clock.monotonic() + BUDGET_MS;
-  let failure: unknown = new TransientError('STREAM_BUSY', 'the stream changed with each try; try again');
+  let failure: unknown = new TransientError(
+    'STREAM_BUSY',
+    'Another process changed the stream during every attempt. Try again.',
+  );
   for (let turn = 0; turn < MOST; turn += 1) {
     try {
       const { done, result } = await (turn < CONDITIONAL ? conditional() : transactional());
       if (done) return result;
     } catch (error) {
       failure = error;
-      // Only what was sent and has no answer is worth another look.
+      // Retry only if a commit was sent and may have been applied.
       if (tried.size === 0 || clock.monotonic() >= until) throw error;
     }
   }

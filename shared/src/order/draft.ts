@@ -1,6 +1,4 @@
-/**
- * What the plan of one cycle rests on, and the commit that it is drafting.
- */
+/** The inputs of one cycle's plan, and the commit that the plan is building. */
 import type { Outcome } from '../core/outcome.ts';
 import type { Batch, BatchEnd, Progress } from './batch.ts';
 import type { HeldView, Page } from './held-view.ts';
@@ -24,26 +22,26 @@ export type Situation = Readonly<{
   view: HeldView;
   /** By number: messages that were stored before `state` was read, and that it does not contradict. */
   confirmed?: ReadonlyMap<number, HeldMessage>;
-  /** What has become of the batch that was started last, where that is not settled yet. */
+  /** The results of the latest batch, if no commit has recorded them yet. */
   progress: Progress | undefined;
-  /** The batch is still at it: this cycle is a checkpoint beside a handler. */
+  /** Set if the batch is still running. This cycle is then a checkpoint. */
   running: Batch | undefined;
-  /** Unanswered, in the order of their arrival. */
+  /** The pending deliveries, in arrival order. */
   mailbox: readonly Delivery[];
   visit: Visit | undefined;
-  /** The process is about to end: nothing starts any more. */
+  /** The process is shutting down, so nothing may start. */
   isStopping: boolean;
   /** Other processes share the stream, and this cycle may use the fast hold. */
   mayHoldFast?: boolean;
   /** No other number runs alone in this process. */
   mayStart: boolean;
-  /** The name of the lease, should a batch be started. */
+  /** The lease ID to use if a batch starts. */
   owner: string;
 }>;
 
 export type Answer = Readonly<{ delivery: Delivery; outcome: Outcome }>;
 
-/** What must be known or made before a plan can be complete. */
+/** The I/O or encoding that a plan needs before it can complete. */
 export type Need =
   | Readonly<{ kind: 'read' }>
   | Readonly<{ kind: 'look'; pages: readonly Page[] }>
@@ -53,14 +51,14 @@ export type Draft = {
   /** The document as the commit will leave it. */
   state: StreamState;
   fields: StreamFields;
-  /** The lease is that of this worker. */
+  /** True if this worker holds the lease. */
   isOwner: boolean;
   readonly create: Map<number, HeldMessage>;
   readonly remove: Map<number, HeldMessage>;
   readonly answers: Answer[];
-  /** How the batch that this commit settles has ended, where that is the stream's own affair. */
+  /** How the settled batch ended. Set only if this worker held its lease. */
   ended: BatchEnd | undefined;
-  /** Answered `ack` by `onUnknownStale`. */
+  /** Deliveries that are acknowledged because of `onUnknownStale`. */
   readonly unknownStale: Delivery[];
   /** Numbers that this commit counts as done. */
   drained: number;
@@ -95,7 +93,7 @@ export function heldAt(
   return create.get(number) ?? (remove.has(number) ? 'absent' : view.at(number));
 }
 
-/** The first held number behind `last` as the commit will leave it. */
+/** The first held number after `last`, as the commit will leave it. */
 export function firstHeld({ create, remove, state }: Draft, view: HeldView): ReturnType<HeldView['first']> {
   let from = state.last + 1;
   while (remove.has(from)) from += 1;

@@ -1,11 +1,10 @@
 /**
- * Judges a number that has failed, the one place that does, and publishes the dead letter of poison. What becomes of the
- * stream then: `holdOrBlock` in settle.ts, and the end of a batch in batch.ts.
+ * Classifies the failure of a number and publishes the dead letters of poison messages. settle.ts and batch.ts apply
+ * the result to the stream.
  *
- * The stream waits, and the number is tried again after an exponential pause, up to `retry.maxAttempts` starts, or not at
- * all when the handler calls it a dead letter. Then it is poison. Its dead letter is published before anything counts
- * the number as passed: a crash in between publishes it a second time, and a publish that fails leaves the number where
- * it is.
+ * A failed number is retried with exponential backoff. It becomes poison after `retry.maxAttempts` attempts, or
+ * immediately if the handler dead-letters it. The dead letter is published before the stream passes the number. A crash
+ * in between duplicates the dead letter, and a failed publish leaves the stream where it is.
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { codeOf, countsAsAttempt, PermanentError, textOf } from '../core/errors.ts';
@@ -20,7 +19,7 @@ import type { HeldMessage, StreamRef } from './stream-store.ts';
 
 export type Failure = Readonly<{
   error: unknown;
-  /** Whether it says something about the message: a lost lease, or a store that is down, does not. */
+  /** Whether the failure counts as an attempt. A lost lease or a store outage does not. */
   counts: boolean;
   /** It can never succeed. */
   permanent: boolean;
@@ -32,17 +31,17 @@ export type Failure = Readonly<{
 
 export type Verdict = Readonly<{
   failure: Failure;
-  /** Counted attempts, with this one where it counts. */
+  /** The counted attempts, including this one if it counts. */
   attempts: number;
   /** Failures that did not count, including this one if it does not. */
   uncounted: number;
-  /** Until the next try. */
+  /** The backoff before the next attempt. */
   pauseMs: number;
   /** The number is not tried again. */
   isPoison: boolean;
 }>;
 
-/** Ten years, as for a delay. A store's times end in the year 9999: a later next try could not be written. */
+/** Ten years, like the longest delay. Stores cannot write times after the year 9999. */
 const LONGEST_PAUSE_MS = 315_360_000_000;
 
 export function judgeFailure(
@@ -63,11 +62,11 @@ export function judgeFailure(
   };
 }
 
-/** A number whose processes died, or lost their leases, so often that it is not started again. */
+/** The failure of a number whose attempts were used up by crashes or lost leases. */
 export const exhausted = (attempts: number): Failure => ({
   error: new PermanentError(
     'ATTEMPTS_EXHAUSTED',
-    `the message was started ${attempts} times; the last time its process died or lost its lease`,
+    `The message was started ${attempts} times. During the last attempt, its process crashed or lost its lease.`,
   ),
   counts: false,
   permanent: true,
@@ -75,7 +74,7 @@ export const exhausted = (attempts: number): Failure => ({
   afterMs: 0,
 });
 
-/** An outcome that is not an ack, as a failure. A run that was aborted never counts. */
+/** Converts a retry or dead-letter outcome to a failure. An aborted run never counts as an attempt. */
 export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, aborted: boolean): Failure {
   return {
     error: outcome.error,
@@ -86,11 +85,11 @@ export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, aborted: b
   };
 }
 
-/** This process lacks a setting that another one has: it says nothing about the message. */
+/** This process lacks a setting that another process has, which is not the message's fault. */
 const isMissingHere = (error: unknown): boolean =>
   error instanceof PermanentError && error.code === 'NO_PAYLOAD_STORE';
 
-/** Publishes the dead letter of a message. What it answers says whether that is confirmed. */
+/** Returns a handler that dead-letters a message. Its outcome shows whether the publish was confirmed. */
 export const deadLetterPublisher = (
   { deadLetters }: Pick<StreamPolicy, 'deadLetters'>,
   error: unknown,
@@ -103,8 +102,8 @@ export const isDeadLettered = (outcome: Outcome): boolean =>
   outcome.kind === 'deadLetter' && outcome.published === true;
 
 /**
- * What is held; or, for bytes that no reader understands or that are gone, a message under the name of its number.
- * Rejects with TransientError where the payload store does not answer, and `NO_PAYLOAD_STORE` where there is none.
+ * Returns the held message, or a placeholder if its content is unreadable or gone. Rejects with TransientError if the
+ * payload store is unavailable, and with `NO_PAYLOAD_STORE` if there is none.
  */
 export async function loadHeld(
   payloads: StreamPolicy['payloads'],
@@ -124,7 +123,7 @@ export async function loadHeld(
   }
 }
 
-/** The text is for operators who look at the stream; the whole of it is in the log. */
+/** Stores a shortened error for operators. The log has the full text. */
 export const blockedBy = (error: unknown, atMs: number): Blocked => ({
   code: cutText(codeOf(error), 100),
   text: cutText(textOf(error), 300),

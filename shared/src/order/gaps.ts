@@ -1,9 +1,9 @@
 /**
- * What becomes of numbers that do not come: first they are asked of the publisher's outbox, then the stream waits for
- * them, or goes on without them.
+ * Handles gaps that are older than `gap.timeout`. The missing numbers are first requested from the publisher's outbox.
+ * Then the stream keeps waiting or skips them.
  *
- * What a store or an outbox does not answer decides nothing: the next sweep tries again. A process that dies after a
- * repair may ask for the same numbers twice.
+ * If the store or the outbox is unavailable, nothing changes and the next sweep tries again. A crash after a repair may
+ * republish the same numbers twice.
  */
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { type Decided, decidedCommit, type Looked } from './decided-commit.ts';
@@ -13,7 +13,7 @@ import { hasNotBegun, isOpening, isSkipped, NO_GAP, skippingTo, type StreamState
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 import type { VisitContext } from './mailbox.ts';
 
-/** The numbers that are missing before the first held one, both ends included. */
+/** The missing numbers before the first held message, including both ends. */
 export type Gap = Readonly<{ from: number; to: number }>;
 
 export type GapsClosed = Readonly<{
@@ -25,18 +25,18 @@ export type GapsClosed = Readonly<{
 
 const NOTHING: GapsClosed = { repaired: 0, skipped: 0 };
 
-/** Whether anything is ever done about gaps. */
+/** Whether the settings ever repair or skip a gap. */
 export const closesGaps = ({ repair, onGap, counter }: StreamPolicy): boolean =>
   repair !== undefined || onGap !== 'wait' || counter !== undefined;
 
-/** The gap in front of the first held message, if there is one and no process works on the stream. */
+/** Returns the gap before the first held message, unless the stream is leased or blocked. */
 function gapOf(state: StreamState, first: HeldMessage | undefined): Gap | undefined {
   if (first === undefined || state.lease !== null || state.blocked !== null) return undefined;
   const gap = { from: state.last + 1, to: first.number - 1 };
   return gap.to < gap.from ? undefined : gap;
 }
 
-/** Does what is to be done about the gap of one stream, as it was read, if its time is over. */
+/** Repairs or skips one stream's gap if its timeout has passed. */
 export async function closeGap(
   policy: StreamPolicy,
   ref: StreamRef,
@@ -45,24 +45,24 @@ export async function closeGap(
   context: VisitContext,
 ): Promise<GapsClosed> {
   const { store, gapTimeoutMs } = policy;
-  // The next message is due, and may be what is missing: a visit comes first.
+  // A due stream may already hold the missing number, so it must be visited first.
   if (state.readyAt !== null || !mayAct(state, gapTimeoutMs, nowMs)) return NOTHING;
   const opens = isOpening(state, state.last + 1);
-  // What is older than the subscription is not published again, to every subscriber, for one that has just come.
+  // Messages from before the subscription are not republished, because every other subscriber would get them again.
   const repair = opens && hasNotBegun(state) ? undefined : policy.repair;
-  // What is missing below the opening was published before there was a consumer: the policy is not asked.
+  // Missing numbers below the opening predate this consumer, so `onGap` does not apply.
   const action = opens ? 'skip' : policy.onGap;
   if (repair === undefined && action === 'wait') return NOTHING;
   const missing = gapOf(state, (await store.held(ref, state.last + 1, 1))[0]);
   if (missing === undefined) return NOTHING;
-  // Once repaired and still not here after its time: what was published did not arrive, or not as this number.
+  // With `skip`, a gap is repaired only once. If it is still open after another timeout, the repair did not help.
   if (repair !== undefined && (state.repairedAt === null || action === 'wait')) {
     const { length: repaired } = await repair.republish(ref.key, missing);
     for (let index = 0; index < repaired; index += 1) count('gapRepairs', { [ATTR.consumer]: ref.consumer });
     if (repaired > 0 || action === 'wait') {
       const event = repaired > 0 ? 'order_gap_repaired' : 'order_gap_not_found';
       const fields = { event, ...logFieldsOf(ref), ...missing, numbers: repaired };
-      context.log.warn('in order: numbers that never came were asked of their publisher', fields);
+      context.log.warn("Tried to republish missing messages from the publisher's outbox.", fields);
       await decidedCommit(policy, ref, markingRepair(missing));
       return { repaired, skipped: 0 };
     }
@@ -75,22 +75,22 @@ export async function closeGap(
 
 function skipped(ref: StreamRef, before: StreamState, gap: Gap, { log }: VisitContext): GapsClosed {
   if (isOpening(before, gap.from) && hasNotBegun(before)) {
-    // Nothing is missed: it is from before this consumer's time.
+    // These numbers predate the consumer, so skipping them is not an error.
     const fields = { event: 'order_stream_began', ...logFieldsOf(ref), first: gap.to + 1 };
-    log.info('in order: a stream that is older than its consumer begins', fields);
+    log.info('Started a stream after skipping numbers from before this consumer joined.', fields);
     return NOTHING;
   }
   const numbers = gap.to - gap.from + 1;
   count('gapSkips', { [ATTR.consumer]: ref.consumer });
   const fields = { event: 'order_gap_skipped', ...logFieldsOf(ref), ...gap, numbers };
-  log.error('in order: a stream goes on without numbers that never came', fields);
+  log.error('Skipped missing sequence numbers. The stream continues without them.', fields);
   return { repaired: 0, skipped: numbers };
 }
 
-/** Skips the missing numbers of a gap whose time is over, as far as `missing` goes. */
+/** Skips the numbers of a timed-out gap, but not beyond `missing`. */
 function skippingGap(timeoutMs: number, missing: Gap) {
   return ({ state, nowMs, first }: Looked): Decided<Gap | undefined> => {
-    // Its own commit, whose reply was lost.
+    // Our own commit was applied, but its reply was lost.
     if (state.last >= missing.to && isSkipped(state, missing.to)) return { result: missing };
     const gap = gapOf(state, first);
     if (gap?.from !== missing.from || !mayAct(state, timeoutMs, nowMs)) return { result: undefined };
@@ -99,7 +99,7 @@ function skippingGap(timeoutMs: number, missing: Gap) {
   };
 }
 
-/** Remembers that the missing numbers were looked for, so that the next sweep does not do it again. */
+/** Records the repair attempt, so that the next sweep does not repeat it. */
 function markingRepair(missing: Gap) {
   return ({ state, nowMs, first }: Looked): Decided<boolean> => {
     if (gapOf(state, first)?.from !== missing.from) return { result: false };
@@ -107,7 +107,7 @@ function markingRepair(missing: Gap) {
   };
 }
 
-/** Whether the gap is repaired or skipped now: it is old enough, and the last repair has had its time to show. */
+/** Whether the gap is old enough to repair or skip, and any earlier repair has had time to arrive. */
 const mayAct = (state: StreamState, timeoutMs: number, nowMs: number): boolean =>
   isOld(state, timeoutMs, nowMs) && (state.repairedAt === null || state.repairedAt + timeoutMs <= nowMs);
 

@@ -1,26 +1,27 @@
 /**
- * What a process knows of the held messages of one stream, at one version of its document.
+ * A process's cache of one stream's held messages, valid for one version of the stream's document.
  *
- * The document counts what is held. So a process that knows as many messages as the document counts knows all of
- * them, and also which numbers are not held, without another read. The knowledge belongs to one version: a commit of
- * this process carries it to the next one, and a commit of another process ends it. A document that was restored from an
- * earlier time cannot be distinguished from one that another process has written, and may hold other messages.
+ * The document counts the held messages. If the cache has that many, it is complete, and no read is needed to tell that
+ * a number is not held. This process's own commit carries the cache to the next version. Any other commit discards it,
+ * because a restored backup looks like another process's commit but may hold different messages.
  */
 import { showsGap, type StreamState } from './stream-state.ts';
 import type { HeldMessage } from './stream-store.ts';
 
 export type HeldView = Readonly<{
-  /** The held message of a number, `absent` where none is held, or `unknown`. */
+  /** Returns the held message with this number, `absent` if there is none, or `unknown`. */
   at(number: number): HeldMessage | 'absent' | 'unknown';
   /** The first held number from `from` on, `none`, or `unknown`. */
   first(from: number): number | 'none' | 'unknown';
   /** The next page to read so that `number` becomes known, at most `pageSize` messages. */
   pageAt(number: number, pageSize: number): Page;
-  /** What the store answered to a page. */
+  /** Adds the result of a page read. */
   learned(page: Page, messages: readonly HeldMessage[]): void;
-  /** What a commit of this process has changed. `last`: nothing up to it is held any more. */
+  /** Applies this process's own commit. No number up to `last` is held afterward. */
   changed(create: readonly HeldMessage[], remove: readonly number[], last: number): void;
-  /** The document counts another number of messages than were found: one of the two was read at another version. */
+  /**
+   * True if the messages found contradict the document's count, usually because they were read at different versions.
+   */
   disagrees(): boolean;
   /** Bytes of content that are kept in memory. */
   bytes(): number;
@@ -28,13 +29,13 @@ export type HeldView = Readonly<{
 
 export type Page = Readonly<{ from: number; limit: number }>;
 
-/** A page begins this small, and doubles: most streams that have something held have little of it in one run. */
+/** Pages start at this size and double, because most runs of held messages are short. */
 const FIRST_PAGE = 2;
 
-/** What a document says about what is held. */
+/** Creates an empty cache for this version of the document. */
 export function heldView(state: StreamState): HeldView {
   const known = new Map<number, HeldMessage>();
-  /** Ranges that were looked at, both ends included: of a number in one of them it is known whether it is held. */
+  /** The ranges that were read, including both ends. */
   let looked: readonly (readonly [number, number])[] = [];
   /** The first number that may be held. */
   let start = state.last + (showsGap(state) ? 2 : 1);
@@ -46,7 +47,7 @@ export function heldView(state: StreamState): HeldView {
     if (!known.has(message.number)) bytes += message.message.length;
     known.set(message.number, message);
   };
-  /** The first number from `number` on of which it is not known whether it is held; Infinity where all is known. */
+  /** The first number from `number` on that the cache does not cover, or Infinity. */
   const unknownFrom = (number: number): number => {
     for (let next = Math.max(number, start); ; ) {
       const range = looked.find(([first, last]) => first <= next && next <= last);
@@ -71,7 +72,7 @@ export function heldView(state: StreamState): HeldView {
     },
     pageAt(number, pageSize) {
       const page = { from: unknownFrom(number), limit: FIRST_PAGE };
-      // It goes on where the page before it ended.
+      // This page continues the previous page.
       if (page.from === nextFrom) page.limit = nextLimit;
       page.limit = Math.min(page.limit, pageSize);
       nextLimit = page.limit * 2;

@@ -1,11 +1,10 @@
 /**
- * In-order delivery: a durable resequencer, one object for all of it.
+ * Ordering: a durable resequencer, with one worker per stream in each process.
  *
- * Messages with a `sequence` attribute reach the handler as 1, 2, 3, … within their `sequenceKey`; messages without one
- * pass through. What comes ahead of its turn is held once and acknowledged; the delivery that fills the gap runs what
- * is held behind it. Nothing is lost: a delivery is acknowledged only when a commit shows its number as done, skipped
- * or held. After a lost lease a number that already ran may run again, before anything behind it, with a larger fencing
- * token.
+ * Messages with a `sequence` attribute reach the handler as 1, 2, 3 within their `sequenceKey`, and other messages pass
+ * through. An early message is stored and acknowledged, and runs when the gap before it is filled. A delivery is
+ * acknowledged only after a commit shows its number as done, skipped or held. After a lost lease, a number may run
+ * again, before any later number and with a larger fencing token.
  */
 import { parseDeliveryOptions, type Sequence } from '../core/attributes.ts';
 import { rejectBatches } from '../core/batching.ts';
@@ -26,31 +25,33 @@ import { contentHash } from './stored-form.ts';
 import { delivery, visit, type Visited, type VisitEnd, type VisitStream } from './mailbox.ts';
 import { type StreamWorker, streamWorker } from './stream-worker.ts';
 
-/** In-order delivery over one store: its stage, its sweep, its wake-ups and an operator's commands. */
+/** The result of `orderedDelivery`: the middleware, its sweep and wake-up functions, and the operator commands. */
 export type OrderedDelivery = StreamOperations &
   Readonly<{
     /**
-     * The stage. Dead letters: `SEQUENCE_CONFLICT` (other content under a number), `SEQUENCE_STALE_UNKNOWN` (see
-     * `onUnknownStale`), `LATE_ARRIVAL` (the number was skipped), `EPOCH_MISMATCH`, `SEQUENCE_TOO_FAR_AHEAD`.
+     * Delivers each stream's messages to the inner handler in sequence order. It dead-letters invalid arrivals as
+     * `SEQUENCE_CONFLICT`, `SEQUENCE_STALE_UNKNOWN`, `LATE_ARRIVAL`, `EPOCH_MISMATCH` or `SEQUENCE_TOO_FAR_AHEAD`.
      */
     middleware: Middleware;
     /**
-     * The sweep, which runs held messages with `handler`: what the stage has inside it. Retries of failed numbers and
-     * what a crash left behind are its work, so a stage without a sweep is not complete.
+     * Returns the sweep, which retries failed messages, resumes streams after a crash and handles gaps. You must run it
+     * regularly, for example every minute. Pass the same handler that `middleware` wraps.
      */
     sweep(handler: Handler): StreamSweep;
-    /** The sweep of one stream, for the time that `wake` of the options was called with. */
+    /** Returns a function that sweeps a single stream. Call it at the time that the `wake` option requested. */
     wake(handler: Handler): StreamWake;
     /**
-     * Before the process ends: starts nothing any more, counts what has run, releases its streams and refuses what
-     * waits. Resolves after eight seconds at the latest.
+     * Call it before the process exits. It stops starting handlers, saves progress, releases the streams and nacks the
+     * waiting deliveries. Resolves within eight seconds.
      */
     stop(): Promise<void>;
   }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION` for what is no store, and for an option that is unknown or out of range. So do
- * `middleware`, `sweep` and `wake` for a handler with a part (`dedup`, `inbox`) that begins nothing in the time of a lease.
+ * Creates the middleware that delivers numbered messages in order, together with its sweep.
+ *
+ * Throws ConfigError `INVALID_OPTION` for an invalid store or option. `middleware`, `sweep` and `wake` throw the same
+ * error if the handler includes `dedup` or `inbox` and needs more time to start than `lease` allows.
  *
  * @example
  * const streams = orderedDelivery(firestoreStreams(new Firestore()), { lease: '30s' });
@@ -63,15 +64,15 @@ export function orderedDelivery(
 ): OrderedDelivery {
   const policy = streamPolicy(store, options);
   const workers = streamWorkers(policy);
-  /** Throws ConfigError where a part of the handler would begin nothing under the lease. */
+  /** Throws ConfigError if an inner middleware needs more time to start than the lease allows. */
   const fitting = (handler: Handler): Handler => {
     callable('handler', handler);
     rejectBatches(handler, 'in-order delivery');
     const least = leastTimeOf(handler);
     if (least === undefined || least.milliseconds < policy.leaseMs) return handler;
     const accepted =
-      `more than ${least.option} of a part of the handler (${least.milliseconds} ms), ` +
-      'which runs under the lease, begins nothing with less left, and would refuse every message';
+      `more than the inner middleware's ${least.option} (${least.milliseconds} ms), ` +
+      'because that middleware would never have enough time to start a message';
     throw refused('lease', options.lease ?? `${policy.leaseMs}ms`, accepted);
   };
   const stage =
@@ -95,22 +96,22 @@ export type StreamWorkers = Readonly<{
   deliver(message: Message, sequence: Sequence, context: Context, next: Handler): Promise<Outcome>;
   visit: VisitStream;
   /**
-   * Starts nothing any more; resolves when every stream is released and every answer is given, after eight seconds at
-   * the latest.
+   * Stops starting handlers. Resolves when every stream is released and every delivery is settled, within eight
+   * seconds.
    */
   stop(): Promise<void>;
   /** Workers in memory, busy and idle. */
   size(): number;
   busy(): number;
-  /** Of messages that all workers remember. */
+  /** The size of all workers' cached messages. */
   bytes(): number;
 }>;
 
 /** A few kilobytes each: a document with a hundred hashes. */
 const MOST_IDLE = 1_000;
 /**
- * Of messages that all workers remember. Beside it there is what they work on: the deliveries that wait, which the
- * subscriber bounds, and of each stream at most one page, or one batch, of held messages.
+ * The limit on all workers' cached messages. It excludes pending deliveries, which the subscriber limits, and each
+ * stream's current page or batch.
  */
 const MOST_BYTES = 32_000_000;
 /** Cloud Run sends SIGKILL ten seconds after SIGTERM: https://cloud.google.com/run/docs/container-contract#instance-shutdown */
@@ -124,9 +125,9 @@ export function streamWorkers(
   const busy = new Map<string, StreamWorker>();
   // In the order in which they became idle.
   const idle = new Map<string, StreamWorker>();
-  /** Some answers come behind what their worker awaits beside its loop. */
+  /** Some outcomes are returned after their worker's loop has ended, so `stop` must wait for them separately. */
   const unanswered = new Set<Promise<unknown>>();
-  /** Bytes by worker, without those that remember none. */
+  /** The cached bytes of each worker that has any. */
   const remembered = new Map<StreamWorker, number>();
   let bytes = 0;
   let isStopping = false;
@@ -206,7 +207,7 @@ export function streamWorkers(
       isStopping = true;
       starting.stop();
       const late = (): Error =>
-        new TransientError('TIMED_OUT', `not every stream was released in ${STOP_MS} ms`);
+        new TransientError('TIMED_OUT', `Could not release every stream within ${STOP_MS} ms.`);
       const all = [...busy.values()].map((one) => one.stop());
       await withTimeLimit(clock, STOP_MS, () => Promise.allSettled([...all, ...unanswered]), late).catch(
         () => undefined,
@@ -218,4 +219,6 @@ export function streamWorkers(
   };
 }
 
-const LATE: Outcome = retry(leaseLost('its permit did not come in the time of the delivery'));
+const LATE: Outcome = retry(
+  leaseLost('The delivery timed out while it waited for other ordered messages to finish.'),
+);

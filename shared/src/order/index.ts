@@ -1,4 +1,4 @@
-/** `pubsub-guarantees/order`: in order. The store has an entry point of its own: `/order/firestore`. */
+/** `pubsub-guarantees/order`: delivers numbered messages in order. The Firestore store is in `/order/firestore`. */
 export type { StreamListing, StreamListOptions, StreamName, StreamOperations } from './admin.ts';
 export { type OrderedDelivery, orderedDelivery } from './in-order.ts';
 export type { CounterStart, GapOptions, RetryOptions, StreamOptions } from './options.ts';

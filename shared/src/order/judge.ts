@@ -1,6 +1,4 @@
-/**
- * Step 2 of the plan: where an arriving number belongs, judged from the document and from what is held. Pure.
- */
+/** Step 2 of the plan: decides for each delivery whether it is new, a repeat or invalid. Pure. */
 import { identifierHash } from '../core/hash.ts';
 import { leaseLost, PermanentError } from '../core/errors.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
@@ -8,11 +6,11 @@ import { type Draft, heldAt, type Situation } from './draft.ts';
 import type { Arrival, Delivery } from './mailbox.ts';
 import { doneHash, isSkipped, runHash, type StreamState } from './stream-state.ts';
 
-/** What is left to be run or held. */
+/** The deliveries that must run or be held. */
 export type Waiting = Readonly<{
   /** The first delivery of each number to arrive, by number, ascending. */
   first: ReadonlyMap<number, Delivery>;
-  /** Further ones, whose identity is compared once that of the first is durable. */
+  /** Other deliveries of those numbers. They are compared after the first delivery's hash is committed. */
   later: readonly Delivery[];
 }>;
 
@@ -23,7 +21,10 @@ export function judgeAll(situation: Situation, draft: Draft): Waiting {
   for (const one of situation.mailbox) {
     const { arrival } = one;
     if (one.isOver()) {
-      draft.answers.push({ delivery: one, outcome: retry(leaseLost('the time of the delivery was over')) });
+      draft.answers.push({
+        delivery: one,
+        outcome: retry(leaseLost('The delivery timed out while it waited for its stream.')),
+      });
       continue;
     }
     const outcome = judge(situation, draft, one);
@@ -40,25 +41,25 @@ export function judgeAll(situation: Situation, draft: Draft): Waiting {
 const isOfEpoch = (epoch: string | null, arrival: Arrival): boolean =>
   epoch === null || arrival.epoch === undefined || arrival.epoch === epoch;
 
-/** Undefined: it is to be run or held. */
+/** Returns undefined if the delivery must run or be held. */
 function judge(situation: Situation, draft: Draft, delivery: Delivery): Outcome | undefined {
   const { arrival } = delivery;
   const { number, hash } = arrival;
   const { state } = draft;
   const { policy } = situation;
-  // First: under another counter the number says nothing, so comparing it would be guessing.
+  // Checked first, because a number from another counter cannot be compared.
   if (!isOfEpoch(state.epoch, arrival)) return deadLetter(otherEpoch(state, arrival));
   if (isSkipped(state, number)) {
-    return refused('LATE_ARRIVAL', `${named(arrival)} came after the stream had gone on without it`);
+    return refused('LATE_ARRIVAL', `${named(arrival)} arrived after the stream had skipped that number.`);
   }
   if (number <= state.last) return judgeDone(situation, draft, delivery);
   if (number > state.last + policy.maxAhead) {
     return refused(
       'SEQUENCE_TOO_FAR_AHEAD',
-      `${named(arrival)} is ${number - state.last} beyond the last number done, ${state.last}; accepted: at most ${policy.maxAhead}`,
+      `${named(arrival)} is ${number - state.last} past the last processed number, ${state.last}. The limit (maxAhead) is ${policy.maxAhead}.`,
     );
   }
-  // A number that was started without being held has no document of its own; its identity is in the stream's.
+  // A number that started without being held has its hash in the stream's document.
   const started = runHash(state, number);
   if (started !== undefined && started !== hash) return deadLetter(conflict(arrival));
   const inView = heldAt(draft, situation.view, number);
@@ -71,7 +72,7 @@ function judgeDone({ policy }: Situation, draft: Draft, delivery: Delivery): Out
   const { arrival } = delivery;
   const { number, hash } = arrival;
   const done = doneHash(draft.state, number);
-  // Below the configured start: the stream begins behind it, by the operator's own word.
+  // Numbers below the configured start are dropped on purpose.
   if (done === hash || number < policy.start) return ack('stale');
   if (done !== undefined) return deadLetter(conflict(arrival));
   if (policy.onUnknownStale === 'ack') {
@@ -80,11 +81,11 @@ function judgeDone({ policy }: Situation, draft: Draft, delivery: Delivery): Out
   }
   return refused(
     'SEQUENCE_STALE_UNKNOWN',
-    `${named(arrival)} is done, and whether it had this content is not remembered any more`,
+    `${named(arrival)} was processed too long ago to check whether this message is a duplicate.`,
   );
 }
 
-/** The later copies whose number, or whose epoch, this commit makes durable. The others go on waiting. */
+/** Judges the later copies whose number or epoch this commit records. The others keep waiting. */
 export function judgeLater(situation: Situation, draft: Draft, { later }: Waiting): void {
   for (const delivery of later) {
     const outcome = judge(situation, draft, delivery);
@@ -93,15 +94,18 @@ export function judgeLater(situation: Situation, draft: Draft, { later }: Waitin
 }
 
 const conflict = (arrival: Arrival): PermanentError =>
-  new PermanentError('SEQUENCE_CONFLICT', `${named(arrival)} came before with other content`);
+  new PermanentError(
+    'SEQUENCE_CONFLICT',
+    `${named(arrival)} was already used by a message with different content.`,
+  );
 
 const otherEpoch = (state: StreamState, arrival: Arrival): PermanentError =>
   new PermanentError(
     'EPOCH_MISMATCH',
-    `${named(arrival)} has sequenceEpoch ${JSON.stringify(arrival.epoch)}, but this stream began with ${JSON.stringify(state.epoch)}: its counter was reset or replaced`,
+    `${named(arrival)} has sequenceEpoch ${JSON.stringify(arrival.epoch)}, but this stream began with ${JSON.stringify(state.epoch)}. Its counter was reset or replaced.`,
   );
 
 const refused = (code: string, message: string): Outcome => deadLetter(new PermanentError(code, message));
 
 const named = (arrival: Arrival): string =>
-  `sequence ${arrival.number} of sequenceKey ${identifierHash(arrival.key)}`;
+  `Sequence ${arrival.number} of sequenceKey ${identifierHash(arrival.key)}`;

@@ -1,9 +1,9 @@
 /**
- * What waits for an answer of a stream's worker: deliveries and visits. Each is answered once, by whatever comes first.
+ * The two kinds of request that wait for a stream's worker: deliveries and visits. Each is settled exactly once.
  *
- * Each delivery has a timer of its own: at its deadline it is answered, whatever the worker is waiting for. A visit is
- * work on a stream that no message of it asks for. The sweep and a wake-up make visits; so a visit has no delivery
- * attempts that could run out, and may take over from a process that died, and start a number that has failed.
+ * A delivery has its own timer and is settled at its deadline, even if the worker is still waiting for something. A
+ * *visit* is work that a sweep or a wake-up requests. It has no Pub/Sub delivery attempts to use up, so only a visit
+ * may take over from a crashed process or restart a held message that failed.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../core/clock.ts';
@@ -15,20 +15,20 @@ import type { Asks, Permit } from './permits.ts';
 import type { StoredForm } from './stored-form.ts';
 import type { StreamRef } from './stream-store.ts';
 
-/** What a message says about its place. */
+/** A message's position in its stream, and its content hash. */
 export type Arrival = Readonly<{ key: string; number: number; hash: string; epoch: string | undefined }>;
 
-/** In whose time a held message runs: it has no delivery of its own. */
+/** A delivery or visit that lends its context and deadline to held messages, which have no delivery of their own. */
 type Host = Readonly<{
   context: VisitContext;
   next: Handler;
-  /** Monotonic. No held message is started in its time after this: half of the time that it had at first is its own. */
+  /** Monotonic time after which no held message starts. It is halfway to the host's deadline. */
   startUntil: number;
-  /** Answered, or out of time. */
+  /** True if it is settled or has timed out. */
   isOver(): boolean;
   /** Runs `work` in the asynchronous context in which it arrived. */
   within<Result>(work: () => Result): Result;
-  /** With which it may start one number. */
+  /** The permit with which it may start one number. */
   permit: Permit;
 }>;
 
@@ -39,12 +39,14 @@ export type Delivery = Host &
     context: Context;
     /** Monotonic. */
     arrivedAt: number;
-    /** `Asks`: it comes again with a permit. */
+    /** With `Asks`, the delivery returns to the worker when it has the permit. */
     answer(outcome: Outcome | Asks): void;
-    /** The outcome is safe, but the delivery is kept unanswered as a host; its timer answers with it. */
+    /**
+     * Stores a final outcome but keeps the delivery pending as a host. At the deadline, its timer returns this outcome.
+     */
     keep(outcome: Outcome): void;
     kept(): Outcome | undefined;
-    /** Set once it is encoded, to be held. */
+    /** Set after the message has been encoded for holding. */
     form(): StoredForm | undefined;
     encoded(form: StoredForm): void;
     /** Whether a batch has been started without it while it waited. */
@@ -52,7 +54,7 @@ export type Delivery = Host &
     passOver(): void;
   }>;
 
-/** `asks`: it comes again with a permit. */
+/** With `asks`, the visit returns to the worker when it has the permit. */
 export type VisitEnd = Visited & Readonly<{ asks: Permit | undefined }>;
 
 export type Visit = Host & Readonly<{ answer(end: VisitEnd): void; refuse(error: unknown): void }>;
@@ -85,10 +87,11 @@ export function delivery(
     signal.removeEventListener('abort', expire);
     settle(outcome);
   };
-  const expire = (): void => answer(kept ?? retry(leaseLost('the time of the delivery was over')));
+  const expire = (): void =>
+    answer(kept ?? retry(leaseLost('The delivery timed out while it waited for its stream.')));
   const cancel = clock.after(context.deadline - clock.monotonic(), expire);
   signal.addEventListener('abort', expire, { once: true });
-  // A signal that is aborted already tells nothing any more.
+  // An already aborted signal fires no event.
   if (signal.aborted) expire();
   return {
     ...hostParts(parts),
@@ -113,7 +116,7 @@ export function visit(
   refuse: (error: unknown) => void,
 ): Visit {
   const { context, clock } = parts;
-  // A commit of unknown outcome may be recognised after the answer, and its batch still names this visit as its host.
+  // A commit of unknown outcome may be recognized after the visit ends, and its batch still uses this host.
   let isAnswered = false;
   return {
     ...hostParts(parts),
@@ -139,7 +142,7 @@ function hostParts({ context, next, clock, permit, beganAt = clock.monotonic() }
   };
 }
 
-/** A delivery's context without its source: what is held runs under the source that it came through. */
+/** A delivery's context without `source`. A held message runs with the source that it arrived from. */
 export type VisitContext = SweepContext;
 
 export type Visited = Readonly<{
@@ -150,10 +153,11 @@ export type Visited = Readonly<{
 }>;
 
 /**
- * Ends by the context's deadline, and starts held messages in the first half of the time since `beganAt`.
- * Rejects with TransientError `STORE_UNAVAILABLE` or `UNREADABLE_STATE` when nothing is known. A stream that this
- * process is running, and one that waits for another visit, is answered `taken: false` at once. `beganAt`: when the
- * sweep began whose time the visit shares (monotonic, default now).
+ * Continues one stream until the context's deadline. `beganAt` is the monotonic time at which the sweep began (default:
+ * now), and held messages start only in the first half of the time from then to the deadline.
+ *
+ * Returns `taken: false` immediately if this process is already running or visiting the stream. Rejects with
+ * TransientError `STORE_UNAVAILABLE` or `UNREADABLE_STATE`.
  */
 export type VisitStream = (
   ref: StreamRef,

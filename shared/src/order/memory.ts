@@ -1,8 +1,8 @@
 /**
- * The stream store in this process's memory, for tests and for a single process that may lose what it holds.
+ * An in-memory stream store, for tests and for a single process that can afford to lose held messages.
  *
- * A transaction takes no lock: it is run again when another commit came between its reads and its own commit. So a
- * process that stops in the middle of one keeps no other from the stream.
+ * A transaction takes no lock. It reruns if another commit came between its reads and its own commit, so a stalled
+ * transaction never blocks the stream.
  */
 import { checkOptions, clock as aClock, whole } from '../core/options.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -26,29 +26,29 @@ import type {
 export type MemoryStreams = StreamStore &
   StreamAdmin &
   Readonly<{
-    /** Numbers that are held for a stream, ascending. */
+    /** Returns the stream's held numbers in ascending order. */
     heldNumbers(ref: StreamRef): readonly number[];
-    /** The state of a stream as it is now; undefined while no commit has written it. */
+    /** Returns the stream's current state, or undefined if the stream does not exist. */
     stateOf(ref: StreamRef): StreamState | undefined;
   }>;
 
 export type MemoryStreamsOptions = Readonly<{
-  /** The store's clock (default: the machine's). */
+  /** The store's clock (default: the system clock). */
   clock?: Clock;
   /**
-   * The largest message that is held, in bytes (default 1,000,000, about what a Firestore document allows; at least
-   * 1).
+   * The maximum size of a held message in bytes (default 1,000,000, at least 1). The default is close to Firestore's
+   * limit.
    */
   maxHeldBytes?: number;
 }>;
 
 type Entry = Readonly<{ ref: StreamRef; state: StreamState; version: number }>;
 
-/** Each repeat means that another commit was applied, so this many are met only where the work itself never ends. */
+/** Each rerun means that another commit succeeded, so only endless work reaches this limit. */
 const MOST_REPEATS = 1_000;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates an in-memory store for `orderedDelivery`. Throws ConfigError `INVALID_OPTION` for an invalid option.
  *
  * @example
  * const store = memoryStreams({ clock: systemClock() });
@@ -133,12 +133,12 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
           },
         };
         const result = await work(transaction);
-        // What is held never changes without the document, so its version stands for all that was read.
+        // Held messages never change without the document, so its version covers every read.
         if (versionOf(ref) !== version) continue;
         const applied = last === undefined || apply(ref, last.state, last.change) !== undefined;
         return { applied, result };
       }
-      throw storeUnavailable(`the transaction met ${MOST_REPEATS} other commits`);
+      throw storeUnavailable(`The transaction conflicted with ${MOST_REPEATS} other commits.`);
     },
     list: async (consumer, query) => listed(consumer, query),
     count: async (consumer, state) => listed(consumer, { state, limit: Infinity }).streams.length,
@@ -150,7 +150,7 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
 
 const idOf = ({ consumer, source, key }: StreamRef): string => JSON.stringify([consumer, source, key]);
 
-/** Since when a stream is in a state; null when it is in another. */
+/** Returns when the stream entered the `wanted` state, or null if it is in another state. */
 function sinceWhen(wanted: ListedState, state: StreamState): number | null {
   switch (wanted) {
     case 'any':

@@ -1,7 +1,5 @@
 /**
- * Settings of in-order delivery, checked once when `orderedDelivery` is called.
- *
- * `StreamPolicy` is what all parts of in-order delivery work with: the checked settings, with every default filled in.
+ * The options of `orderedDelivery`. They are validated once and become a `StreamPolicy`, with every default filled in.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -31,99 +29,108 @@ import { propertyOf } from '../core/shown-value.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from './stream-store.ts';
 
 /**
- * As `start`: a stream that is new to its consumer begins at the publisher's counter. One that begins with 1 is not
- * delayed; any other begins `gap.timeout` after its first message, once it is clear which of the older ones come.
+ * A `start` option that starts each new stream at its publisher's counter. If number 1 arrives, the stream starts
+ * immediately. Otherwise it first waits `gap.timeout` for older messages.
  */
 export type CounterStart = Readonly<{
   /**
-   * The counter of a key as it is now, strongly consistent; undefined where there is none. Rejects with TransientError
-   * when it cannot be read.
+   * Reads the key's counter with strong consistency. Returns undefined if there is none. Rejects with TransientError if
+   * the read fails.
    */
   read(key: string): Promise<Readonly<{ next: number; epoch: string }> | undefined>;
 }>;
 
-/** How often, and after which pauses, a stream tries a failed message again. */
+/** The attempt limit and the backoff for a failed message. */
 export type RetryOptions = RetryPauses &
   Readonly<{
     /**
-     * How often a number is started before it is poison (default 10, at least 1): failures of the handler, and processes that died
-     * in it, counted across processes and on every path. With the pauses above that is four minutes, and ten where only
-     * the sweep of every minute tries again. What the handler calls a dead letter is poison at once.
+     * The number of attempts before a message is poison (default 10, at least 1). Handler failures and crashes count,
+     * across all processes. With the default backoff, ten attempts take about four minutes, or ten minutes if only a
+     * once-a-minute sweep retries. A message that the handler dead-letters is poison immediately.
      */
     maxAttempts?: number;
   }>;
 
-/** When the sweep looks at a number that has not come, and how it asks for it. */
+/** When and how the sweep handles a missing number. */
 export type GapOptions = Readonly<{
-  /** How old a gap must be before the sweep looks at it, and how long a repair has to show (default 5m, at least 1s). */
+  /**
+   * How old a gap must be before the sweep repairs or skips it (default `5m`, at least `1s`). Republished messages get
+   * the same time to arrive.
+   */
   timeout?: Duration;
-  /** Publishes again what the publisher's outbox still has (default: nothing does). */
+  /** Republishes missing messages from the publisher's outbox. Pass a relay's `repair` (default: no repair). */
   repair?: GapRepair;
 }>;
 
 export type StreamOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /**
-   * What a stream belongs to. `source` (default): one `sequenceKey` that comes through two subscriptions is two
-   * streams, each with its own numbers. `consumer`: it is one stream, whichever subscription a number comes through.
+   * With `source` (default), each subscription has its own stream for a `sequenceKey`. With `consumer`, all of the
+   * consumer's subscriptions share one stream.
    */
   streamScope?: 'source' | 'consumer';
   /**
-   * The longest time without a commit while a batch runs (default 60s, at least 1s). A handler that runs longer is
-   * aborted and its number is tried again. A batch starts handlers in the first third of its lease, so this must be
-   * one and a half times the handler's longest time.
+   * How long one process owns a stream while it runs a batch of messages (default `60s`, at least `1s`). When the lease
+   * ends, a running handler is aborted and its message is retried. Handlers start only in the first third of the lease,
+   * so use at least 1.5 times the duration of your slowest handler.
    */
   lease?: Duration;
   /**
-   * The first number of a stream that is not known yet (default 1, from 1); lower ones are acknowledged as stale. Or
-   * a counter.
+   * The first number of a new stream (default 1, at least 1). Lower numbers are acknowledged without running. Pass
+   * `firestoreCounterStart(firestore)` to start each stream at its publisher's counter.
    */
   start?: number | CounterStart;
-  /** A number further than this beyond the last one done is a dead letter (default 100,000, at least 1). */
+  /**
+   * How far a number may be past the last processed number (default 100,000, at least 1). A message beyond this limit
+   * is dead-lettered.
+   */
   maxAhead?: number;
-  /** Attempts of the next message (default 10), and the pauses between them (default `1s` to `60s`). */
+  /** The attempt limit (default 10) and the backoff (default `1s` to `60s`) for a failed message. */
   retry?: RetryOptions;
   /**
-   * What becomes of poison. `block` (default): the stream stops, visibly, and keeps what comes, until `resume` or
-   * `skip`; other streams flow. `skip`: its dead letter is published, then the stream goes on without it.
+   * How to handle a poison message, which has failed permanently or used up its attempts. `block` (default) stops its
+   * stream and holds later messages until you call `resume` or `skip`. `skip` dead-letters the message and continues.
    */
   onPoison?: 'block' | 'skip';
   /**
-   * What becomes of numbers that do not come. `wait` (default): they are waited for, visibly. `skip`: they are skipped
-   * `gap.timeout` after something began to wait behind them; one that comes later is a dead letter, `LATE_ARRIVAL`.
+   * How to handle missing numbers. `wait` (default) waits indefinitely. `skip` continues without them after
+   * `gap.timeout`, and dead-letters them as `LATE_ARRIVAL` if they arrive later.
    */
   onGap?: 'wait' | 'skip';
-  /** When a gap is looked at, and how it is repaired (default: after 5 minutes, and not at all). */
+  /** The gap timeout and repair (default: 5 minutes, no repair). */
   gap?: GapOptions;
   /**
-   * What becomes of a number that is done and whose content is not remembered any more (a stream keeps the hashes of
-   * its last 100 numbers), so that it may be another message. `deadLetter` (default): it goes to the dead letters as
-   * `SEQUENCE_STALE_UNKNOWN`. `ack`: it is acknowledged, with a warning and a metric; for a seek or a replay.
+   * How to handle a repeated number that is older than the last 100 processed, so that its content cannot be compared.
+   * `deadLetter` (default) dead-letters it as `SEQUENCE_STALE_UNKNOWN`. `ack` acknowledges it and logs a warning, which
+   * suits a seek or a replay.
    */
   onUnknownStale?: 'deadLetter' | 'ack';
   /**
    * Holds an early message without a transaction if several processes share its stream (default false). Enable it only
-   * after every process of the consumer runs a release that has this option: older ones stop at the leftovers it can cause.
+   * after every process of the consumer runs a release that has this option. It can leave duplicates in the store, and
+   * older releases cannot read such a stream.
    */
   fastHold?: boolean;
   /** How many held messages one read may fetch (default 32, at least 1). */
   pageSize?: number;
-  /** Where messages wait that are too large for the store. Without it they are refused and come again. */
+  /**
+   * Stores held messages that are too large for the stream store. Without it, they are redelivered until they can run.
+   */
   payloads?: PayloadStore;
   /**
-   * As `deadLettering(publisher, topic)` makes it (default: none). Needed for `onPoison: 'skip'`, and for the
-   * operator's `skip` of a number at which a stream is blocked. Not for `onGap`: what comes late is a dead letter of the
-   * stage outside.
+   * Publishes the dead letters of skipped poison messages. Pass `deadLettering(publisher, topic)` (default: none). It
+   * is required for `onPoison: 'skip'` and for calling `skip` on a blocked stream. Other dead letters are published by
+   * the surrounding middleware.
    */
   deadLetters?: Middleware;
   /**
-   * Called when a stream should be visited at `atMs` (milliseconds since the epoch on the store's clock), to be sooner
-   * than the next sweep (default: nothing is called). Losing the call costs time only. A promise is awaited for three seconds at most, before the
-   * last answer that a delivery gives; one that rejects is logged. A visit is what `wake` of `orderedDelivery` does.
+   * Requests a retry of one stream before the next sweep (default: none). At `atMs`, in epoch milliseconds on the
+   * store's clock, call the function that `OrderedDelivery.wake` returns. A lost request only delays the retry. A
+   * returned promise is awaited for up to three seconds, and a rejection is logged.
    */
   wake?: (stream: StreamRef, atMs: number) => void | Promise<void>;
-  /** Mints the names of leases and commits (default: random UUIDs). */
+  /** Generates lease and commit IDs (default: random UUIDs). */
   newId?: () => string;
 }>;
 
@@ -133,7 +140,7 @@ export type StreamPolicy = Readonly<{
   clock: Clock;
   streamScope: 'source' | 'consumer';
   leaseMs: number;
-  /** 1 with a counter, which says it then for each stream that is new. */
+  /** Always 1 if `counter` is set. */
   start: number;
   counter: CounterStart | undefined;
   maxAhead: number;
@@ -161,7 +168,7 @@ const beginning: Check = (path, value) => {
     throw refused(
       path,
       value,
-      'a whole number from 1, or a counter, for example firestoreCounterStart(firestore)',
+      'an integer of 1 or more, or a counter such as firestoreCounterStart(firestore)',
     );
   }
 };
@@ -177,7 +184,7 @@ const SHAPE: Shape<Required<StreamOptions>> = {
   onGap: oneOf('wait', 'skip'),
   gap: objectOf<Required<GapOptions>>({
     timeout: durationFrom('1s'),
-    repair: port(['republish'], 'a repair, for example that of relay(store, publisher)'),
+    repair: port(['republish'], 'a gap repair, for example relay(store, publisher).repair'),
   }),
   onUnknownStale: oneOf('deadLetter', 'ack'),
   fastHold: flag,
@@ -188,9 +195,9 @@ const SHAPE: Shape<Required<StreamOptions>> = {
   newId: callable,
 };
 
-/** Throws ConfigError `INVALID_OPTION` naming the store or the option, its value and what is accepted. */
+/** Throws ConfigError `INVALID_OPTION` for an invalid store or option. */
 export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOptions = {}): StreamPolicy {
-  port(METHODS, 'a store of streams, for example firestoreStreams(firestore)')('store', store);
+  port(METHODS, 'a stream store, for example firestoreStreams(firestore)')('store', store);
   checkOptions<StreamOptions>(options, SHAPE);
   const {
     clock = systemClock(),
@@ -214,13 +221,17 @@ export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOp
   const { timeout = '5m', repair } = gap;
   const { minMs: retryMinMs, maxMs: retryMaxMs } = retryPauses(pauses, '1s', '60s');
   if (onPoison === 'skip' && deadLetters === undefined) {
-    throw refused('onPoison', onPoison, 'skip only with deadLetters: nothing is skipped without a trace');
+    throw refused(
+      'onPoison',
+      onPoison,
+      '"block", unless you also pass deadLetters to publish the skipped messages',
+    );
   }
   if (fastHold && store.hold === undefined) {
     throw refused(
       'fastHold',
       fastHold,
-      'true only with a store that has a hold method, such as firestoreStreams',
+      'false, unless the store has a hold method, as firestoreStreams does',
     );
   }
   return {
@@ -248,7 +259,7 @@ export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOp
   };
 }
 
-/** The stream of a key that came through `source`. */
+/** Returns the stream for a key that arrived from `source`. */
 export const streamRef = (
   { streamScope }: Pick<StreamPolicy, 'streamScope'>,
   consumer: string,

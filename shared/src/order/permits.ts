@@ -1,16 +1,16 @@
 /**
- * Which workers of a process may start a number, while one that may end the process is started.
+ * Limits which messages may start while the process runs a message that may crash it.
  *
- * A process that dies takes every number along that it is running, and each of them counts an attempt. So a number that
- * may have ended processes before needs a permit, the dearer the fewer attempts it has left:
+ * A crash costs every running message an attempt. A *suspect*, a message that was running during an earlier crash,
+ * therefore needs a stricter permit as its attempts run out:
  *
- *   open   nothing runs alone. Every other number has it, without asking.
- *   turn   besides, no other number with a turn runs. Of two that kill, one is then counted, and not both.
- *   alone  nothing else runs, of no stream. If the process dies, it was this number.
+ * - `open`: may start unless another message is running alone. Every ordinary message has this permit.
+ * - `turn`: also excludes other `turn` holders, so one crash counts against only one of them.
+ * - `alone`: excludes all other ordered messages, so a crash must be this message's fault.
  *
- * A permit is for one number. A stream that has to wait for one holds no lease meanwhile, and waits no longer than its
- * delivery or visit has time; nothing that waits has a permit that another one waits for. Once a number has run alone,
- * others run for as long as they had to wait, before the next one may. All of it is in memory: a crash ends it.
+ * A permit covers one number. A stream that waits for a permit holds no lease and no other permit, and waits only until
+ * its deadline. After a message has run alone, the others get an equal amount of time before the next one may. All of
+ * this state is in memory.
  */
 import { inTime } from '../async/time-limit.ts';
 import { type Clock, sleep } from '../core/clock.ts';
@@ -18,33 +18,33 @@ import type { SweepContext } from '../core/handler.ts';
 
 export type Permit = 'open' | 'turn' | 'alone';
 
-/** Ends here, and comes again with this permit. */
+/** A request to leave the worker and return with this permit. */
 export type Asks = Readonly<{ asks: Permit }>;
 
 type InTime = Pick<SweepContext, 'deadline' | 'signal'>;
 
 export type Permits = Readonly<{
   /**
-   * Whether `worker` may start a number now; `hasAlone` says whether something in it may run alone. If so, it counts as
-   * running until `ended`.
+   * Returns whether `worker` may start a number now. If so, the worker counts as running until `ended`. `hasAlone`
+   * returns whether the worker has the `alone` permit.
    */
   mayStart(worker: object, hasAlone: () => boolean): boolean;
   ended(worker: object): void;
   /** Resolves when nothing runs alone, or after `milliseconds`. */
   opened(milliseconds: number): Promise<void>;
   /**
-   * `run` may ask for a permit, and is then called again with it. It waits outside of its stream's worker, which goes
-   * on answering and holding. Undefined: the permit did not come in the time of `context`.
+   * Calls `run`, and calls it again with any permit that it requests. The wait happens outside the stream's worker,
+   * which keeps serving other deliveries. Returns undefined if the permit is not granted in time.
    *
-   * A suspect gets its permit only in the first half of the time since `beganAt` (monotonic, default now). Later, a healthy
-   * handler could run out of time, and lose its last attempt for it.
+   * A suspect gets its permit only in the first half of the time from `beganAt` (monotonic, default now) to the
+   * deadline. After that, a healthy handler could time out and lose its last attempt.
    */
   asking<Result extends object>(
     context: InTime,
     run: (permit: Permit) => Promise<Result | Asks>,
     beganAt?: number,
   ): Promise<Result | undefined>;
-  /** What waits is not waited for any more. */
+  /** Ends all waits. */
   stop(): void;
 }>;
 
@@ -52,13 +52,13 @@ export function permits(clock: Clock): Permits {
   const stopping = new AbortController();
   const running = new Set<object>();
   const looks = new Set<() => void>();
-  /** The last one that has asked for a turn, or to be alone: the next one comes behind it. */
+  /** The tail of the queue for `turn` and `alone` permits. */
   let last = Promise.resolve();
   let isClosed = false;
-  /** Until then nothing may close it again. */
+  /** No message may run alone before this time. */
   let openUntil = 0;
 
-  /** Resolves as soon as `holds`. */
+  /** Resolves as soon as `holds` returns true. */
   const until = (holds: () => boolean): Promise<void> =>
     new Promise((resolve) => {
       const look = (): void => {
@@ -75,7 +75,7 @@ export function permits(clock: Clock): Permits {
   const isOpen = (): boolean => !isClosed;
   const isQuiet = (): boolean => running.size === 0;
 
-  /** What gives the permit back; undefined where it did not come in time. */
+  /** Returns a function that releases the permit, or undefined after a timeout. */
   async function enter(permit: Permit, { deadline, signal }: InTime): Promise<(() => void) | undefined> {
     const isOver = AbortSignal.any([signal, stopping.signal]);
     const left = (): number => deadline - clock.monotonic();
@@ -111,7 +111,7 @@ export function permits(clock: Clock): Permits {
       leave();
       changed();
     };
-    // Its delivery may be answered while it still runs.
+    // The delivery may be settled while its handler is still running.
     if (await comes(until(isQuiet))) return () => void until(isQuiet).then(open);
     open();
     return undefined;

@@ -1,13 +1,14 @@
 /**
- * What one cycle of a stream's worker does, worked out from what is known. Pure: no input, no output, no clock.
+ * Plans one cycle of a stream's worker. Pure: it uses no I/O and no clock.
  *
- *   1. settle  what has run becomes part of the document (settle.ts)
- *   2. judge   each waiting delivery is answered, or is left to be run or held (judge.ts)
- *   3. choose  the run of numbers that starts next (choose.ts)
- *   4. hold    of what is left, what must not wait any longer
- *   5. write   all of it together, with the lease of the run, or with its release
+ * 1. Settle: record the results of the last batch (settle.ts).
+ * 2. Judge: find the deliveries that are repeats or invalid (judge.ts).
+ * 3. Choose: pick the next batch (choose.ts).
+ * 4. Hold: store the deliveries that must not wait any longer.
+ * 5. Write: take the lease for the batch, or release it.
  *
- * All of it is one commit. Where something must be known or made first, the plan says so instead, and is asked again.
+ * All five steps form one commit. If a step needs a read or an encoding first, the plan returns that need and the
+ * worker calls it again.
  */
 import { TransientError } from '../core/errors.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
@@ -43,18 +44,18 @@ import type { HeldMessage } from './stream-store.ts';
 
 export type Complete = Readonly<{
   kind: 'complete';
-  /** Nothing is written where this, `create` and `remove` are empty. */
+  /** If `fields`, `create` and `remove` are all empty, there is no commit. */
   fields: StreamFields;
   create: readonly HeldMessage[];
   remove: readonly HeldMessage[];
-  /** Safe to give once the commit is applied, or at once where there is none. */
+  /** Outcomes to return after the commit is applied, or immediately if there is no commit. */
   answers: readonly Answer[];
-  /** Safe too, but this delivery stays unanswered as the host of the batch. */
+  /** A final outcome whose delivery stays pending as the batch's host. */
   keep: Answer | undefined;
   /** To be run once the commit is applied. */
   batch: Batch | undefined;
   asks: Request | undefined;
-  /** Nothing starts as long as a number runs alone, and what arrived a short time ago waits for that. */
+  /** Another stream's message is running alone, and recent deliveries wait for it. */
   waits: boolean;
   /** Nothing is left for the visit to do. */
   endsVisit: boolean;
@@ -77,15 +78,15 @@ export type Complete = Readonly<{
 export type Plan = Complete | Need;
 
 /**
- * What one commit may hold: a request to Firestore has 10 MiB at most, over REST with its bytes in base64, and the
- * message that failed may be as large as a document (https://firebase.google.com/docs/firestore/quotas). The next cycle
- * goes on.
+ * The maximum size of the messages that one commit holds. The next cycle holds the rest. A Firestore request is limited
+ * to 10 MiB, REST encodes bytes as base64, and a failed message may add a full document
+ * (https://firebase.google.com/docs/firestore/quotas).
  */
 const MOST_HELD_BYTES = 6_000_000;
-/** Of a held message beside its content: names, hash and source. */
+/** A held message's overhead: field names, hash and source. */
 const HELD_FIELDS_BYTES = 1_000;
 
-/** Beside a running batch, or a number that runs alone, a delivery waits for its turn so long, and is then held. */
+/** How long a delivery waits for a running handler before it is held. */
 export const WAIT_MS = 1_000;
 
 export function plan(situation: Situation): Plan {
@@ -106,7 +107,7 @@ export function plan(situation: Situation): Plan {
   return complete(situation, draft, choice);
 }
 
-/** Step 4. What cannot be held is refused, and comes again. */
+/** Step 4. A message that cannot be held is nacked. */
 function hold(situation: Situation, draft: Draft, waiting: Waiting, choice: Choice): Need | undefined {
   const { isStopping } = situation;
   const held = [...waiting.first.values()].filter((one) => mustBeHeld(situation, waiting, choice, one));
@@ -148,13 +149,15 @@ function mustBeHeld(
   if (entries.length === 0 && running === undefined) return waits !== true || hasWaited;
   if (running !== undefined) return hasWaited && !running.entries.some((one) => one.number === number);
   if (entries.some((one) => one.number === number)) return false;
-  // What follows the batch without a gap is the next batch.
+  // Numbers that directly follow the batch form the next batch, so they are not held.
   let following = (entries.at(-1)?.number ?? 0) + 1;
   while (following < number && waiting.first.has(following)) following += 1;
   return following !== number && (hasWaited || delivery.wasPassedOver());
 }
 
-/** Step 5, with a batch: its lease, its identities, and the time at which a visit must come if this process dies. */
+/**
+ * Step 5, with a batch: writes its lease, its content hashes, and the time for a visit in case this process crashes.
+ */
 function start(situation: Situation, draft: Draft, { entries, takesOver }: Choice): void {
   const { nowMs, owner, policy } = situation;
   const { state } = draft;
@@ -176,7 +179,7 @@ function start(situation: Situation, draft: Draft, { entries, takesOver }: Choic
   );
 }
 
-/** What a takeover says about the batch whose process died. */
+/** A takeover counts one attempt and marks the crashed batch's numbers as suspects. */
 const takenOver = (state: StreamState): StreamFields => ({
   attempts: state.attempts + 1,
   suspectsTo: Math.max(state.suspectsTo, state.lease?.to ?? 0),
@@ -188,7 +191,7 @@ function releaseOrWait(situation: Situation, draft: Draft, { takesOver }: Choice
   // The batch that is running has the lease, unless another process took it over.
   if (running !== undefined && draft.isOwner) return undefined;
   const isReleased = draft.isOwner || takesOver;
-  // A takeover that finds nothing to run: its process died, and what it ran is not here.
+  // The crashed process's message is not stored, so the takeover has nothing to run.
   if (takesOver) addToCommit(draft, { lease: null, ...takenOver(before) }, nowMs);
   else if (draft.isOwner) addToCommit(draft, { lease: null }, nowMs);
   const { state } = draft;
@@ -200,7 +203,7 @@ function releaseOrWait(situation: Situation, draft: Draft, { takesOver }: Choice
     addToCommit(draft, { readyAt: null, ...NO_GAP }, nowMs);
     return undefined;
   }
-  // Only holds: the document says already what the stream waits for, and a visit comes where one is due.
+  // This commit only holds messages, and the document already shows the gap or the due time.
   const isAsBefore = before.lease === null && !isReleased && state.last === before.last && !isVisited;
   const hasGap = before.waitingSince !== null && before.gapAt === before.last;
   if (isAsBefore && (before.readyAt !== null || (hasGap && !draft.create.has(state.last + 1))))
@@ -232,7 +235,7 @@ function complete(situation: Situation, draft: Draft, choice: Choice): Plan {
   // A visit stays as a host, or for a suspect, whose permit it carries. Other batches may follow each other without end.
   const needsVisit = isStarted && hasTime(situation, visit) && (host === visit || isSuspect(state));
   const endsVisit = visit !== undefined && running === undefined && !needsVisit;
-  // An answer that no commit confirms rests on the document as it is, not as this process remembers it.
+  // An outcome without a commit must rest on a fresh read, not on the cache.
   if ((endsVisit || answers.length > 0) && !isWritten(draft) && !isFresh) return { kind: 'read' };
   const inBatchTime = running?.host ?? host;
   const opensGap = draft.state.waitingSince !== null && draft.state.gapAt !== before.gapAt;
@@ -270,7 +273,7 @@ function complete(situation: Situation, draft: Draft, choice: Choice): Plan {
   };
 }
 
-/** A stream that this commit leaves due, or that was met due and not started, should not wait for the next sweep. */
+/** Returns when to wake a stream that is left due, so that it need not wait for the next sweep. */
 function wakeAt({ state: before, nowMs, visit }: Situation, { state }: Draft): number | undefined {
   if (state.readyAt === null || state.blocked !== null || hasLiveLease(state, nowMs)) return undefined;
   if (state.readyAt !== before.readyAt) return state.readyAt;
@@ -280,7 +283,7 @@ function wakeAt({ state: before, nowMs, visit }: Situation, { state }: Draft): n
 export const isCommit = ({ fields, create, remove }: Complete): boolean =>
   Object.keys(fields).length > 0 || create.length > 0 || remove.length > 0;
 
-/** Of all messages that the plans refer to, each counted once. */
+/** The total size of the messages that the plans refer to, each counted once. */
 export function contentBytes(plans: readonly Complete[]): number {
   const contents = new Set<Uint8Array>();
   for (const { create, remove, answers, batch } of plans) {
@@ -292,10 +295,12 @@ export function contentBytes(plans: readonly Complete[]): number {
   return [...contents].reduce((sum, { length }) => sum + length, 0);
 }
 
-export const STOPPING: Outcome = retry(new TransientError('DELIVERY_STOPPED', 'the process is about to end'));
+export const STOPPING: Outcome = retry(
+  new TransientError('DELIVERY_STOPPED', 'The process is shutting down.'),
+);
 const TOO_LARGE: Outcome = retry(
   new TransientError(
     'TOO_LARGE_TO_HOLD',
-    'the message cannot run yet, and is too large to be held; accepted without a payload store: what the store can hold',
+    'The message cannot run yet and is too large to hold. Configure a payload store for large messages.',
   ),
 );

@@ -10,7 +10,7 @@ import type { StreamPolicy } from './options.ts';
 import { freshStream, openingStream, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamRef, StreamTransaction } from './stream-store.ts';
 
-/** How one attempt reads: `assertOpen` throws once nothing waits for the attempt any more. */
+/** The reads of one attempt. `assertOpen` throws if the attempt has been abandoned. */
 export type Access = Pick<StreamTransaction, 'read' | 'held'> & Readonly<{ assertOpen(): void }>;
 
 /** The lowest numbers: leftovers that the stream has passed come first. */
@@ -29,7 +29,7 @@ export async function look(
   return leftovers;
 }
 
-/** Each by itself: they need not follow each other. */
+/** Looks up each number separately, because they may not be consecutive. */
 export const lookFor = (numbers: readonly number[]): Need => ({
   kind: 'look',
   pages: numbers.map((from) => ({ from, limit: 1 })),
@@ -48,9 +48,8 @@ export const findLeftovers = async (
 ): Promise<readonly number[]> => leftoverNumbers(state, (await readPages(access, pages)).flat());
 
 /**
- * What a stream that no commit has written yet starts from. A crash before it is written changes nothing: the next
- * delivery asks the counter again. Rejects with TransientError `COUNTER_MISSING` where the start is a counter that is not
- * there: beginning anywhere would be a guess.
+ * Returns the initial state of a new stream. It writes nothing, so after a crash the next delivery reads the counter
+ * again. Rejects with TransientError `COUNTER_MISSING` if the stream should start at a counter that does not exist.
  */
 export async function firstState(
   { start, counter, maxAhead }: StreamPolicy,
@@ -61,12 +60,12 @@ export async function firstState(
   if (found !== undefined) return openingStream(found, maxAhead);
   throw new TransientError(
     'COUNTER_MISSING',
-    `sequenceKey ${identifierHash(key)} has no counter, at which its stream is to begin; accepted: a counter under the configured collection and scope, or a number as start`,
+    `Cannot start the stream, because sequenceKey ${identifierHash(key)} has no counter. Check the counter collection and scope, or set the start to a number.`,
   );
 }
 
 export const contradiction = (ref: StreamRef): TransientError =>
   new TransientError(
     'UNREADABLE_STATE',
-    `what is held for the stream ${identifierHash(ref.key)} is not what its document counts: another program has changed it`,
+    `The held messages of stream ${identifierHash(ref.key)} do not match the count in its document. Another program has changed them.`,
   );

@@ -1,6 +1,4 @@
-/**
- * What in-order delivery says about a stream: to the log, to the metrics, and to the `wake` of its options.
- */
+/** Reports a stream's events as log lines, metrics and wake-up requests. */
 import { codeOf, stackOf, textOf } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
@@ -12,14 +10,14 @@ import type { StreamRef } from './stream-store.ts';
 
 type Logging = Pick<Context, 'log'>;
 
-/** The fields by which every line names its stream. */
+/** The log fields that identify a stream. */
 export const logFieldsOf = ({ consumer, source, key }: StreamRef): Readonly<Record<string, string>> => ({
   consumer,
   ...(source !== '' && { source }),
   sequenceKey: key,
 });
 
-/** What an applied commit did that an operator may want to know. */
+/** Logs and counts the events of an applied commit. */
 export function reportEvents(
   { onPoison }: Pick<StreamPolicy, 'onPoison'>,
   logging: Logging,
@@ -38,13 +36,13 @@ export function reportEvents(
   else reportFailure(logging, ref, number, ended.verdict);
 }
 
-/** A next message that fails is an error each time: everything behind it waits. */
+/** Each failure is logged as an error, because all later messages wait for this one. */
 function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdict: Verdict): void {
   const { attempts, uncounted, pauseMs, failure } = verdict;
   const { error } = failure;
   count('nextFailures', { [ATTR.consumer]: ref.consumer, [ATTR.reason]: errorType(error) });
   const stack = stackOf(error);
-  log.error('in order: a stream waits for its next message, which failed', {
+  log.error('An ordered message failed. Its stream waits for the retry.', {
     ...logFieldsOf(ref),
     sequence,
     attempts,
@@ -67,30 +65,30 @@ function reportPoison(
   count('poison', { [ATTR.consumer]: ref.consumer, [ATTR.reason]: errorType(error) });
   const text =
     policy === 'block'
-      ? 'in order: a stream is blocked at a message that cannot succeed, until an operator resumes or skips it'
-      : 'in order: a stream goes on without a message that cannot succeed and was dead-lettered';
+      ? 'A poison message has blocked its stream. Resume the stream or skip the message.'
+      : 'A poison message was dead-lettered. Its stream continues without it.';
   const fields = { ...logFieldsOf(ref), sequence, attempts, code: codeOf(error), error: textOf(error) };
   log.error(text, { event: policy === 'block' ? 'order_blocked' : 'order_skipped', ...fields });
   // A line has one event, so alerts that filter on the deprecated name need their own line.
   if (policy === 'block')
-    log.error('in order: order_halted is a deprecated name of order_blocked', {
+    log.error('The event order_halted is deprecated. Use order_blocked.', {
       event: 'order_halted',
       ...fields,
     });
 }
 
-/** No warning: in a stream that arrives shuffled this is every moment, and most gaps close by themselves. */
+/** Logged at INFO, because shuffled streams have gaps constantly and most close by themselves. */
 function reportGap({ log }: Logging, ref: StreamRef, missing: number): void {
   count('gaps', { [ATTR.consumer]: ref.consumer });
-  log.info('in order: messages wait for a number that has not come', { ...logFieldsOf(ref), missing });
+  log.info('A stream is waiting for a missing sequence number.', { ...logFieldsOf(ref), missing });
 }
 
-/** Another process died, or lost its lease, in the stream that this one takes over. */
+/** Counts a takeover from a process that crashed or lost its lease. */
 function reportTakeover(ref: StreamRef): void {
   count('recoveries', { [ATTR.consumer]: ref.consumer, [ATTR.capability]: 'in_order' });
 }
 
-/** Never rejects: a visit that cannot be asked for costs time only. */
+/** Never rejects, because a lost wake-up only delays the stream until the next sweep. */
 export async function requestWake(
   { wake }: Pick<StreamPolicy, 'wake'>,
   { log }: Logging,
@@ -100,18 +98,19 @@ export async function requestWake(
   try {
     await wake(ref, atMs);
   } catch (error) {
-    log.warn('in order: a wake-up could not be asked for; the sweep will do it', {
+    log.warn('Could not schedule a wake-up for the stream. A sweep will retry the stream instead.', {
       ...logFieldsOf(ref),
       error: textOf(error),
     });
   }
 }
 
-/** A number that is done, acknowledged although it may be another message: `onUnknownStale: 'ack'`. */
+/** Reports a repeat that `onUnknownStale: 'ack'` acknowledged without comparing its content. */
 function reportUnknownStale({ log }: Logging, ref: StreamRef, sequence: number): void {
   count('unknownStale', { [ATTR.consumer]: ref.consumer });
-  log.warn(
-    'in order: a message was acknowledged as stale, and whether its number had this content is not remembered',
-    { event: 'order_stale_unknown', ...logFieldsOf(ref), sequence },
-  );
+  log.warn('Acknowledged a repeated sequence number that is too old to compare with the original message.', {
+    event: 'order_stale_unknown',
+    ...logFieldsOf(ref),
+    sequence,
+  });
 }

@@ -1,7 +1,7 @@
 /**
- * Step 1 of the plan: what the commit writes about a batch that has run, and what its deliveries are answered. Pure.
+ * Step 1 of the plan: records the results of the last batch and decides the outcomes of its deliveries. Pure.
  *
- * A delivery is acknowledged only by a commit, or a read, that shows its number as done, skipped or held.
+ * A delivery is acknowledged only after a commit or a read shows its number as done, skipped or held.
  */
 import assert from 'node:assert/strict';
 import { leaseLost } from '../core/errors.ts';
@@ -16,7 +16,7 @@ export function settle(situation: Situation, draft: Draft): Need | undefined {
   const { progress, running } = situation;
   if (progress === undefined) return undefined;
   const need = draft.isOwner ? settleOwned(situation, draft, progress) : settleLost(draft, progress);
-  // A host that has been waiting for the batch alone is answered now, or is host to the next one.
+  // A delivery that was kept only as the batch's host is settled now, or hosts the next batch.
   const host = progress.host !== undefined && 'kept' in progress.host ? progress.host : undefined;
   const kept = running === undefined ? host?.kept() : undefined;
   if (host !== undefined && kept !== undefined) answer(draft, host, kept);
@@ -25,7 +25,7 @@ export function settle(situation: Situation, draft: Draft): Need | undefined {
 
 function settleOwned(situation: Situation, draft: Draft, progress: Progress): Need | undefined {
   const { running, state, view, policy } = situation;
-  // A checkpoint has counted the first of them already, or its reply was lost.
+  // A checkpoint may already have recorded the first entries, even if its reply was lost.
   const fresh = progress.done.filter(({ entry }) => entry.number > state.last);
   assert.ok(
     fresh.every(({ entry }, index) => entry.number === state.last + 1 + index),
@@ -44,7 +44,7 @@ function settleOwned(situation: Situation, draft: Draft, progress: Progress): Ne
     situation.nowMs,
   );
   draft.drained = fresh.length;
-  // The batch may have ended while its checkpoint was reading: an answer is left for the commit that releases the lease.
+  // The batch may have ended while its checkpoint was reading. Leave one delivery pending for the lease release.
   for (const { entry, outcome } of progress.done) {
     if (entry.delivery !== running?.host && entry !== running?.entries.at(-1))
       answerEntry(draft, entry, outcome);
@@ -67,14 +67,18 @@ function settleOwned(situation: Situation, draft: Draft, progress: Progress): Ne
       return undefined;
     }
     case 'hung':
-      // The lease stays, and expires: the handler has until then to come to its end.
+      // The lease is left to expire, which gives the handler until then to finish.
       draft.isOwner = false;
-      answerEntry(draft, end.entry, retry(leaseLost('the handler did not end with its time')));
+      answerEntry(
+        draft,
+        end.entry,
+        retry(leaseLost('The handler ignored its abort signal and was abandoned.')),
+      );
       return undefined;
   }
 }
 
-/** The held message that has run; or a copy of a delivery that another process has held meanwhile. */
+/** Removes the held message that has run, or a copy that another process held in the meantime. */
 function removeHeld({ view, policy }: Situation, draft: Draft, entry: Entry): Need | undefined {
   const held = entry.held ?? view.at(entry.number);
   if (held === 'unknown') return look(view, entry.number, policy.pageSize);
@@ -83,8 +87,8 @@ function removeHeld({ view, policy }: Situation, draft: Draft, entry: Entry): Ne
 }
 
 /**
- * The number is held with its attempts, so that its retries do not use up the deliveries of its message. Poison under
- * `onPoison: 'block'` blocks its stream here, and nowhere else.
+ * Holds the failed message, so that its retries do not use up its Pub/Sub delivery attempts. This is the only place
+ * that blocks a stream.
  */
 function holdOrBlock(
   { policy, nowMs }: Situation,
@@ -107,7 +111,7 @@ function holdOrBlock(
       lease: null,
       attempts,
       ...(!failure.counts && !isPoison && { uncounted: { number: entry.number, failures: uncounted } }),
-      // What could not be held is tried again by its redelivery, whenever that comes.
+      // A message that could not be held is retried whenever Pub/Sub redelivers it.
       nextTryAt: isBlocked || !isKept ? 0 : nowMs + pauseMs,
       ...(isBlocked && { blocked: blockedBy(failure.error, nowMs), ...NO_GAP }),
     },
@@ -117,10 +121,10 @@ function holdOrBlock(
   return undefined;
 }
 
-/** Another process has the stream: only what the document shows as done is answered as done. */
+/** Another process has taken the stream, so only numbers that the document shows as done are acknowledged. */
 function settleLost({ state, answers }: Draft, { done, end }: Progress): undefined {
   const lost = retry(
-    leaseLost('another process took the stream over before its numbers were counted as done'),
+    leaseLost('Another process took over the stream before this message was recorded as done.'),
   );
   for (const { entry, outcome } of done) {
     if (entry.delivery === undefined) continue;

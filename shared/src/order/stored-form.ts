@@ -1,17 +1,13 @@
 /**
- * The stored form of a message that waits for its turn, and the identity of its content, which tells a duplicate from a
- * second message under the same number.
+ * Encodes held messages and computes the content hash that tells a duplicate from a conflicting message.
  *
- * The identity covers the data and the publisher's attributes, because an event may say all in its attributes. Left out
- * is what differs between two publishes of one message: what the toolkit and the service add, trace context, and the
- * attributes that name the stream (they are compared for themselves). `dedupId` is left out because a stage in front
- * may have written it from the message ID.
+ * The hash covers the data and the publisher's attributes, because some events consist only of attributes. It excludes
+ * attributes that can differ between two publishes of one message, and those that name the stream. It also excludes
+ * `dedupId`, which an earlier stage may have derived from the message ID.
  *
- * The content of one that is too large for the store goes to the
- * payload store, and the held message refers to it.
- *
- * The content is in the payload store before anything refers to it. It is discarded only after a commit, or a read,
- * which shows that nothing refers to it and nothing ever will. A crash in between leaves content until its expiry.
+ * Content that is too large for the stream store is written to the payload store before anything refers to it. It is
+ * discarded only after a commit or a read shows that nothing can refer to it. A crash in between leaves the content
+ * until it expires.
  */
 import { PermanentError, textOf } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
@@ -22,13 +18,13 @@ import { ATTRIBUTE } from '../core/attributes.ts';
 import type { StreamPolicy } from './options.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 
-/** `tooLarge`: for the store, and there is no payload store. */
+/** `tooLarge` means that the message does not fit the stream store and there is no payload store. */
 export type StoredForm = HeldMessage | 'tooLarge';
 
-/** Ten years, as for a delay: a stream may be blocked for long, and the payload store keeps nothing without an end. */
+/** Ten years, like the longest delay. A stream may stay blocked for a long time, and every payload needs an expiry. */
 const KEPT_MS = 315_360_000_000;
 
-/** Rejects with TransientError `STORE_UNAVAILABLE` where the payload store does not answer. */
+/** Rejects with TransientError `STORE_UNAVAILABLE` if the payload store is unavailable. */
 export async function storedForm(
   { store, payloads }: Pick<StreamPolicy, 'store' | 'payloads'>,
   ref: StreamRef,
@@ -48,8 +44,8 @@ export async function storedForm(
 }
 
 /**
- * The message that is held. Rejects with PermanentError where its content is gone, damaged or of another format, or
- * `NO_PAYLOAD_STORE`; with TransientError where nothing is known.
+ * Returns the held message. Rejects with PermanentError if its content is missing or unreadable, or if it needs a
+ * payload store and there is none. Rejects with TransientError if the payload store is unavailable.
  */
 export async function load(payloads: StreamPolicy['payloads'], held: HeldMessage): Promise<Message> {
   return decodeMessage(await contentOf(payloads, held));
@@ -60,11 +56,11 @@ async function contentOf(payloads: StreamPolicy['payloads'], held: HeldMessage):
   if (payloads !== undefined) return payloads.get(held.payload);
   throw new PermanentError(
     'NO_PAYLOAD_STORE',
-    `the content of number ${held.number} is in the payload store, and none is configured`,
+    `The content of message ${held.number} is in a payload store, but this process has none. Configure the same payload store.`,
   );
 }
 
-/** Ends the content of messages to which nothing refers any more. A call that is lost costs space until the expiry. */
+/** Releases the payloads of messages that are no longer held. After a failure, the payload stays until it expires. */
 export async function discard(
   payloads: StreamPolicy['payloads'],
   { log }: Pick<Context, 'log'>,
@@ -76,7 +72,7 @@ export async function discard(
       await payloads.done(payload);
     } catch (error) {
       log.warn(
-        'in order: the content of a message that is done stays in the payload store until its expiry',
+        'Could not release the payload of a processed message. It stays in the payload store until it expires.',
         {
           sequence: number,
           error: textOf(error),
@@ -110,7 +106,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
 /** Added by the service to what it dead-letters: https://cloud.google.com/pubsub/docs/dead-letter-topics */
 const DEAD_LETTER_PREFIX = 'CloudPubSubDeadLetterSource';
 
-/** 22 characters (132 bits): a key document keeps a hundred of them. */
+/** 22 characters (132 bits), because a stream's document keeps a hundred hashes. */
 const HASH_LENGTH = 22;
 
 export function contentHash(message: Message): string {

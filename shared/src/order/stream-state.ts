@@ -1,13 +1,12 @@
 /**
- * What is remembered about one stream of one consumer, and how a change is applied to it. Pure: the stores share it,
- * so a stream means the same in memory and in Firestore.
+ * A stream's stored state, and the pure functions that change it. The memory and Firestore stores share them.
  *
- * All times are milliseconds since the epoch on the store's clock; a process's own wall clock decides nothing.
+ * All times are epoch milliseconds on the store's clock. A process's own wall clock is never used.
  */
 
 /**
- * The stored format. Documents of another one are refused with `UNREADABLE_STATE`. It is raised only where an older reader
- * would misread a document; a field that it may ignore, as `opening`, does not raise it.
+ * The stored format version. Documents with another version fail with `UNREADABLE_STATE`. Raise it only if an older
+ * reader would misread a document. A field that older readers may ignore needs no new version.
  */
 export const STREAM_FORMAT = 3;
 
@@ -21,8 +20,8 @@ export type StreamState = Readonly<{
   /** How many messages are held. */
   held: number;
   /**
-   * Which start of a batch has the stream, until when, and the last number of the batch. Still set after `untilMs`: its
-   * process died or lost the store.
+   * The lease's ID, its end and the last number of its batch. If it is still set after `untilMs`, its process crashed
+   * or lost access to the store.
    */
   lease: Readonly<{ owner: string; untilMs: number; to: number }> | null;
   /** Failures of the next number, and takeovers of an expired lease, since the last progress. */
@@ -33,39 +32,36 @@ export type StreamState = Readonly<{
    */
   uncounted?: Readonly<{ number: number; failures: number }>;
   /**
-   * Up to here numbers may have been running in a process that died, or lost its lease; 0 for none. While `last` is
-   * below, each next number is a suspect: it is started alone, by a visit, and its start in that batch is counted.
+   * The last number of a batch whose process crashed or lost its lease, or 0. Each number up to it is a *suspect*: a
+   * visit starts it in its own batch, and its start in the crashed batch counts as an attempt.
    */
   suspectsTo: number;
   /** The next number is not started before this; 0 when it never failed. */
   nextTryAt: number;
-  /** Since when something is held behind a number that has not come; belongs to `gapAt`. */
+  /** When the stream began to wait for a missing number. It applies to the gap at `gapAt`. */
   waitingSince: number | null;
-  /** The value of `last` at which the gap of `waitingSince` was seen: another one is another gap. */
+  /** The value of `last` when the gap was seen. A different value means a different gap. */
   gapAt: number | null;
-  /** When a sweep last looked for the missing numbers of this gap at their publisher; null for a gap that is new. */
+  /** When a sweep last tried to repair this gap, or null. */
   repairedAt: number | null;
-  /** When a visit must come; null when nothing is left to do. The one thing that a sweep looks for. */
+  /** When the stream is due for a visit, or null if it has nothing to do. Sweeps query this field. */
   readyAt: number | null;
-  /** The identities of numbers that were started without being held; kept until `last` passes all of them. */
+  /** The content hashes of numbers that started without being held. They are kept until `last` passes all of them. */
   run: Run | null;
   /** Set while the stream is blocked at the number after `last`, until an operator resumes or skips it. */
   blocked: Blocked | null;
-  /**
-   * Ranges, both ends included, that were skipped: as missing (`onGap`), as poison, by an operator, below a counter's
-   * start. Why is not stored; a message inside one is a late arrival.
-   */
+  /** The skipped ranges, including both ends. The reason is not stored. A message in one of them is a late arrival. */
   skipped: readonly Range[];
   /** Content hashes of the last numbers done, oldest first, '' for a skipped one; the last entry belongs to `last`. */
   recentHashes: readonly string[];
-  /** The first number that was not handed out when the stream was first seen, where a counter says where it begins. */
+  /** The counter's next number when the stream was first seen. Set only if the stream started at a counter. */
   opening?: number;
 }>;
 
 /** `hashes[0]` belongs to `number`, the others to the numbers that follow. */
 export type Run = Readonly<{ number: number; hashes: readonly string[] }>;
 
-/** Why a stream is blocked: the error's code, the beginning of its text, and since when. */
+/** The error code and shortened text that block a stream, and the time of blocking. */
 export type Blocked = Readonly<{ code: string; text: string; atMs: number }>;
 
 /** Fields to change; the store computes a lease's end from its own commit time. */
@@ -76,13 +72,13 @@ export type StreamPatch = Readonly<
   }
 >;
 
-/** A patch that has no ID yet: what a decision answers. The caller of `commit` adds the ID. */
+/** A patch without a commit ID. The caller of `commit` adds the ID. */
 export type StreamFields = Omit<StreamPatch, 'commit'>;
 
-/** How many content hashes a stream remembers; see `onUnknownStale` for what becomes of older numbers. */
+/** How many content hashes a stream remembers. `onUnknownStale` handles older numbers. */
 const RECENT_HASHES = 100;
 
-/** A stream that no commit has written yet; `start` is its first number. */
+/** The state of a new stream whose first number is `start`. */
 export const freshStream = (start: number): StreamState => ({
   last: start - 1,
   epoch: null,
@@ -103,20 +99,17 @@ export const freshStream = (start: number): StreamState => ({
 });
 
 /**
- * A stream that no commit has written yet, where the publisher's counter says where it begins: `next` is the first
- * number that was not handed out when the stream was first seen.
+ * The state of a new stream that starts at its publisher's counter. `next` is the counter's next unused number.
  *
- * Numbers from there on are certain to come, and are waited for as `onGap` says. Of those below it is unknown which were
- * published before the subscription existed. So what comes of them runs in order, what has not come `gap.timeout` after
- * the first of them is skipped, and what comes later still is a dead letter (`LATE_ARRIVAL`). Beginning at the counter
- * itself would acknowledge the backlog as stale, with the very message that made the stream known; beginning at the first
- * message that comes would do so with those that it overtook.
+ * Numbers from `next` on must reach this subscription, so `onGap` applies to them. Lower numbers may predate the
+ * subscription. They run in order if they arrive within `gap.timeout`, and are skipped otherwise. Starting exactly at
+ * the counter would drop the backlog, and starting at the first arrival would drop the messages that it overtook.
  */
 export function openingStream(
   { next, epoch }: Readonly<{ next: number; epoch: string }>,
   maxAhead: number,
 ): StreamState {
-  // As far back as `maxAhead` allows while as much is left ahead. What is older still is late, and never stale.
+  // Half of `maxAhead` lies below the counter and half above. Older numbers are late arrivals, never silent acks.
   const last = Math.max(0, next - 1 - Math.ceil(maxAhead / 2));
   return {
     ...freshStream(last + 1),
@@ -130,7 +123,7 @@ export function openingStream(
 export const isOpening = ({ opening }: StreamState, number: number): boolean =>
   opening !== undefined && number < opening;
 
-/** Whether nothing of the stream has run yet, nor been skipped but what was too old from the start. */
+/** Whether the stream has not yet processed or skipped any number, apart from the initial skipped range. */
 export const hasNotBegun = (state: StreamState): boolean => state.recentHashes.length === 0;
 
 /** `state` after `patch` was committed at `nowMs`. */
@@ -141,23 +134,23 @@ export function applyPatch(state: StreamState, patch: StreamFields, nowMs: numbe
   return { ...merged, lease: lease && { owner: lease.owner, untilMs: nowMs + lease.lengthMs, to: lease.to } };
 }
 
-/** What moving `last` over `hashes` (of last + 1, last + 2, …) writes. */
+/** Returns the fields that advance `last` by one number for each hash. */
 export function progress(state: StreamState, hashes: readonly string[]): StreamFields {
   if (hashes.length === 0) return {};
   const last = state.last + hashes.length;
   return {
     last,
     recentHashes: [...state.recentHashes, ...hashes].slice(-RECENT_HASHES),
-    // The start of a suspect in the batch whose process died is one of its attempts.
+    // A suspect's start in the crashed batch counts as one attempt.
     attempts: last < state.suspectsTo ? 1 : 0,
     nextTryAt: 0,
     ...(state.waitingSince !== null && NO_GAP),
-    // The identities of what was started outlive its failures, until `last` passes them.
+    // The hashes of started numbers survive failures, until `last` passes them.
     ...(state.run !== null && state.run.number + state.run.hashes.length <= last + 1 && { run: null }),
   };
 }
 
-/** What moving `last` to `to` without running anything writes: the numbers on the way are skipped. */
+/** Returns the fields that advance `last` to `to` and mark the numbers in between as skipped. */
 export function skippingTo(state: StreamState, to: number): StreamFields {
   const unknown = Array.from({ length: Math.min(to - state.last, RECENT_HASHES) }, () => '');
   return {
@@ -167,15 +160,15 @@ export function skippingTo(state: StreamState, to: number): StreamFields {
 }
 
 /**
- * The identities from `number` on, the one after `last`, when it and as many as `hashes` has are started. Those of the
- * numbers behind them that were started before stay: a crash may have kept them from being counted as done.
+ * Returns the hashes to store when a batch starts at `number`. Hashes of later numbers from an earlier, crashed batch
+ * are kept.
  */
 export function startedRun({ run }: StreamState, number: number, hashes: readonly string[]): Run {
   const before = run === null ? [] : run.hashes.slice(Math.max(0, number + hashes.length - run.number));
   return { number, hashes: [...hashes, ...before] };
 }
 
-/** The identity of a number that was started without being held, or undefined where none was. */
+/** Returns the content hash of a number that started without being held, or undefined. */
 export const runHash = ({ run }: StreamState, number: number): string | undefined =>
   run === null || number < run.number ? undefined : run.hashes[number - run.number];
 
@@ -192,8 +185,8 @@ export const isSkipped = (state: StreamState, number: number): boolean =>
 export const NO_GAP = { waitingSince: null, gapAt: null, repairedAt: null } as const;
 
 /**
- * The fields of the gap in front of the first held number. Its age is kept while `last` does not change: every sweep
- * would otherwise make it young again.
+ * Returns the fields for the gap before the first held number. The gap keeps its age while `last` is unchanged, so
+ * sweeps do not reset its timeout.
  */
 export function gapFields(state: StreamState, firstHeld: number | undefined, nowMs: number): StreamFields {
   if (firstHeld === undefined || firstHeld <= state.last + 1) return NO_GAP;
@@ -201,7 +194,7 @@ export function gapFields(state: StreamState, firstHeld: number | undefined, now
   return isSame ? {} : { waitingSince: nowMs, gapAt: state.last, repairedAt: null };
 }
 
-/** The document itself says that the number after `last` is not held: every hold of it would have made the stream due. */
+/** True if the document proves that the next number is not held. Holding it would have made the stream due. */
 export const showsGap = (state: StreamState): boolean =>
   state.lease === null && state.readyAt === null && state.waitingSince !== null && state.gapAt === state.last;
 
@@ -237,9 +230,9 @@ export const isPerhapsJoined = ({ skipped }: StreamState, number: number): boole
   skipped.length === MAX_RANGES && skipped.slice(0, 1).some(({ from, to }) => from < number && number < to);
 
 /**
- * `range` begins after all others. Neighbours become one. Beyond the limit the two oldest become one together with
- * what lies between them: a late copy of a number that ran there is then a dead letter instead of a stale ack, which
- * loses nothing. The other way round, a message that never ran would be acknowledged.
+ * Appends `range`, which must follow all others, and merges adjacent ranges. Beyond the limit, the two oldest ranges
+ * merge with the numbers between them. A late copy of such a number is then dead-lettered, which loses nothing.
+ * Dropping a range instead would acknowledge messages that never ran.
  */
 export function addRange(ranges: readonly Range[], range: Range): readonly Range[] {
   const before = ranges.at(-1);

@@ -1,24 +1,23 @@
 /**
- * The ports under in-order delivery: one document per stream, and one document per message that is held for it.
+ * The store interfaces for ordering: one document per stream and one per held message.
  *
- * One rule carries the protocol: every change to what is held is also a write of the stream's document, which counts
- * what is held. So the document's version stands for the pointer, the lease and the set of held messages at once, and
- * a write that is conditional on the version needs nothing else. A store only reads, compares and writes; it decides
- * nothing. A method that rejects has an unknown outcome: its write may have been applied, or may be applied later.
+ * Every change to the held messages also writes the stream's document, which counts them. The document's version
+ * therefore covers the position, the lease and the held messages, and a conditional write needs no other check. A store
+ * only reads, compares and writes. If a method rejects, its write may have been applied or may be applied later.
  */
 import type { PayloadRef } from '../payload/payload-store.ts';
 import type { StreamPatch, StreamState } from './stream-state.ts';
 
-/** `source` is empty where a stream spans all sources of its consumer (`streamScope: 'consumer'`). */
+/** Identifies a stream. `source` is its subscription, or empty with `streamScope: 'consumer'`. */
 export type StreamRef = Readonly<{ consumer: string; source: string; key: string }>;
 
 export type HeldMessage = Readonly<{
   number: number;
   /** Content hash: tells a duplicate from a second message under the same number. */
   hash: string;
-  /** The source that the message was delivered through: its handler gets this one, whichever process runs it. */
+  /** The source that delivered the message. Its handler gets this source in whichever process it runs. */
   source: string;
-  /** As `encodeMessage` gives it; empty where the content is in the payload store. */
+  /** The output of `encodeMessage`. Empty if the content is in the payload store. */
   message: Uint8Array;
   payload?: PayloadRef;
   /** Present if `hold` stored the message. `epoch` is the stream's, as the holder read it. */
@@ -30,19 +29,18 @@ export type StreamDocument = Readonly<{
   /** Undefined while the document is absent. */
   state: StreamState | undefined;
   /**
-   * The document's update time in microseconds, in decimal digits; undefined while the document is absent. It grows
-   * strictly with every write of the document, also one that leaves the held messages as many as before, and so
-   * serves as a fencing token.
+   * The document's update time in microseconds as a decimal string, or undefined if the document is absent. It must
+   * increase with every write, because it serves as the fencing token.
    */
   version: string | undefined;
   /** When this was read, on the store's clock, milliseconds since the epoch. */
   nowMs: number;
 }>;
 
-/** What a commit rests on: the version that was read, and the state. Of an absent document: what it starts from. */
+/** The version and state that a commit depends on. For an absent document, `state` is the initial state. */
 type Seen = Readonly<{ version: string | undefined; state: StreamState }>;
 
-/** One commit. `patch` is never empty: it names at least the commit's own ID. */
+/** One commit. `patch` always contains at least the commit's ID. */
 export type StreamChange = Readonly<{
   patch: StreamPatch;
   create?: readonly HeldMessage[];
@@ -52,39 +50,41 @@ export type StreamChange = Readonly<{
 /** One unconditional write: the messages to create, and the new `commit` and `readyAt` of the stream's document. */
 export type StreamHold = Readonly<{ commit: string; readyAt: number; create: readonly HeldMessage[] }>;
 
-/** What may be done inside `transact`. Reads come before the commit; there is at most one commit, and it comes last. */
+/** The operations inside `transact`. All reads must precede the single, optional commit. */
 export type StreamTransaction = Readonly<{
   read(): Promise<StreamDocument>;
   held(from: number, limit: number): Promise<readonly HeldMessage[]>;
-  /** `state` is what an absent document starts from, otherwise what was read. Written when `work` has resolved. */
+  /**
+   * `state` is the state that was read, or the initial state of an absent document. The write happens after `work`
+   * resolves.
+   */
   commit(state: StreamState, change: StreamChange): void;
 }>;
 
-/** Keeps ordered streams and their held messages: `firestoreStreams`, or `memoryStreams` in tests. */
+/** Stores ordered streams and their held messages. Use `firestoreStreams`, or `memoryStreams` in tests. */
 export type StreamStore = Readonly<{
   /** The largest `HeldMessage.message` that can be held, in bytes. */
   maxHeldBytes: number;
 
   /**
-   * A strongly consistent read of the document. Rejects with TransientError `UNREADABLE_STATE` for a document of
-   * another format, or one that lacks what a decision rests on.
+   * Reads the stream's document with strong consistency. Rejects with TransientError `UNREADABLE_STATE` if the document
+   * has another format or an invalid field.
    */
   read(ref: StreamRef): Promise<StreamDocument>;
 
   /**
-   * Held messages with `number >= from`, ascending, at most `limit`. Strongly consistent, but not with `read`: the
-   * caller relies on the answer only under a version that was read before and is unchanged at its commit.
-   * Rejects as `read` does.
+   * Returns up to `limit` held messages with `number >= from`, in ascending order. The read is strongly consistent but
+   * does not share a snapshot with `read`, so the caller must confirm the version when it commits. Rejects like `read`.
    */
   held(ref: StreamRef, from: number, limit: number): Promise<readonly HeldMessage[]>;
 
   /**
-   * Writes the document, creates and removes held messages, all or nothing, and only if the document still has the
-   * version of `seen` (undefined: is still absent) and none of the created messages exists. A removal of what does not
-   * exist is nothing to do. A lease ends `lengthMs` after the commit's own time on the store's clock.
+   * Atomically writes the document and creates and removes held messages. The write applies only if the document still
+   * has `seen.version` and none of the new messages exists. An undefined version requires an absent document. Removing
+   * a missing message does nothing. A lease ends `lengthMs` after the commit time on the store's clock.
    *
-   * Resolves with the new version, or with undefined when the commit was refused. The client may repeat the request by
-   * itself, so undefined may also mean that this very commit was applied: the caller reads, and looks for its ID.
+   * Resolves with the new version, or undefined if the condition failed. The client may resend a request, so undefined
+   * can also mean that this commit was applied. The caller then reads the document and checks its commit ID.
    */
   commit(ref: StreamRef, seen: Seen, change: StreamChange): Promise<string | undefined>;
 
@@ -96,12 +96,12 @@ export type StreamStore = Readonly<{
   hold?(ref: StreamRef, hold: StreamHold): Promise<boolean>;
 
   /**
-   * One serialisable transaction, in which processes that contend for a document queue up instead of being refused.
-   * What `work` has read cannot change before its commit, held messages included: none can appear in, or leave, what
-   * was asked for. `work` may be called several times, also after a commit that was applied but whose reply was lost.
+   * Runs `work` in a serializable transaction, in which competing processes queue instead of failing. Nothing that
+   * `work` has read may change before the commit, including the results of `held`. `work` may run several times, even
+   * after a commit whose reply was lost.
    *
-   * Resolves once the commit is applied (or, where `work` made none, at once); `applied` is false where a created
-   * message exists, and then nothing was written. Rejects with what `work` throws, and then nothing was written.
+   * Resolves after the commit, if there is one. `applied` is false, and nothing is written, if a new message already
+   * exists. If `work` throws, nothing is written and the promise rejects with that error.
    */
   transact<Result>(
     ref: StreamRef,
@@ -109,35 +109,35 @@ export type StreamStore = Readonly<{
   ): Promise<Readonly<{ applied: boolean; result: Result }>>;
 }>;
 
-/** For operators and for the sweep. No delivery needs it. */
+/** The queries that operators and the sweep use. Deliveries do not need them. */
 export type StreamAdmin = Readonly<{
   /**
-   * One page of the streams of a consumer, of all its sources; each once, as long as none changes meanwhile. A page may
-   * be shorter than `limit`, or empty, and still have a `next`. A stream that cannot be read (another format) is answered
-   * with its error, so that it does not hide the others.
+   * Returns one page of a consumer's streams, across all its sources. Each stream appears once unless it changes during
+   * the listing. A short or empty page may still have a `next`. An unreadable stream is returned with its error, so
+   * that it does not hide the others.
    */
   list(consumer: string, query: StreamQuery): Promise<StreamPage>;
 
   /** How many streams of the consumer are in that state now. */
   count(consumer: string, state: ListedState): Promise<number>;
 
-  /** How many messages are held for the stream, counted, not read from its document. */
+  /** Counts the stream's held messages directly, instead of reading the count from its document. */
   countHeld(ref: StreamRef): Promise<number>;
 }>;
 
 /**
- * `due`: a visit should come (a retry, work that was left, a lease whose end is the time to look again).
- * `waiting`: messages are held behind a number that has not come. `blocked`: the stream stopped at poison.
+ * A filter for listing streams. `due` streams need a retry or have an expired lease or other work left. `waiting`
+ * streams hold messages after a missing number. `blocked` streams have stopped at a poison message.
  */
 export type ListedState = 'any' | 'due' | 'waiting' | 'blocked';
 
 export type StreamQuery = Readonly<{
   /** `any` comes in no particular order; the others come with the oldest first. */
   state: ListedState;
-  /** Only streams that have been in that state for so long, in milliseconds (not for `any`). */
+  /** Returns only streams that have been in the state for at least this many milliseconds. Not for `any`. */
   forMs?: number;
   limit: number;
-  /** `next` of the page before. */
+  /** The `next` value of the previous page. */
   after?: string;
 }>;
 

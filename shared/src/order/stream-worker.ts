@@ -1,20 +1,17 @@
 /**
- * The worker of one stream in one process. It has a mailbox and one loop, and is in one of these states:
+ * The worker for one stream in one process. It has a mailbox, one loop and four states:
  *
- *   idle      entered when nothing waits for an answer and no batch is unsettled. Only `deliver` and `visit` end it.
- *   cycling   entered from idle and from running. A plan is made of all that has arrived, and committed (cycle.ts:
- *             reading, planning, looking, encoding, committing). Deliveries that arrive meanwhile join the next plan,
- *             and a visit joins the next cycle: under steady traffic a worker that only holds is never idle.
- *             A store that stays silent ends it: all that waits is refused, and comes again.
- *   waiting   entered from cycling, where a number would start and another stream's runs alone (permits.ts). It ends
- *             with that one, or when something has waited for a second, which is then held.
- *   running   entered when the commit has started a batch (batch.ts). It ends with the batch, and is interrupted by
- *             the checkpoint alone: once something has waited for a second, a commit beside the handler holds it, and
- *             counts what has run. A checkpoint starts nothing, changes no lease and never answers the batch's host
- *             or its last number.
+ * - Idle: nothing is pending and no batch is unsettled. `deliver` or `visit` starts the loop.
+ * - Cycling: it plans and commits everything that has arrived (cycle.ts). New deliveries join the next plan, and a new
+ *   visit joins the next cycle. If the store is unavailable, all pending deliveries are nacked.
+ * - Waiting: a number could start, but another stream's message is running alone (permits.ts). A delivery that has
+ *   waited for a second is held.
+ * - Running: a commit has started a batch (batch.ts). If a delivery waits for a second, a *checkpoint* commit holds it
+ *   and records the finished numbers. A checkpoint starts nothing, changes no lease, and never settles the batch's host
+ *   or last number.
  *
- * The loop lives only while something waits for an answer, so that it needs no time after a response: on a function an
- * instance may be frozen then, and would take a lease with it.
+ * The loop runs only while a request is pending. A function instance may be frozen after its last response, and must
+ * not hold a lease then.
  */
 import assert from 'node:assert/strict';
 import { withTimeLimit } from '../async/time-limit.ts';
@@ -34,16 +31,16 @@ import type { HeldMessage, StreamRef } from './stream-store.ts';
 
 export type StreamWorker = Readonly<{
   deliver(delivery: Delivery): void;
-  /** False where the worker has a batch or another visit: this one has nothing to do then. */
+  /** Returns false if the worker already has a batch or another visit. */
   visit(visit: Visit): boolean;
-  /** Starts nothing any more, settles what runs, releases the stream, refuses the rest. Resolves when it is idle. */
+  /** Starts nothing more, settles the running batch, releases the stream and nacks the rest. Resolves when idle. */
   stop(): Promise<void>;
 }>;
 
-/** Wake-ups and discards are awaited so long before the answers that they belong to. */
+/** How long outcomes wait for their wake-up requests and payload releases. */
 const CHORES_MS = 3_000;
 
-/** `onIdle` and `onBusy`: for a registry that drops idle workers only. `fits`: see cycle.ts. `permits`: of the process. */
+/** `onIdle` and `onBusy` let the registry evict only idle workers. `fits` is described in cycle.ts. */
 export function streamWorker(
   policy: StreamPolicy,
   ref: StreamRef,
@@ -55,12 +52,12 @@ export function streamWorker(
   const stop = new AbortController();
   let mailbox: readonly Delivery[] = [];
   let visiting: { readonly visit: Visit; hasJoined: boolean; taken: boolean; drained: number } | undefined;
-  /** Of the batch that was started last, until a commit settles it. */
+  /** The progress of the latest batch, until a commit settles it. */
   let progress: Progress | undefined;
   let loop: Promise<void> | undefined;
-  /** The log of what arrived last. */
+  /** The log of the latest delivery or visit. */
   let latest: Pick<VisitContext, 'log'> = { log: silent };
-  /** Called when something arrives, or has run, that a checkpoint may have to answer. */
+  /** Called when a delivery arrives or finishes, because a checkpoint may have to settle it. */
   let notice = (): void => undefined;
 
   const joined = (): Visit | undefined => (visiting?.hasJoined ? visiting.visit : undefined);
@@ -91,7 +88,7 @@ export function streamWorker(
   }
 
   async function work(): Promise<void> {
-    // What arrives in the same turn of the process is one mailbox.
+    // Collects the deliveries that arrive in the same tick.
     await Promise.resolve();
     while (mailbox.length > 0 || visiting !== undefined || progress !== undefined) {
       if (visiting !== undefined) visiting.hasJoined = true;
@@ -107,7 +104,7 @@ export function streamWorker(
         refuseAll(error);
       }
     }
-    // Not behind an await: a delivery that arrived in between would wake up a loop that has ended.
+    // No await may precede this line. A delivery that arrived in between would notify a loop that has ended.
     loop = undefined;
     onIdle();
   }
@@ -145,7 +142,7 @@ export function streamWorker(
         conclude(plan);
         if (plan.events.lost) lost.abort();
       } catch {
-        // The commit behind the batch decides about all of it; until then its deliveries have their own timers.
+        // The commit after the batch settles everything. Until then, each delivery has its own timer.
         await ended;
       }
     }
@@ -157,14 +154,14 @@ export function streamWorker(
     ];
   }
 
-  /** Resolves when a delivery that a checkpoint could answer has waited for a second, or the batch has ended. */
+  /** Resolves when the batch ends, or when a delivery that a checkpoint could settle has waited for a second. */
   function waitedLong(
     batch: Batch,
     { done }: Progress,
     isRunning: () => boolean,
     wasStopping: boolean,
   ): Promise<void> {
-    // Behind the commit before it: a backlog has always waited, and is no reason for one commit after the other.
+    // The wait counts from the previous commit at the earliest. Otherwise a backlog would cause continuous checkpoints.
     const committedAt = clock.monotonic();
     return new Promise((resolve) => {
       let cancel: Cancel | undefined;
@@ -191,7 +188,7 @@ export function streamWorker(
     });
   }
 
-  /** What an applied commit means for those that wait. */
+  /** Settles the deliveries and the visit after an applied commit. */
   function conclude(plan: Complete): void {
     const { answers, keep, batch, asks, events } = plan;
     // A batch that was planned without the visit does its work.
@@ -217,10 +214,7 @@ export function streamWorker(
       asks !== undefined ||
       plan.waits ||
       Object.keys(plan.fields).length > 0;
-    assert.ok(
-      isProgress || progress !== undefined,
-      'a cycle that changes nothing would be repeated for ever',
-    );
+    assert.ok(isProgress || progress !== undefined, 'A cycle that changes nothing would repeat forever.');
     const answer = (): void => {
       for (const { delivery, outcome } of answers) delivery.answer(outcome);
       if (asks !== undefined && 'arrival' in asks.starter) asks.starter.answer({ asks: asks.permit });
@@ -231,17 +225,18 @@ export function streamWorker(
     };
     const chores = choresOf(plan);
     if (chores.length === 0) return answer();
-    // Awaited before the answers, because a function may get no time after the last one.
+    // Awaited before the outcomes, because a function may get no CPU after its last response.
     void withTimeLimit(
       clock,
       CHORES_MS,
       () => Promise.all(chores),
-      () => leaseLost('not done in time'),
+      () => leaseLost('A wake-up request or payload release timed out.'),
     ).then(answer, answer);
   }
 
   function choresOf({ answers, remove, wakeAt }: Complete): readonly Promise<void>[] {
-    // What is removed is done; so is what was stored for a delivery that was not held. A retry may be held yet.
+    // Payloads are released for removed messages and for deliveries that ended without being held. A retry may still be
+    // held.
     const stored = answers.flatMap(({ delivery, outcome }) =>
       isUnheld(outcome) ? (delivery.form() ?? []) : [],
     );
@@ -253,7 +248,7 @@ export function streamWorker(
     ];
   }
 
-  /** Nothing is known of the store: what waits comes again, and what was safe already is answered. */
+  /** After a store failure, nacks every pending delivery that has no final outcome yet. */
   function refuseAll(error: unknown): void {
     permits.ended(cycle);
     for (const one of [...unsettled(), ...mailbox]) one.answer(one.kept() ?? retry(error));

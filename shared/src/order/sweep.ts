@@ -1,10 +1,9 @@
 /**
- * The sweep of in-order delivery: repairs or skips gaps whose time is over, and visits the streams that are due: next
- * messages that failed, streams whose process died, and streams that were released with something left to do. Streams
- * that are blocked are none of these.
+ * The sweep for ordered streams. It repairs or skips timed-out gaps, and visits due streams: those with a failed
+ * message, an expired lease or other work left. It does not visit blocked streams.
  *
- * Several sweeps may run at once, beside deliveries: each stream is taken by one of them. A sweep that dies leaves
- * leases that expire.
+ * Several sweeps may run at once, alongside deliveries, because a lease gives each stream to one of them. A crashed
+ * sweep only leaves leases that expire.
  */
 import { forEachAtMost } from '../async/pool.ts';
 import { inTime } from '../async/time-limit.ts';
@@ -20,27 +19,29 @@ import { logFieldsOf } from './report.ts';
 import type { ListedStream, StreamAdmin, StreamQuery } from './stream-store.ts';
 import type { VisitContext, VisitStream } from './mailbox.ts';
 
-/** `due`: streams that were due. `done`: those that this sweep worked on; another process had the others, or had done what was due. */
+/**
+ * The sweep for ordered streams. In its result, `due` counts the due streams and `done` counts the streams that this
+ * sweep worked on. Other processes handled the rest.
+ */
 export type StreamSweep = Sweep<{
-  /** Numbers that ran and are counted as done. */
+  /** How many messages this sweep processed. */
   drained: number;
-  /** Missing numbers that their publisher's outbox had, and that were published again. */
+  /** How many missing messages were republished from the outbox. */
   repaired: number;
-  /** Missing numbers that were skipped. */
+  /** How many missing numbers were skipped. */
   skipped: number;
 }>;
 
 /** Streams worked on at once. A slow handler of one must not keep the others waiting for the next sweep. */
 const CONCURRENCY = 8;
-/** Of a sweep's time. */
+/** The share of a sweep's time that gaps may use. */
 const GAPS_SHARE = 1 / 4;
-/** The oldest waiting, and blocked, streams whose held messages are counted: what more of them hold is not in the sum. */
+/** The held-messages gauge covers this many of the oldest waiting streams, and as many blocked streams. */
 const MEASURED = 10;
 
 /**
- * A sweep for each handler. Call it every minute in production (Cloud Scheduler), more often where a failed message
- * should be tried sooner. It ends by the context's deadline, and the next one goes on where it ended. Rejects with
- * `STORE_UNAVAILABLE` when the store cannot be asked.
+ * Returns a function that creates the sweep for a handler. A sweep ends by its context's deadline, and the next sweep
+ * continues where it stopped. It rejects with `STORE_UNAVAILABLE` if it cannot list the due streams.
  */
 export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Handler) => StreamSweep {
   const { clock } = policy;
@@ -62,10 +63,10 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       } catch (error) {
         total.failed += 1;
         const fields = { ...logFieldsOf(stream.ref), code: codeOf(error), error: textOf(error) };
-        context.log.warn('in order: a stream was not swept; the next sweep tries again', fields);
+        context.log.warn('Could not sweep a stream. The next sweep will try again.', fields);
       }
     };
-    /** Whether every gap had its turn. A list that fails (an index that was turned off, for one) stops nothing else. */
+    /** Returns whether every gap was handled. If the list fails, for example without its index, the sweep continues. */
     const closeGaps = async (): Promise<boolean> => {
       if (!closesGaps(policy)) return true;
       const isLate = overAfter(GAPS_SHARE);
@@ -76,7 +77,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
         total.repaired += repaired;
         total.skipped += skipped;
       });
-      // One gap has its turn even where the list took all of the share.
+      // At least one gap is handled, even if the list used up the time share.
       const isOver = (): boolean => (hasBegun ? isLate() : leftMs() <= 0 || context.signal.aborted);
       try {
         await forEachAtMost(CONCURRENCY, waiting(context.consumer, isOver), close);
@@ -84,14 +85,14 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       } catch (error) {
         total.failed += 1;
         const fields = { consumer: context.consumer, code: codeOf(error), error: textOf(error) };
-        context.log.error('in order: gaps were not closed; the next sweep tries again', fields);
+        context.log.error('Could not list the streams with gaps. The next sweep will try again.', fields);
         return false;
       }
     };
-    // First, so that what a gap kept waiting runs in this very sweep. A slow repair goes on beside the visits.
+    // Gaps come first, so that the messages after them run in this sweep. A slow repair continues alongside the visits.
     const closing = closeGaps();
     await inTime(clock, leftMs() * GAPS_SHARE, context.signal, closing);
-    // The second half belongs to handlers that have started: one that is cut short counts as dead.
+    // The second half is reserved for running handlers, because an abandoned handler counts as a crash.
     const beganAt = clock.monotonic();
     const isOver = overAfter(1 / 2);
     const work = each(async ({ ref }) => {
@@ -114,8 +115,8 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
 type Readable = Extract<ListedStream, { state: object }>;
 
 /**
- * One line for as long as a stream has waited for a number longer than the gap's timeout, so that an alert on it needs
- * no metric; and, where metrics are collected, how many streams are blocked and wait, and how much they hold.
+ * Logs a warning if a gap is older than its timeout, so that an alert needs no metric. If metrics are enabled, it also
+ * records the gauges for blocked and waiting streams.
  */
 async function reportWaiting({ store, gapTimeoutMs }: StreamPolicy, context: VisitContext): Promise<void> {
   const { consumer, log } = context;
@@ -125,7 +126,7 @@ async function reportWaiting({ store, gapTimeoutMs }: StreamPolicy, context: Vis
     const waitedMs =
       first === undefined ? 0 : Math.max(0, first.nowMs - (first.state.waitingSince ?? first.nowMs));
     if (first !== undefined && waitedMs >= gapTimeoutMs) {
-      log.warn('in order: a stream has waited for a number for longer than the gap timeout', {
+      log.warn('A sequence number has been missing for longer than the gap timeout. Publish or skip it.', {
         event: 'order_gap_old',
         ...logFieldsOf(first.ref),
         missing: first.state.last + 1,
@@ -141,7 +142,7 @@ async function reportWaiting({ store, gapTimeoutMs }: StreamPolicy, context: Vis
     gauge('waitingStreams', await store.count(consumer, 'waiting'), attributes);
     gauge('oldestGap', waitedMs / 1_000, attributes);
   } catch (error) {
-    log.warn('in order: waiting streams were not counted', { consumer, error: textOf(error) });
+    log.warn('Could not count the waiting streams.', { consumer, error: textOf(error) });
   }
 }
 
@@ -154,7 +155,7 @@ async function oldest(
   return streams.filter((stream): stream is Readable => 'state' in stream);
 }
 
-/** Where the last pass stopped: the page, and the streams of it that had their turn. */
+/** Where the previous pass stopped: its page, and the streams of that page that it handled. */
 type Place = { after: string | undefined; had: Set<string> };
 
 export type PagesInTurn = (
@@ -162,10 +163,10 @@ export type PagesInTurn = (
   isOver: () => boolean,
 ) => AsyncGenerator<ListedStream, void, void>;
 
-/** Streams of one list. */
+/** The page size for listing streams. */
 const PAGE = 100;
 
-/** Several workers may share what one call answers. Rejects as `list` does. */
+/** Iterates over streams from where the previous pass stopped. Several workers may share one iterator. */
 export function pagesInTurn(
   store: Pick<StreamAdmin, 'list'>,
   query: Pick<StreamQuery, 'state' | 'forMs'>,

@@ -45,7 +45,9 @@ test('a queue that refuses costs a line in the log and nothing else', async () =
   const { queue, tasks } = setUp({ ...silent, warn: (text) => void warnings.push(text) });
   queue.failOn(1, 'refused');
   await tasks.wake({ source: 's', key: 'k' }, 0);
-  assert.deepEqual(warnings, ['in order: a wake-up could not be asked for; the sweep will do it']);
+  assert.deepEqual(warnings, [
+    'Could not schedule a wake-up for the stream. A sweep will retry the stream instead.',
+  ]);
 });
 
 test('a process that must not end before the tasks are stored can wait for them', async () => {

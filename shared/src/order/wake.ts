@@ -1,11 +1,9 @@
 /**
- * Wake-ups: the sweep of one stream, for what was asked to `wake` it (a message that failed is tried again when its
- * pause is over, and not when the next sweep comes), and wake-ups as tasks of a queue: what the option `wake` of
- * `orderedDelivery` asks for, and what the task brings back to its `wake`.
+ * Wake-ups, which sweep a single stream as soon as its backoff ends. This file has the wake-up itself, and the task
+ * format that requests one through a queue.
  *
- * A wake-up that is lost, cannot be asked for, comes twice or comes too late costs time only: the stream stays due, and
- * the sweep finds it. A crash leaves a lease that expires. A task's name is its stream and its second, so that many
- * requests for one second are one task.
+ * A lost, late or duplicate wake-up is harmless, because the stream stays due and the sweep finds it. A task's name is
+ * derived from its stream and its second, so requests for the same second create one task.
  */
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import type { Handler } from '../core/handler.ts';
@@ -30,32 +28,32 @@ import { logFieldsOf, requestWake } from './report.ts';
 import { hasLiveLease, type StreamState } from './stream-state.ts';
 import type { VisitContext, VisitStream } from './mailbox.ts';
 
-/** What one wake-up did with its stream. */
+/** The result of one wake-up. */
 export type Woken = Readonly<{
   /**
-   * `taken`: by this call. `left`: there is nothing to do, or another process or visit is at it. `unknown`: no message
-   * of that stream has come.
+   * `taken`: this call worked on the stream. `left`: nothing was due, or another caller is working on it. `unknown`:
+   * the stream does not exist.
    */
   kind: 'taken' | 'left' | 'unknown';
-  /** Numbers that ran and are counted as done. */
+  /** How many messages this call processed. */
   drained: number;
-  /** Missing numbers that were published again. */
+  /** How many missing messages were republished from the outbox. */
   repaired: number;
-  /** Missing numbers that were skipped. */
+  /** How many missing numbers were skipped. */
   skipped: number;
 }>;
 
 type WokenStream = Readonly<{ source?: string; key: string }>;
-/** `readWake` answers its consumer, too. */
+/** Extra properties are allowed, because `readWake` also returns the consumer. */
 const aStream = holding({ key: text });
 
-/** Which stream of the context's consumer; `source` is ignored, and may be absent, with `streamScope: 'consumer'`. */
+/** Sweeps one stream of the context's consumer. `source` is ignored with `streamScope: 'consumer'`. */
 export type StreamWake = (stream: WokenStream, context: VisitContext) => Promise<Woken>;
 
-/** The caller has a clock of its own: what is due so soon is waited for, and for the rest another call is asked. */
+/** The caller's clock may differ. A wake-up that is at most this early waits, and an earlier one requests another. */
 const EARLY_MS = 5_000;
 
-/** It ends by the context's deadline. Rejects with `STORE_UNAVAILABLE` or `UNREADABLE_STATE` when nothing is known. */
+/** A wake-up ends by its context's deadline. It rejects with `STORE_UNAVAILABLE` or `UNREADABLE_STATE`. */
 export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Handler) => StreamWake {
   const { store, clock } = policy;
   return (next) => async (stream, context) => {
@@ -89,46 +87,50 @@ export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Han
   };
 }
 
-/** Undefined: nothing is to be done, or the process that has the stream asks for the next visit by itself. */
+/** Returns undefined if the stream has nothing to do, or if its lease holder will request the next wake-up. */
 function dueTime(state: StreamState, nowMs: number): number | undefined {
   if (state.blocked !== null || state.readyAt === null || hasLiveLease(state, nowMs)) return undefined;
   return Math.max(state.readyAt, state.nextTryAt);
 }
 
 export type WakeTasksOptions = Readonly<{
-  /** The consumer whose streams these are. */
+  /** The consumer that owns the streams. */
   consumer: string;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
 }>;
 
-/** Asks for wake-ups of streams through a task queue. */
+/** Schedules stream wake-ups as tasks in a queue. */
 export type WakeTasks = Readonly<{
-  /** As the option `wake` of `orderedDelivery`. Never rejects: what goes wrong is logged. Takes three seconds at most. */
+  /**
+   * Pass this as the `wake` option of `orderedDelivery`. It takes at most three seconds, and logs failures instead of
+   * rejecting.
+   */
   wake(stream: WakeStream, atMs: number): Promise<void>;
   /**
-   * Resolves when every request until now is stored or abandoned: for a process that gets no time once it has
-   * answered, as a function does.
+   * Resolves when all requests so far have succeeded or failed. Await it before you respond on a platform that freezes
+   * idle instances.
    */
   settled(): Promise<void>;
 }>;
 
-/** Which stream of its consumer; `source` is empty where a stream spans all of them. */
+/** Identifies a stream within its consumer. `source` is empty with `streamScope: 'consumer'`. */
 export type WakeStream = Readonly<{ source: string; key: string }>;
 
-/** Which stream is to be visited. */
+/** The stream that a wake-up task names. */
 export type WakeCall = Readonly<{ consumer: string }> & WakeStream;
 
-/** Longer than a task takes to be stored, and short beside a delivery, which waits for it. */
+/** Long enough to create a task, and short compared with the delivery that waits for it. */
 const LIMIT_MS = 3_000;
-/** A task may be 30 days ahead (https://cloud.google.com/tasks/docs/quotas); one that comes early asks for the next. */
+/** Tasks can be at most 30 days ahead (https://cloud.google.com/tasks/docs/quotas). An early task requests another. */
 const LONGEST_MS = 29 * 86_400_000;
 const VERSION = 2;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates a `wake` option that schedules each wake-up as a task. Throws ConfigError `INVALID_OPTION` for an invalid
+ * queue or option.
  *
  * @example
  * const wakes = wakeTasks(cloudTasksQueue(client, settings), { consumer: 'shipping', clock, log });
@@ -146,7 +148,7 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
   const asked = new Set<Promise<void>>();
 
   const create = async ({ source, key }: WakeStream, atMs: number): Promise<void> => {
-    // Rounded up: never before its time on the store's clock, as far as the queue's agrees with it.
+    // Rounded up, so that the task is not early if the queue's and the store's clocks agree.
     const second = Math.ceil(Math.min(atMs, clock.now() + LONGEST_MS) / 1_000);
     const body = Buffer.from(JSON.stringify({ v: VERSION, consumer, source, key }));
     const name = hashOf('wake', consumer, source, key, String(second));
@@ -155,7 +157,7 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
       await queue.create({ name, scheduleTimeMs: second * 1_000, body }, limits);
     } catch (error) {
       const fields = { ...logFieldsOf({ consumer, source, key }), error: textOf(error) };
-      log.warn('in order: a wake-up could not be asked for; the sweep will do it', fields);
+      log.warn('Could not schedule a wake-up for the stream. A sweep will retry the stream instead.', fields);
     }
   };
 
@@ -172,7 +174,7 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
 }
 
 /**
- * What the task of a wake-up brings. Throws PermanentError `UNREADABLE_WAKE` for anything else.
+ * Parses the body of a wake-up task. Throws PermanentError `UNREADABLE_WAKE` for any other body.
  *
  * @example
  * const { source, key } = readWake(body);
@@ -197,5 +199,5 @@ export function readWake(body: Uint8Array): WakeCall {
 const unreadable = (): PermanentError =>
   new PermanentError(
     'UNREADABLE_WAKE',
-    `the body is no wake-up; accepted: {"v":${VERSION},"consumer":"…","source":"…","key":"…"}`,
+    `The request body is not a wake-up task. Expected: {"v":${VERSION},"consumer":"…","source":"…","key":"…"}.`,
   );

@@ -1,6 +1,6 @@
 /**
- * The names of calls: minted once for each transaction of the client, whose function may run again, and checked against
- * what would write two slots over each other.
+ * Call IDs, which make a rerun of a transaction callback write the same rows, and the checks that stop two slots from
+ * overwriting each other.
  */
 import { ConfigError, PermanentError, refused } from '../core/errors.ts';
 import { byteLength, LIMITS } from '../core/message.ts';
@@ -9,11 +9,11 @@ type Slot = Readonly<{ sequenceKey?: string; id?: string }>;
 
 type Call = Readonly<{
   call: string;
-  /** Whether no other slot was reserved since that would take the same numbers, or the same names. */
+  /** False if a later slot in this transaction would take the same numbers or row IDs. */
   isLatest: () => boolean;
 }>;
 
-/** Names hang on the transaction object, which is the same for every run of the function, unless there is one run. */
+/** IDs are cached by transaction object, which the client reuses for every run of the callback. */
 export function callsOf<Tx extends object>(
   newId: () => string,
   neverReruns = false,
@@ -38,15 +38,15 @@ export function callsOf<Tx extends object>(
 
 export function checkAdd(isAdded: boolean, isLatest: boolean, count: number): void {
   const slot = (text: string): ConfigError =>
-    new ConfigError('SLOT_USED', `${text}; accepted: all messages of a slot in one call`);
-  if (isAdded) throw slot('add was called before in this run');
-  if (!isLatest) throw slot('the slot was reserved again since');
+    new ConfigError('SLOT_USED', `${text}. Reserve one slot and pass all its messages to one add() call.`);
+  if (isAdded) throw slot('This slot was already used');
+  if (!isLatest) throw slot('A later reserve() call has replaced this slot');
   if (count === 0) throw refused('messages', [], 'at least one message');
 }
 
 export function checkId(id: string): void {
   const bytes = byteLength(id);
   if (bytes >= 1 && bytes <= LIMITS.attributeValueBytes && id.isWellFormed()) return;
-  const text = `id has ${bytes} bytes; accepted: well-formed text of 1 to ${LIMITS.attributeValueBytes} bytes`;
+  const text = `The id has ${bytes} bytes. Expected: a well-formed string of 1 to ${LIMITS.attributeValueBytes} bytes.`;
   throw new PermanentError('INVALID_MESSAGE', text);
 }

@@ -1,6 +1,4 @@
-/**
- * The relay's decisions, pure: whether a stream may be taken, which row is next, and what is written about a failure.
- */
+/** The relay's pure decisions: whether a stream is available, which row is next, and how to record a failure. */
 import { pauseAfter } from '../async/backoff.ts';
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import { askedPauseOf } from '../core/outcome.ts';
@@ -17,7 +15,7 @@ export const UNKNOWN: StreamState = {
 
 export type Availability = 'free' | 'busy' | 'waiting' | 'blocked';
 
-/** Judged on the store's clock alone. An owner whose lease is over does not count: it stops before that. */
+/** Uses only the store's clock. An expired lease is ignored, because its owner stops before the expiry. */
 export function availabilityOf({ state = UNKNOWN, nowMs }: StreamView): Availability {
   if (state.blocked !== undefined) return 'blocked';
   if (state.owner !== undefined && state.untilMs > nowMs) return 'busy';
@@ -25,8 +23,8 @@ export function availabilityOf({ state = UNKNOWN, nowMs }: StreamView): Availabi
 }
 
 /**
- * `missing`: a row between the last one sent and this one is gone: only an operator can have removed
- * it. Publishing on would leave the consumer with a permanent gap without a trace.
+ * `missing` means that an earlier pending row was deleted by hand. Continuing would silently leave consumers a
+ * permanent gap.
  */
 export function next({ place, isSent }: StreamRow, sent: number): 'publish' | 'skip' | 'missing' {
   if (isSent) return 'skip';
@@ -35,7 +33,7 @@ export function next({ place, isSent }: StreamRow, sent: number): 'publish' | 's
 
 export type Pauses = Readonly<{ retryMinMs: number; retryMaxMs: number }>;
 
-/** After the `attempts`-th failure in a row. */
+/** The backoff after `attempts` consecutive failures. */
 export function pauseOf(attempts: number, error: unknown, { retryMinMs, retryMaxMs }: Pauses): number {
   return Math.max(pauseAfter(attempts, { minMs: retryMinMs, maxMs: retryMaxMs }), askedPauseOf(error));
 }
@@ -43,13 +41,13 @@ export function pauseOf(attempts: number, error: unknown, { retryMinMs, retryMax
 /** Longest text of an error that is stored. */
 const TEXT_CHARACTERS = 1_000;
 
-/** Undefined for what may succeed later. */
+/** Returns undefined for a temporary failure. */
 export function permanentFailureOf(number: number, error: unknown): RowFailure | undefined {
   if (!(error instanceof PermanentError)) return undefined;
   return { number, code: codeOf(error), text: textOf(error).slice(0, TEXT_CHARACTERS) };
 }
 
-/** The stream released with `sent` as its last number; `failure` is of the number after it. */
+/** Returns the write that releases a stream. `sent` is its last published number, and `failure` is the next row's. */
 export function released(
   before: StreamState,
   sent: number,

@@ -1,10 +1,9 @@
 /**
- * Publishes the rows of one stream in their order, one publish outstanding. A relay's pass, a publisher's fast path
- * and the sweep all publish this way.
+ * Publishes one stream's rows in order, one at a time. Sweeps, the relay loop and `afterCommit` all use it.
  *
- * The stream is leased, not its rows. What is confirmed is recorded in one commit with the lease's renewal; a publish of
- * unknown outcome ends the run, and its row is the first of the next one. A crash at any point leaves a lease that runs
- * out and rows that are published again under their `dedupId`; none is passed over, and none goes before another.
+ * The lease covers the stream, not its rows. Confirmed rows are recorded in the commit that renews the lease. A publish
+ * with an unknown outcome ends the run, and the next run starts with that row. After a crash, unrecorded rows are
+ * published again with the same `dedupId`.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs } from '../core/clock.ts';
@@ -18,14 +17,14 @@ import { commit, type DrainPorts, type Held, acquire, unpark } from './stream-le
 import { recordPublished, recordFailure } from './metrics.ts';
 
 export type Drained = Readonly<{
-  /** `drained`: nothing was left. `failed`: a row could not be published. `stopped`: the time or the lease was over. */
+  /** `drained`: no rows remain. `failed`: a publish failed. `stopped`: the time or the lease ran out. */
   kind: 'drained' | 'failed' | 'stopped' | Exclude<Availability, 'free'>;
   /** The last number that is known to be published. */
   sent: number;
   published: number;
-  /** When the first row that was to be published had been committed. */
+  /** The commit time of the first pending row. */
   createdMs?: number | undefined;
-  /** The stream was selected in place of its rows, and is selected no more. */
+  /** True if the stream was parked and no longer is. */
   isOver?: boolean;
 }>;
 
@@ -38,8 +37,8 @@ type Run = Readonly<{
 }>;
 
 /**
- * Rejects when the store does not answer: what was published until then is published again by the next one.
- * `progress` is called with what is published and recorded while more is to do.
+ * Rejects if the store is unavailable, and the next run then republishes the unrecorded rows. `progress` receives the
+ * last recorded number while more rows remain.
  */
 export async function drain(
   ports: DrainPorts,
@@ -52,8 +51,7 @@ export async function drain(
     const { held, ...round } = await drainOnce(ports, ref, signal, progress);
     published += round.published;
     if (round.kind !== 'drained' || signal.aborted) return { ...round, published };
-    // A publisher that committed a row while the stream was leased left it to the owner, which may have read before
-    // that.
+    // A writer that found the stream leased left its row to us, and we may have read before that row committed.
     if ((await ports.store.after(ref, round.sent, 1)).length === 0) {
       const isOver = held !== undefined && (await unpark(ports, ref, held));
       return { ...round, published, isOver };
@@ -74,7 +72,7 @@ async function drainOnce(
   let published = 0;
   let createdMs: number | undefined;
   for (;;) {
-    // After a failure the first row is tried alone: the rows behind it need not be read again for that.
+    // After a failure only the first row is read, because it will probably fail again.
     const limit = held.state.attempts > 0 ? 1 : pageSize;
     const rows = await store.after(ref, held.state.sent, limit);
     createdMs ??= rows.find(({ isSent }) => !isSent)?.createdMs;
@@ -104,7 +102,7 @@ async function drainOnce(
   }
 }
 
-/** Until the rows, the third of a lease, or the signal end, or a row cannot be published. */
+/** Publishes until the rows run out, a third of the lease passes, the signal is aborted or a publish fails. */
 async function publishRun(
   ports: DrainPorts,
   rows: readonly StreamRow[],
@@ -114,7 +112,7 @@ async function publishRun(
   const { publisher, payloads, clock, leaseMs, publishTimeoutMs } = ports;
   const commitAt = clock.monotonic() + leaseMs / 3;
   const ids: string[] = [];
-  // Of a stream that nothing is known of, what came before its first row has been sent and has expired.
+  // If the stream has no state, any rows before its first row were sent and have expired.
   let sent = held.state.sent === 0 ? (rows[0]?.place.after ?? 0) : held.state.sent;
   for (const row of rows) {
     const leftMs = leaseMs - elapsedMs(clock, held.since);
@@ -126,7 +124,7 @@ async function publishRun(
       if (step === 'missing') throw missing(row, sent);
       if (step === 'publish' && row.problem !== undefined) throw row.problem;
       if (step === 'publish') {
-        // Beyond the lease another may publish what comes after: its outcome would come too late to count.
+        // After the lease, another relay may publish later rows, so a later confirmation must not count.
         const limitMs = Math.min(publishTimeoutMs, leftMs);
         await withTimeLimit(
           clock,
@@ -160,13 +158,16 @@ function report(
     error: textOf(error),
   };
   if (blocked === undefined)
-    return log.warn('outbox: a row could not be published; its stream waits', fields);
-  log.error('outbox: a stream is blocked by a row that can never be published', {
-    event: 'outbox_blocked',
-    ...fields,
-  });
+    return log.warn('Could not publish an outbox row. Its stream waits for the retry.', fields);
+  log.error(
+    'An outbox row failed permanently and has blocked its stream. Resume the stream or skip the row.',
+    {
+      event: 'outbox_blocked',
+      ...fields,
+    },
+  );
   // A line has one event, so alerts that filter on the deprecated name need their own line.
-  log.error('outbox: outbox_halted is a deprecated name of outbox_blocked', {
+  log.error('The event outbox_halted is deprecated. Use outbox_blocked.', {
     event: 'outbox_halted',
     ...fields,
   });
@@ -175,11 +176,11 @@ function report(
 const storeTime = ({ clock }: DrainPorts, { storeOffsetMs }: Held): number =>
   clock.monotonic() + storeOffsetMs;
 
-/** Only an operator removes a pending row, and only an operator can say what follows. */
+/** Permanent, because only an operator deletes a pending row and only an operator can decide to skip it. */
 const missing = ({ place }: StreamRow, sent: number): PermanentError =>
   new PermanentError(
     'OUTBOX_ROW_MISSING',
-    `the row of number ${place.after} is gone, and ${sent} is the last one published`,
+    `The outbox row with number ${place.after} is missing, and the last published number is ${sent}. Run "outbox skip" to continue without it.`,
   );
 const timedOut = (ms: number): TransientError =>
-  new TransientError('PUBLISH_TIMEOUT', `the publish was not confirmed within ${Math.ceil(ms)} ms`);
+  new TransientError('PUBLISH_TIMEOUT', `The publish was not confirmed within ${Math.ceil(ms)} ms.`);

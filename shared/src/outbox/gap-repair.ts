@@ -1,6 +1,6 @@
 /**
- * Repair of gaps: a consumer that misses numbers asks the publisher's outbox for them. Rows stay as sent for their
- * retention, so a message that was published and lost on the way can be published again, under its `dedupId`.
+ * Gap repair: republishes the numbers that a consumer is missing. Published rows are kept for their retention, and a
+ * republished message has its original `dedupId`.
  */
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
@@ -15,23 +15,21 @@ type Numbers = Readonly<{ from: number; to: number }>;
 /** Fills a gap in an ordered stream from its publisher's outbox. */
 export type GapRepair = Readonly<{
   /**
-   * Publishes again what the publisher's outbox still has of these numbers of the stream; answers which were published.
-   * Bounded in time. TransientError when the store or the publish is down: nothing is decided then.
+   * Republishes the messages in this range that the outbox still has, and returns their numbers. One call handles up to
+   * 1,000 rows or about 20 seconds of work. Rejects with TransientError if the store or Pub/Sub is unavailable.
    */
   republish(key: string, range: Numbers): Promise<readonly number[]>;
 }>;
 
-/** Beyond so many rows, or this time, a call answers with what it has done; the rest is for the next one. */
+/** A call returns after this many rows or `LIMIT_MS`. The next call handles the rest. */
 const ROWS = 1_000;
 const LIMIT_MS = 20_000;
 const NUMBERS_SHAPE: Shape<Numbers> = { from: required(whole(1)), to: required(whole(1)) };
 
 /**
- * `key` is a key of the present counter. Numbers that are still pending
- * are published as the relay does it, after those before them; where that is not possible now (the relay backs off, is
- * blocked, or is at it elsewhere) the answer is TransientError `OUTBOX_PENDING`: they will come, and must not be given
- * up. Numbers that were taken without a row (mode `direct`), and rows whose retention is over, are not in the answer:
- * there is nothing to publish.
+ * Repairs the stream of the key's current counter. Pending rows are published in order, as the relay would. If that is
+ * not possible now, the call rejects with TransientError `OUTBOX_PENDING`, so that the consumer does not skip them. The
+ * result omits numbers that never had a row or whose row has expired.
  */
 export function gapRepair(ports: DrainPorts): GapRepair {
   const { store, clock, pageSize } = ports;
@@ -71,10 +69,10 @@ export function gapRepair(ports: DrainPorts): GapRepair {
 const stillPending = (key: string, number: number): TransientError =>
   new TransientError(
     'OUTBOX_PENDING',
-    `number ${number} of sequenceKey ${identifierHash(key)} is not published yet`,
+    `Sequence ${number} of sequenceKey ${identifierHash(key)} is still waiting in the outbox.`,
   );
 
-/** The last number that is published then. */
+/** Drains the stream and returns its last published number. */
 async function drained(ports: DrainPorts, ref: StreamRef): Promise<number> {
   const controller = new AbortController();
   const cancel = ports.clock.after(LIMIT_MS, () => controller.abort());
@@ -85,7 +83,7 @@ async function drained(ports: DrainPorts, ref: StreamRef): Promise<number> {
   }
 }
 
-/** False for one that no topic takes any more: it stays a gap, and the others are repaired. */
+/** Returns false after a permanent failure. That number stays a gap, and the others are still repaired. */
 async function published({ publisher, payloads }: DrainPorts, row: Row): Promise<boolean> {
   try {
     await publisher.publish(await load(row, payloads));

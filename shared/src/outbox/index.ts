@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/outbox`: messages in a transaction of yours. The store has an entry point of its own: `/outbox/firestore`. */
+/**
+ * `pubsub-guarantees/outbox`: publishes messages only if your transaction commits. The stores are in
+ * `/outbox/firestore` and `/outbox/postgres`.
+ */
 export type { GapRepair } from './gap-repair.ts';
 export {
   type Added,

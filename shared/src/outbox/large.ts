@@ -1,10 +1,8 @@
 /**
- * Messages that are larger than a row: their data waits in the payload store, and the row refers to it.
+ * Messages that are too large for a row. Their data goes to the payload store, and the row refers to it.
  *
- * The data is stored before the transaction begins, for nothing outside of a transaction can be written with its commit:
- * a process that abandons the transaction, or dies, leaves data that no row refers to. That data expires, as the data
- * of published messages does, from which a gap is repaired until then; nothing removes it sooner, so that a copy always
- * finds it.
+ * The data is stored before the transaction, so a rollback or crash leaves an orphaned payload. Payloads are removed
+ * only by expiry, because gap repair and repeated publishes still need them after the first publish.
  */
 import { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
@@ -12,17 +10,17 @@ import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
 import { outgoingOf, type Row, type RowLimits, rowOf } from './rows.ts';
 
 /**
- * With what the payload store adds (`KEEP_MS`) 90 days: three times what Pub/Sub keeps at most. A row that is still
- * pending then blocks its stream (`PAYLOAD_MISSING`).
+ * With the payload store's `KEEP_MS`, this makes 90 days. A row that is still pending then fails with
+ * `PAYLOAD_MISSING`.
  */
 const NEEDED_MS = 30 * 86_400_000;
 
-/** Of a row's ID. */
+/** A placeholder with the length of a row ID. */
 const ID = 'i'.repeat(43);
-/** What a place adds to a stored message: a key and an epoch of 1,024 bytes each, and a number. */
+/** Room for the sequence attributes: a key and an epoch of 1,024 bytes each, and a number. */
 const PLACE_BYTES = 3_000;
 
-/** The data of a message in the payload store; undefined where its row has room for it. */
+/** Stores the message's data in the payload store. Returns undefined if the message fits a row. */
 export async function offload(
   payloads: PayloadStore,
   owner: string,
@@ -33,19 +31,19 @@ export async function offload(
   return payloads.put(owner, message.data, limits.nowMs + NEEDED_MS);
 }
 
-/** Whether its row has no room for it. Throws PermanentError for what no topic takes. */
+/** Returns whether the message is too large for a row. Throws PermanentError for an invalid message. */
 export function isLarge(message: OutgoingMessage, limits: RowLimits): boolean {
   const row = rowOf(ID, message, { ...limits, maxMessageBytes: Infinity });
   return row.message.length + PLACE_BYTES > limits.maxMessageBytes;
 }
 
 /**
- * As `outgoingOf`; TransientError where it is not known whether the data is there, or the relay has no payload store.
+ * Returns the row's message with its data. Rejects with TransientError if the payload store is unavailable or missing.
  */
 export async function load(row: Row, payloads: PayloadStore | undefined): Promise<OutgoingMessage> {
   const outgoing = outgoingOf(row);
   if (row.payload === undefined) return outgoing;
   if (payloads !== undefined) return { ...outgoing, data: await payloads.get(row.payload) };
-  const text = 'the data of the row is in the payload store; accepted: a relay with `payloads`';
+  const text = 'The row\'s data is in a payload store, but this relay has none. Pass the "payloads" option.';
   throw new TransientError('PAYLOAD_STORE_MISSING', text);
 }

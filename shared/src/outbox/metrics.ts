@@ -1,10 +1,8 @@
-/**
- * What the relay measures. Nothing in it names a key or a row.
- */
+/** The relay's metrics. None of them contains a key or a row ID. */
 import { ATTR, count, gauge, record } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';
 
-/** A row was published so long after its commit. A copy after a lost reply or a lost lease counts again. */
+/** Records a publish that happened `lagMs` after its commit. A duplicate publish counts again. */
 export function recordPublished(lagMs: number): void {
   count('outboxPublished', {});
   record('outboxLag', lagMs, {});
@@ -14,7 +12,7 @@ export function recordFailure(error: unknown): void {
   count('outboxFailures', { [ATTR.reason]: errorType(error) });
 }
 
-/** What a pass that went to the end has seen. */
+/** Records the gauges of a complete pass. */
 export function recordPass(blocked: number, oldestMs: number): void {
   gauge('blockedOutboxStreams', blocked, {});
   gauge('oldestPending', oldestMs / 1_000, {});

@@ -1,6 +1,4 @@
-/**
- * What an operator does about a blocked stream. Both are one conditional write; a crash leaves all of it or nothing.
- */
+/** The operator commands `resume` and `skip` for a blocked outbox stream. Each is one conditional write. */
 import { PermanentError, storeUnavailable } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
 import { availabilityOf, next } from './decide.ts';
@@ -9,10 +7,10 @@ import type { StreamRef } from './rows.ts';
 
 type Change = Readonly<{ state: Partial<StreamWrite>; skipped: readonly string[] }>;
 
-/** Changes in between that are followed up. */
+/** How many write conflicts a command tolerates. */
 const ROUNDS = 10;
 
-/** Whether the stream was blocked: it goes on with the row that blocked it. */
+/** Unblocks the stream, which then retries the blocking row. Returns false if it was not blocked. */
 export async function resume(store: RelayStore, stream: string | StreamRef): Promise<boolean> {
   const change = async (state: StreamState) =>
     state.blocked === undefined ? undefined : { state: {}, skipped: [] };
@@ -20,9 +18,9 @@ export async function resume(store: RelayStore, stream: string | StreamRef): Pro
 }
 
 /**
- * Answers the last number that was skipped: the one that blocks the stream, or those whose rows are missing. Where
- * `number` is given and the stream is not blocked at it, nothing is skipped: PermanentError where it is yet to be
- * published. A row that is being retried may still succeed, so it is skipped only by its `number`, between two attempts.
+ * Skips the blocking row or the missing rows, and returns the last skipped number. If `number` is given and the stream
+ * is stuck elsewhere, nothing is skipped. A row that is being retried may still succeed, so it is skipped only by its
+ * `number` and only between two attempts.
  */
 export async function skip(
   store: RelayStore,
@@ -46,7 +44,7 @@ export async function skip(
   return written?.sent;
 }
 
-/** What was written; undefined when there was nothing to change. */
+/** Returns the write, or undefined if there was nothing to change. */
 async function changed(
   store: RelayStore,
   stream: string | StreamRef,
@@ -65,20 +63,22 @@ async function changed(
     if ((await store.writeStream(ref, version, write, wanted.skipped, { isSkipped: true })) !== undefined)
       return write;
   }
-  throw storeUnavailable(`the stream of ${shown(ref)} changed ${ROUNDS} times in a row`);
+  throw storeUnavailable(
+    `Could not update outbox stream ${shown(ref)} after ${ROUNDS} write conflicts. Try again.`,
+  );
 }
 
 const notThere = (ref: StreamRef, number: number, at: number | undefined): PermanentError =>
   new PermanentError(
     'STREAM_NOT_BLOCKED',
-    `the stream of ${shown(ref)} is not blocked at ${number}; accepted: ` +
-      (at === undefined ? 'the number at which it is blocked, and it is not now' : `${at}`),
+    `Outbox stream ${shown(ref)} is not blocked at ${number}. ` +
+      (at === undefined ? 'It has no row to skip.' : `It is blocked at ${at}.`),
   );
 
 const beingPublished = (ref: StreamRef): PermanentError =>
   new PermanentError(
     'STREAM_NOT_BLOCKED',
-    `a relay is publishing the stream of ${shown(ref)} right now; try again when that attempt has ended`,
+    `A relay is publishing outbox stream ${shown(ref)} right now. Try again when that attempt has ended.`,
   );
 
 const shown = ({ key }: StreamRef): string => identifierHash(key);

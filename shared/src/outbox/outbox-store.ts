@@ -1,8 +1,12 @@
 /**
- * The ports of the outbox: what writes rows in the caller's transaction, and what the relay reads and writes.
+ * The outbox's store interfaces: one writes rows in the caller's transaction, and one serves the relay.
  *
- * A store only reads, compares and writes; what to do is decided above. A method that rejects has an unknown outcome:
- * its write may have been applied, or may be applied later.
+ * A store only reads, compares and writes. If a method rejects, its write may have been applied or may be applied
+ * later.
+ *
+ * A *pass* finds rows by their due time. While a stream is blocked or backing off, its rows are *parked*: they have no
+ * due time, and one entry for the stream stands in for them. A *group* is the set of unordered rows from one inbox
+ * delivery.
  */
 import type { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
@@ -25,16 +29,16 @@ export type Written = Readonly<{
 /** `Tx` is the store's transaction. */
 export type OutboxWriter<Tx> = Readonly<{
   maxMessageBytes: number;
-  /** What a short name of a topic is resolved in before it is stored: the project of the store's client. */
+  /** Returns the project in which topic IDs are resolved before they are stored. */
   project(): string;
   /**
-   * The client never runs a transaction's function again with the same transaction object. A second `reserve` with that
-   * object is then another call, and not a repeat. Default: it may, as Firestore's does.
+   * Set it if the client never reruns a callback with the same transaction object. A second `reserve` with that object
+   * is then a new call. By default reruns are expected, as in Firestore.
    */
   neverReruns?: boolean;
   /**
-   * Reads in the transaction: what an earlier run of this call has committed as its first row, and, with a key, the
-   * sequencer's counter of that key. Both are validated by the commit.
+   * Reads the first row that an earlier run of this call may have committed, and the key's counter. The commit must
+   * fail if either has changed.
    */
   readSlot(
     transaction: Tx,
@@ -42,9 +46,8 @@ export type OutboxWriter<Tx> = Readonly<{
     key: string | undefined,
   ): Promise<Readonly<{ committed?: Written; head?: CounterHead; transactionId?: string | undefined }>>;
   /**
-   * Creates the rows as pending, stamped with the store's time of the commit, and moves the counter to `head`.
-   * `isNew`: the counter is created. `lease`: rows without order belong to their writer for so long after the commit.
-   * Of the rows of a group the first alone is selected, and leased, for all of them.
+   * Creates the rows as pending with the store's commit time, and moves the counter to `head`. `head.isNew` creates the
+   * counter. `lease` reserves unordered rows for their writer. In a group, only the first row is due and leased.
    */
   writeSlot(transaction: Tx, slot: SlotWrite): void;
   /** Throws ConfigError for a transaction that could commit before `writeSlot` has taken effect. */
@@ -70,29 +73,29 @@ type SlotWrite = Readonly<{
 
 export type RowFailure = Readonly<{ number: number; code: string; text: string }>;
 
-/** What the relay knows of a stream. Times are milliseconds since the epoch on the store's clock. */
+/** A stream's publishing state. Times are epoch milliseconds on the store's clock. */
 export type StreamState = Readonly<{
   /** The last number that is known to be published. */
   sent: number;
   owner: string | undefined;
-  /** When the owner's lease is over: the time of the commit that gave it, plus its length. */
+  /** When the owner's lease expires. */
   untilMs: number;
-  /** Failures of the next row in a row. */
+  /** Consecutive failures of the next row. */
   attempts: number;
   nextTryMs: number;
   blocked: RowFailure | undefined;
   /**
-   * Rows of the stream may be outside of the selection, because it was blocked or backed off; the oldest of them was
-   * committed then. The stream is selected in their place until it is drained to its end.
+   * Set while the stream is parked, to the commit time of its oldest parked row. It stays set until the stream is
+   * drained.
    */
   parkedMs?: number | undefined;
 }>;
 
-/** A lease is given by naming an owner: it begins with the commit. */
+/** Setting `owner` grants a lease of `leaseMs` from the commit time. */
 export type StreamWrite = Omit<StreamState, 'untilMs'> & Readonly<{ leaseMs: number }>;
 
 export type StreamView = Readonly<{
-  /** Undefined while nothing of the stream was ever relayed. */
+  /** Undefined if no relay has worked on the stream yet. */
   state: StreamState | undefined;
   version: string | undefined;
   nowMs: number;
@@ -102,35 +105,35 @@ export type StreamRow = Row &
   Readonly<{
     place: Place;
     isSent: boolean;
-    /** An operator skipped it, so it counts as sent. Only the desk asks; Postgres, which it does not read, keeps no mark. */
+    /** An operator skipped the row, so it counts as sent. Only Desk reads this flag, and Postgres does not store it. */
     isSkipped?: true;
     /** When it was committed, on the store's clock. */
     createdMs: number;
-    /** Why the row cannot be used: it is not ours, or of a later version. It delays the rows behind it. */
+    /** Set if the row is invalid or has a newer format. Later rows of the stream wait for it. */
     problem?: TransientError;
   }>;
 
-/** What a pass sees of what is pending: a row, or in place of its rows a stream that was blocked or backs off. */
+/** An entry that a pass finds: a pending row, or a parked stream that stands in for its rows. */
 export type PendingRow = Readonly<{
   id: string;
-  /** Another with every write. */
+  /** Changes with every write. */
   version: string;
-  /** Since when it is pending. */
+  /** When it became pending. */
   createdMs: number;
-  /** Its place in the selection: when it was committed, or is to be tried again. */
+  /** Its commit time, or the time of its next retry. */
   dueMs: number;
-  /** Until when a row without order is another's. */
+  /** The earliest time at which an unordered row may be leased. */
   freeMs: number;
   place?: Place;
-  /** The stream itself is meant, not a row of it. */
+  /** Set if the entry is a parked stream. */
   stream?: StreamRef;
-  /** Why it cannot be used. It delays no other stream. */
+  /** Set if the entry is unreadable. It does not delay other streams. */
   problem?: TransientError;
 }>;
 
 type PendingPage = Readonly<{
   rows: readonly PendingRow[];
-  /** Present where more may follow. */
+  /** Present if more entries may follow. */
   next?: string;
   /** The store's time of the read. */
   readMs: number;
@@ -139,7 +142,7 @@ type PendingPage = Readonly<{
 export type LookedRow = Readonly<{
   createdMs: number;
   nowMs: number;
-  /** A pass would find it, now or when it is due: it waits neither behind another row of its group nor behind a blocked stream. */
+  /** True if a pass would find the row. False if it is parked or is not the first row of its group. */
   isSelected: boolean;
   /** Its writer still has the lease that came with the commit. */
   isWriters: boolean;
@@ -148,9 +151,9 @@ export type LookedRow = Readonly<{
 
 type FirstRow = Readonly<{
   id: string;
-  /** It can never be published; an operator puts it back. */
+  /** It failed permanently and waits for an operator to reopen it. */
   isFailed: boolean;
-  /** From when on it may be leased. */
+  /** The earliest time at which it may be leased. */
   freeMs: number;
   nowMs: number;
 }>;
@@ -165,18 +168,17 @@ export type ClaimedRow = Readonly<{
 
 export type Takeover = Readonly<{ fromWriter?: boolean }>;
 
-/** The part of an outbox's store that a relay uses. */
+/** The methods of an outbox store that a relay uses. */
 export type RelayStore = Readonly<{
-  /** Strongly consistent. */
+  /** Reads a stream's state with strong consistency. */
   readStream(ref: StreamRef): Promise<StreamView>;
   /**
-   * Writes the stream's state and marks its rows as sent, all or nothing, if its document still has `version`
-   * (undefined: is still absent). Answers the new version; undefined when it was refused, which may also be because
-   * this very write was applied before: the caller reads, and looks for its own mark.
+   * Atomically writes the stream's state and marks the `sent` rows, if the stream still has `version`. An undefined
+   * version requires an absent stream. Returns the new version, or undefined if the condition failed. A resent request
+   * can also fail that way, so the caller then reads the stream and checks for its own write.
    *
-   * With `parkedMs` and without an owner the stream is selected from then on: at `nextTryMs`, at once where that is 0, not
-   * at all while it is blocked. `parked`: rows that leave the selection with this write. `isOver`: nothing is parked
-   * any more, and the stream leaves it. `isSkipped`: an operator skips the rows of `sent`.
+   * If the state has `parkedMs` and no owner, passes find the stream at `nextTryMs`, unless it is blocked. `parked`
+   * lists rows to park, `isOver` unparks the stream, and `isSkipped` marks the `sent` rows as skipped.
    */
   writeStream(
     ref: StreamRef,
@@ -185,46 +187,43 @@ export type RelayStore = Readonly<{
     sent: readonly string[],
     selection?: Readonly<{ parked?: readonly string[]; isOver?: true; isSkipped?: true }>,
   ): Promise<string | undefined>;
-  /** Rows of the stream with a number above `number`, ascending, at most `limit`. Strongly consistent. */
+  /** Returns up to `limit` of the stream's rows above `number`, in ascending order and with strong consistency. */
   after(ref: StreamRef, number: number, limit: number): Promise<readonly StreamRow[]>;
-  /** The stream of the key's present counter; undefined where there is none. */
+  /** Returns the stream of the key's current counter, or undefined if the key has no counter. */
   streamOf(key: string): Promise<StreamRef | undefined>;
 
-  /** Pending rows below this were all seen: never moves back. 0 at first. */
+  /** Returns the due time before which no row is pending. It starts at 0 and never decreases. */
   bound(): Promise<number>;
-  /** Moves the bound up; one that is not above it, or comes beside another, changes nothing. */
+  /** Raises the bound. A lower value has no effect. */
   raiseBound(boundMs: number): Promise<void>;
-  /** Shards are numbered from 0. The same for all that write and relay the same rows. */
+  /** The number of shards, which are numbered from 0. Writers and relays of the same rows should agree on it. */
   shards: number;
   /**
-   * What is pending in a shard and due by now, from `fromMs` on, longest due first; `after` is the `next` of a page before.
-   * What becomes due within seconds may be among it.
+   * Returns a shard's entries that became due between `fromMs` and now, oldest first. The page may include entries that
+   * are due within seconds. `after` is the previous page's `next`.
    */
   pending(shard: number, fromMs: number, after: string | undefined, limit: number): Promise<PendingPage>;
-  /** Out of the way of the others until then, if it is as it was seen. Nothing else of it is changed. */
+  /** Postpones the row's due time to `untilMs` if the row still has this version. */
   defer(row: Readonly<{ id: string; version: string }>, untilMs: number): Promise<void>;
   /** How many streams are blocked. */
   countBlocked(): Promise<number>;
 
   /**
-   * When the row was committed, when that was read, and whose it is, if it is there and pending. Strongly
-   * consistent.
+   * Returns a pending row's times and lease status, or undefined if it is not pending. The read is strongly consistent.
    */
   look(id: string): Promise<LookedRow | undefined>;
   /**
-   * Leases a row without order, and with it its group. Undefined when it is not there, not pending, another's for now, or
-   * not yet due. An owner may lease again what is its own. `fromWriter`: the lease that its writer has since the commit
-   * does not count; that of any other owner does.
+   * Leases an unordered row together with its group. Returns undefined if the row is missing, not pending, not due or
+   * leased by another owner. With `fromWriter`, it takes over the lease that the writer got with its commit.
    */
   claim(id: string, owner: string, leaseMs: number, how?: Takeover): Promise<ClaimedRow | undefined>;
-  /** Marks rows as sent, whichever process holds them: what is published stays published. Rows that are gone are left. */
+  /** Marks rows as sent, regardless of who has leased them. Missing rows are ignored. */
   markSent(ids: readonly string[]): Promise<void>;
-  /** Rows of groups that are published: no relay asks for them again. Succeeds for rows that are gone already. */
+  /** Deletes the published rows of a group. Missing rows are ignored. */
   remove(ids: readonly string[]): Promise<void>;
   /**
-   * After a failed publish, if the row is as it was claimed (`version`, absent: if it is there): due again at `nextTryMs`,
-   * or failed for good. `group`: the rows before `next` are published and go, and it is `next` that waits now, for all of
-   * its group. All or nothing.
+   * After a failed publish, atomically makes the row due at `nextTryMs` or marks it as failed. If `version` is given,
+   * the row must still have it. With `group`, the `removed` rows are deleted and the change applies to `next`.
    */
   reschedule(
     id: string,
@@ -232,15 +231,15 @@ export type RelayStore = Readonly<{
     how: Readonly<{ attempts: number; nextTryMs: number }> | Readonly<{ code: string; text: string }>,
     group?: Readonly<{ removed: readonly string[]; next: string }>,
   ): Promise<void>;
-  /** The first row whose ID begins so, without its content. Undefined: there is none. Strongly consistent. */
+  /** Returns the status of the first row whose ID has this prefix, or undefined. The read is strongly consistent. */
   first(prefix: string): Promise<FirstRow | undefined>;
-  /** The rows of a group behind `id`, in their order. Rejects with UNREADABLE_ROW where one cannot be used. */
+  /** Returns the group's rows after `id`, in order. Rejects with `UNREADABLE_ROW` if one is unreadable. */
   behind(group: string, id: string, limit: number): Promise<readonly Row[]>;
-  /** Rows that have failed for good and streams that are blocked, newest first, at most `limit` of each. */
+  /** Returns up to `limit` failed rows and up to `limit` blocked streams, newest first. */
   listFailures(limit: number): Promise<OutboxFailures>;
   /** Streams whose next row has failed and will be tried again, most attempts first. A store may return only a sample. */
   listRetrying?(limit: number): Promise<readonly RetryingStream[]>;
-  /** A row that failed for good is pending again. False: there is none. */
+  /** Makes a failed row pending again. Returns false if no failed row has this ID. */
   reopen(id: string): Promise<boolean>;
 }>;
 
@@ -253,5 +252,5 @@ export type OutboxFailures = Readonly<{
   rows: readonly Readonly<{ id: string; code: string; text: string }>[];
 }>;
 
-/** Keeps the rows of an outbox, for publishers and for relays. */
+/** Stores the rows of an outbox, for both writers and relays. */
 export type OutboxStore<Tx> = OutboxWriter<Tx> & RelayStore;

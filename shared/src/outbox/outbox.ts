@@ -1,16 +1,9 @@
 /**
- * The transactional outbox: messages that are committed with the caller's own writes or not at all, and published
- * afterwards by a relay, at least once. With a `sequenceKey` the number is taken in the same transaction, so that there
- * is no number without its message, whichever process dies when.
+ * The transactional outbox. Messages commit together with the caller's writes, and a relay then publishes them at least
+ * once. With a `sequenceKey`, the number is taken in the same transaction, so no number exists without its message.
  *
- *   await firestore.runTransaction(async (transaction) => {
- *     const slot = await outbox.reserve(transaction, { sequenceKey: 'order-42' });   // reads come first
- *     …your own reads and writes…
- *     added = slot.add(message);
- *   });
- *   await added.afterCommit();
- *
- * A transaction function that is run again, after a conflict or a lost reply, answers as it did and writes nothing twice.
+ * If the client reruns a transaction callback after a lost reply, the outbox returns the same result and writes nothing
+ * twice.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -37,57 +30,56 @@ import {
 } from '../core/options.ts';
 
 export type OutboxOptions = Readonly<{
-  /** Publishes in this process right after the commit (`afterCommit`). Without one a relay elsewhere does it. */
+  /** The relay that `afterCommit` uses to publish immediately. Without it, rows wait for a relay's next pass. */
   relay?: Relay;
   /**
-   * Where the data of messages waits that are larger than a row (`prepare`). Every relay needs the same. Without it
-   * they are refused.
+   * Stores the data of messages that are too large for a row (see `prepare`). Every relay needs the same payload store.
+   * Without it, such messages are rejected.
    */
   payloads?: PayloadStore;
-  /** The project of topics that are given by their ID alone. Default: that of the store's client. Rows hold full names. */
+  /** The project of topics that you name by ID. Default: the store's project. */
   projectId?: string;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /**
-   * The limit on data and attributes of a message together, in bytes (default 10,000,000, Pub/Sub's own; at least 1).
-   */
+  /** The maximum size of a message's data and attributes, in bytes (default 10,000,000, at least 1). */
   maxBytes?: number;
-  /** Mints names of calls and epochs (default: random UUIDs). */
+  /** Generates call IDs and epochs (default: random UUIDs). */
   newId?: () => string;
 }>;
 
-/** The stream of a slot's messages, and the name by which a repeated call is recognised. */
+/** The options of `reserve` and `send`. */
 export type SlotOptions = Readonly<{
-  /** The stream, 1 to 1,024 bytes. Absent: the messages have no order. */
+  /** Numbers the messages in this stream (1 to 1,024 bytes). Without it, the messages are unordered. */
   sequenceKey?: string;
   /**
-   * Your own name for this call, 1 to 1,024 bytes: a later transaction under the same name and key adds nothing, for as
-   * long as its rows are kept. Default: one for each call of `runTransaction`; in Postgres one for each `reserve`.
+   * An idempotency key for this call (1 to 1,024 bytes). While the rows are kept, a later transaction with the same
+   * `id` and `sequenceKey` adds nothing. Default: a new ID for each Firestore `runTransaction`, or for each call in
+   * Postgres.
    */
   id?: string;
 }>;
 
 /** Messages that a transaction has added to the outbox. */
 export type Added = Readonly<{
-  /** The numbers of the messages; empty without a `sequenceKey`. */
+  /** The messages' sequence numbers. Empty without a `sequenceKey`. */
   numbers: readonly number[];
-  /** An earlier run of this call is committed already: nothing was added, and your own writes were made with it. */
+  /** True if an earlier run of this call has already committed, together with your writes. Nothing was added. */
   isRepeat: boolean;
   /**
-   * Call it once the transaction has resolved: publishes by the relay's own rules, or leaves it to the process that
-   * holds the stream. Never rejects; a later pass publishes what is left. Without a relay it does nothing.
+   * Call it after the transaction commits, to publish the messages immediately. It never rejects, because a later relay
+   * pass publishes any remaining rows. Without the `relay` option it does nothing.
    */
   afterCommit(): Promise<void>;
 }>;
 
-/** A place in the outbox, reserved while the transaction may still read. */
+/** The result of `reserve`. Add the transaction's messages to it. */
 export type OutboxSlot = Readonly<{
-  /** An earlier run of this call is committed already. */
+  /** True if an earlier run of this call has already committed. Skip your own writes in that case. */
   isRepeat: boolean;
   /**
-   * All messages of the slot, in their order; once for each run of the transaction's function. Throws PermanentError for
-   * a message that no topic takes (`LIMIT_EXCEEDED` where it is larger than a row, Firestore about 1 MB, and was not
-   * prepared); nothing of the call is written then, and it may be called again.
+   * Adds all of the slot's messages, in order. Call it once per slot. Throws PermanentError for an invalid message,
+   * with the code `LIMIT_EXCEEDED` if the message exceeds about 1 MB and was not prepared. After that error nothing is
+   * written, and you may call `add` again.
    */
   add(...messages: readonly OutgoingMessage[]): Added;
 }>;
@@ -95,16 +87,19 @@ export type OutboxSlot = Readonly<{
 /** Writes messages in your own transaction, so that they are published only if it commits. */
 export type Outbox<Tx> = Readonly<{
   /**
-   * Before the transaction, for messages that may be larger than a row: puts the data of those that are in the payload
-   * store, for 90 days, and `add` then takes these very objects, with the data that they have now. Without one, or for
-   * small messages, it does nothing. Rejects with PermanentError as `add`, and with STORE_UNAVAILABLE.
+   * Call it before the transaction for messages that may be too large for a row. It copies their data to the payload
+   * store, which keeps it for 90 days. Then pass the same message objects to `add` or `send`. It does nothing for small
+   * messages or without the `payloads` option. Rejects with PermanentError for an invalid message, or with
+   * `STORE_UNAVAILABLE`.
    */
   prepare(...messages: readonly OutgoingMessage[]): Promise<void>;
   /**
-   * Reads in the transaction, so before its first write: two documents with a `sequenceKey`, else one. One slot for each
-   * `sequenceKey` (and one without, or one for each `id`) in a transaction: a later one takes its place, and `add` of the
-   * earlier one throws. Rejects with ConfigError `INVALID_OPTION` for an unknown option, and for an ORM's transaction,
-   * which needs `send`.
+   * Reserves a slot for messages. It reads one document, or two with a `sequenceKey`, so call it before your first
+   * Firestore write.
+   *
+   * A transaction has one slot per `sequenceKey`, and one unordered slot per `id`. Reserving the same slot again makes
+   * the earlier slot's `add` throw. Rejects with ConfigError `INVALID_OPTION` for an unknown option or an ORM
+   * transaction. With an ORM, use `send`.
    */
   reserve(transaction: Tx, options?: SlotOptions): Promise<OutboxSlot>;
   /**
@@ -123,18 +118,20 @@ export type Outbox<Tx> = Readonly<{
   ): Promise<Added>;
 }>;
 
-/** For what is checked alone, and not stored: the client may not know its own before its first request. */
+/** A placeholder project for validation only. The client may not know its project before its first request. */
 export const ANY_PROJECT = 'any';
 
-/** A name that is misspelt would be rows without order. How long a text may be is checked where it is used. */
+/** Unknown options are rejected, because a misspelled `sequenceKey` would silently lose the order. */
 const SLOT_SHAPE: Shape<Required<SlotOptions>> = { sequenceKey: anyText, id: anyText };
 
-/** How long a row without order belongs to its writer before a relay may take it. */
+/** How long an unordered row is leased to its writer before a relay may take it. */
 const WRITER_LEASE_MS = 30_000;
 
 /**
- * Relies on the client to hand the same transaction object to every run of a transaction's function, as Google's does;
- * with another client give each call an `id`.
+ * Creates an outbox, which writes messages in your transaction. Throws ConfigError for an invalid store or option.
+ *
+ * It recognizes a rerun of a transaction callback by the transaction object, which Google's client reuses. If your
+ * client passes a new object for each run, give each call an `id`.
  *
  * @example
  * const store = firestoreOutbox(firestore);
@@ -146,10 +143,7 @@ const WRITER_LEASE_MS = 30_000;
  * await added.afterCommit();
  */
 export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: OutboxOptions = {}): Outbox<Tx> {
-  port(['readSlot', 'writeSlot'], 'the store of an outbox, for example firestoreOutbox(firestore)')(
-    'store',
-    writer,
-  );
+  port(['readSlot', 'writeSlot'], 'an outbox store, for example firestoreOutbox(firestore)')('store', writer);
   checkOptions<OutboxOptions>(options, {
     relay: port(['flush', 'sweep'], 'a relay, for example relay(store, publisher)'),
     payloads: somePayloads,

@@ -1,20 +1,20 @@
-/**
- * How the work of a pass runs: several at once, each within its time, and none failing the others.
- */
+/** Runs the work of a relay pass concurrently, with time limits, so that one failure does not stop the rest. */
 import { forEachAtMost } from '../async/pool.ts';
 import { withSignal } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 
-/** What ends a pass of a relay early. */
+/** The signal and the deadline that end a relay pass early. */
 export type PassContext = Readonly<{
   signal: AbortSignal;
-  /** Time of the monotonic clock at which the pass ends; a publish that is in flight is waited for. Default: none. */
+  /**
+   * When the pass ends, on the monotonic clock (`performance.now()`). Publishes in flight are awaited. Default: none.
+   */
   deadline?: number;
 }>;
 
-/** Streams, and rows without order, at work at once. */
+/** How many streams and unordered rows are published at once. */
 const CONCURRENCY = 8;
 
 export const inParallel = (
@@ -36,7 +36,7 @@ export const withinPass = <Result>(
   work: (limited: AbortSignal) => Promise<Result>,
 ): Promise<Result> => withSignal(clock, Math.min(limitMs, deadline - clock.monotonic()), signal, work);
 
-/** Undefined where `work` rejects, which is logged and counted: the next pass tries again. */
+/** If `work` rejects, logs and counts the error and returns undefined. The next pass tries again. */
 export async function attempt<Result>(
   log: Log,
   fields: Readonly<Record<string, string>>,
@@ -48,7 +48,7 @@ export async function attempt<Result>(
   } catch (error) {
     failed(error);
     const failure = { code: codeOf(error), error: textOf(error) };
-    log.warn('outbox: not relayed; the next pass tries again', { ...fields, ...failure });
+    log.warn('Could not relay outbox rows. A later pass will try again.', { ...fields, ...failure });
     return undefined;
   }
 }

@@ -1,11 +1,10 @@
 /**
- * One pass over all pending rows that are due, whichever process committed them.
+ * One relay pass over all due rows, from every writer.
  *
- * Pending rows are selected by when they are due, shard by shard, from a stored bound that never passes a selected row:
- * a row that is committed late is not missed, however long all relays were down. A row that a pass could not publish is
- * due again later, behind the rest; rows behind a stream that is blocked or backs off leave the selection, and the
- * stream takes their place. So a pass begins with the rows that were not tried for longest. A long stream has one turn
- * at a time. A pass that dies has moved nothing but what it published or rescheduled.
+ * Rows are read by due time, shard by shard, starting at a stored lower bound. The bound never passes a due row, so
+ * nothing is missed however long the relays were down. A failed row becomes due later, and the rows of a blocked or
+ * backing-off stream are parked. A pass therefore starts with the rows that have waited longest. Long streams are
+ * drained in time slices.
  */
 import { codeOf } from '../core/errors.ts';
 import { drain, type Drained } from './drain.ts';
@@ -18,20 +17,19 @@ import type { Swept, Tally } from '../core/sweep.ts';
 import { logUnmigrated } from '../core/unmigrated.ts';
 import { recordPass } from './metrics.ts';
 
-/** `due`: rows that were pending and due when they were seen, and streams that were tried in place of theirs. */
+/** The result field that only an outbox pass has. */
 type Blocked = {
-  /** Streams that are blocked by a row that can never be published. */
+  /** How many streams are blocked by a row that can never be published. */
   blocked: number;
 };
 /**
- * `done`: messages that were published; those that one delivery of the inbox left behind count as one. `failed`:
- * streams and rows without order that could not be published, or whose store did not answer.
+ * The result of a relay pass. `due` counts the due rows and parked streams. `done` counts the published messages, with
+ * all messages of one inbox delivery counted as one. `failed` counts the streams and unordered rows whose publish or
+ * store call failed.
  */
 export type OutboxSwept = Swept<Blocked>;
 
-/**
- * Of each waiting row or stream: when it was committed, and until when it counts as waiting although no pass sees it.
- */
+/** For each waiting row or stream: its commit time, and how long it counts as waiting if no pass sees it. */
 export type Waiting = Map<string, Readonly<{ createdMs: number; untilMs: number }>>;
 
 /**
@@ -39,9 +37,9 @@ export type Waiting = Map<string, Readonly<{ createdMs: number; untilMs: number 
  * that is not visible in a read yet may be stamped so much earlier at most; the rest is for rounding.
  */
 const LAG_MS = 300_000;
-/** The bound is written when it moves by so much, not with each pass. */
+/** The bound is written only if it moves by at least this much. */
 const STEP_MS = 60_000;
-/** Rows that are read at a time, of all shards together, and the fewest of one. */
+/** The rows per read across all shards, and the minimum per shard. */
 const PAGES = 400;
 const LEAST_PAGE = 25;
 /** How long a stream is drained before other streams are. */
@@ -50,21 +48,21 @@ const TURN_MS = 10_000;
 const READS_PER_PUBLISH = 20;
 /** A row that cannot be read waits for a deployment that can. */
 const UNREADABLE_PAUSE_MS = 600_000;
-/** Rows that leave the selection in one commit. */
+/** How many rows one commit parks. */
 const PARKED_AT_ONCE = 400;
 
 type Stream = {
   readonly ref: StreamRef;
-  /** The last number that this pass has seen: a stream that goes on growing is left to the next one. */
+  /** The last number that this pass has seen. Later rows are left to the next pass. */
   upTo: number;
   sent: number;
-  /** Its turn ended before all of its rows were published. */
+  /** Its time slice ended before all its rows were published. */
   isCut: boolean;
-  /** How its last turn ended. Undefined: with an error, or it has had none. */
+  /** How its last time slice ended. Undefined after an error or before the first slice. */
   kind: Drained['kind'] | undefined;
   isUnreadable: boolean;
   isOver: boolean;
-  /** When the first row of its last turn was committed. */
+  /** The commit time of the first row in its last time slice. */
   createdMs: number | undefined;
 };
 
@@ -72,9 +70,9 @@ type Stream = {
 type Reading = { after: string | undefined; lastMs: number };
 
 /**
- * `isLoop`: the pass leaves the rest of long streams (`hasBacklog`) to the next pass, which sees later commits too. A
- * deadline would not do that: every pass would end within the first page, which the long stream fills.
- * Rejects with STORE_UNAVAILABLE when the store cannot be asked.
+ * With `isLoop`, the pass leaves the rest of long streams to the next pass (`hasBacklog`), which also sees newer
+ * commits. A deadline could not do that, because a long stream fills the first page of every pass. Rejects with
+ * `STORE_UNAVAILABLE` if the store is unavailable.
  */
 export async function passOver(
   ports: DrainPorts,
@@ -111,7 +109,7 @@ export async function passOver(
     stream.isOver = drained?.isOver === true;
     stream.createdMs = drained?.createdMs;
     if (drained === undefined) return;
-    // A turn in which nothing was published is not tried again: the store is slow, or gone.
+    // A time slice that published nothing is not repeated, because the store is slow or down.
     stream.isCut = drained.kind === 'stopped' && drained.sent > stream.sent;
     stream.sent = Math.max(stream.sent, drained.sent);
     total.done += drained.published;
@@ -156,7 +154,7 @@ export async function passOver(
     return () => relayStream(stream);
   };
 
-  /** Rows that would stay first in the selection for ever, unless they are deferred. */
+  /** Postpones unreadable rows, which would otherwise come first in every pass. */
   const deferUnreadable = async (rows: readonly PendingRow[], readMs: number): Promise<void> => {
     const stuck = rows.filter(
       (row) => row.problem !== undefined || unreadable.has(row.id) || streamOf(row)?.isUnreadable,
@@ -192,8 +190,8 @@ export async function passOver(
     return unordered.get(row.id) === 'sent';
   };
   /**
-   * A row that may still be where this pass saw it keeps the bound below it. Only after a failure is it known that a
-   * stream is selected later, or no more.
+   * A row that may still be due at the same time keeps the bound below it. A parked stream's entry is known to have
+   * moved only after a failure or after unparking.
    */
   const isGone = (row: PendingRow): boolean => {
     if (row.stream !== undefined) {
@@ -258,7 +256,7 @@ export async function passOver(
       else open.set(shard, { after: page.next, lastMs });
     }
   } while (open.size > 0 && !isOver());
-  // Rows behind the last page were not read: they are due no earlier than the rows of that page.
+  // The unread rows are due no earlier than the last row that was read.
   for (const { lastMs } of open.values()) bound = Math.min(bound, lastMs);
 
   const unfinished = (): Stream[] =>
@@ -278,11 +276,14 @@ export async function passOver(
   return { swept: total, hasBacklog: unfinished().length > 0 };
 }
 
-/** It is blocked or backs off: its rows need not be seen. */
+/** The stream is blocked or backing off, so its rows can be parked. */
 const isBlocked = ({ kind }: Stream): boolean => kind !== undefined && BLOCKED.has(kind);
 const BLOCKED: ReadonlySet<Drained['kind']> = new Set(['failed', 'waiting', 'blocked']);
 
-/** How long what waits has waited. What was to be seen again by now and was not is done by another. */
+/**
+ * Returns the age of the oldest waiting entry. An entry that should have reappeared by now was published by another
+ * relay.
+ */
 function oldestOf(waiting: Waiting, nowMs: number): number {
   for (const [name, { untilMs }] of waiting) if (untilMs < nowMs) waiting.delete(name);
   const created = [...waiting.values()].map(({ createdMs }) => createdMs);

@@ -1,9 +1,9 @@
 /**
- * The message relay of the outbox: as a loop, as one pass for a function or a sweep, and as the fast path of a publisher.
- * Any number of them may run, in any processes, beside each other.
+ * The outbox relay. It runs as a loop, as a single pass, or right after a writer's commit. Any number of relays may run
+ * at once.
  *
- * Everything is published at least once, rows of one key in order. Two relays at once, or one that dies, cost copies
- * under the same `dedupId`, never a message.
+ * Every row is published at least once, and the rows of one key are published in order. A crash or a lost lease can
+ * cause duplicates with the same `dedupId`, but never a loss.
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
@@ -49,90 +49,89 @@ import {
 } from '../core/options.ts';
 
 export type RelayOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
-  /**
-   * The payload store of the publishers that have one (`outbox`). Without it their large rows wait
-   * (`PAYLOAD_STORE_MISSING`).
-   */
+  /** The payload store that the writers use. Without it, large rows are retried with `PAYLOAD_STORE_MISSING`. */
   payloads?: PayloadStore;
-  /** How long a process has a stream without a commit, default `60s`, at least `3s`. */
+  /** How long a relay owns a stream or row without recording progress (default `60s`, at least `3s`). */
   lease?: Duration;
   /**
-   * After so long the outcome of a publish counts as unknown (default `20s`, at least `1ms`, below `lease`): above
-   * the publisher's own limit.
+   * How long to wait for a publish before retrying it later (default `20s`, at least `1ms`, below `lease`). Keep it
+   * above the publisher's own timeout.
    */
   publishTimeout?: Duration;
-  /** Pauses between the attempts of a row, of which there is no limit (default `1s` to `60s`). */
+  /** The backoff between attempts to publish a row (default `1s` to `60s`). Attempts are unlimited. */
   retry?: RetryPauses;
   /**
-   * Pause between two passes of `run` (default `5s`, at least `1ms`). An idle pass costs a read for each shard, and
+   * The pause between two passes of `run` (default `5s`, at least `1ms`). An idle pass costs one read per shard, plus
    * two.
    */
   interval?: Duration;
   /** Makes `run` start a pass as soon as a row commits, for example `postgresTail()`. Default: `run` only polls. */
   tail?: OutboxTail;
   /**
-   * How long after its commit a row is left to its writer when `tailRow` gets it (default `500ms`, at most `30s`):
-   * above what a publish takes, or copies go out. `0ms` where no writer publishes itself.
+   * How long after a row's commit `tailRow` waits for the writer to publish it (default `500ms`, at most `30s`). A
+   * value shorter than a publish causes duplicates. Use `0ms` if no writer calls `afterCommit`.
    */
   grace?: Duration;
-  /** Rows of a key that are read, and kept in memory, at a time (default 25, at least 1): each may have a megabyte. */
+  /** How many rows of one stream are read at a time (default 25, at least 1). Each row can take 1 MB of memory. */
   pageSize?: number;
-  /** Mints the names of leases (default: random UUIDs). */
+  /** Generates lease IDs (default: random UUIDs). */
   newId?: () => string;
 }>;
 
-/** Each method rejects with ConfigError `INVALID_OPTION` for an argument that is not of its type, and does nothing. */
+/** Publishes the rows of an outbox. Each method rejects with ConfigError `INVALID_OPTION` for an invalid argument. */
 export type Relay = Readonly<{
   /**
-   * Publishes the pending rows of the stream, or leaves them to the process that works on it. Resolves once the rows up
-   * to `upTo` are published or left. Never rejects otherwise. Calls of one process share runs.
+   * Publishes the stream's pending rows, unless another process has leased the stream. Resolves when the rows up to
+   * `upTo` are published or left for later. Failures are logged. Concurrent calls for one stream share the work.
    */
   flush(ref: StreamRef, upTo: number): Promise<void>;
-  /** The same for rows without order, by the process that has just committed them and has their content. */
+  /** Publishes unordered rows that this process has just committed. Failures are logged. */
   publishRows(rows: readonly Row[]): Promise<void>;
-  /** The same for rows without order that another process may be publishing. */
+  /** Publishes unordered rows by ID, unless another process has leased them. Failures are logged. */
   flushRows(ids: readonly string[]): Promise<void>;
   /**
-   * One row that a trigger of the database says is there, by the ID of its document: publishes it, and what its stream or
-   * group has, unless its writer does so within the `grace`. Rejects with STORE_UNAVAILABLE when the store cannot be
-   * asked, and with UNREADABLE_ROW for a row of another version.
+   * Handles a database trigger for the row with this ID. If the writer does not publish the row within `grace`,
+   * publishes it with the rest of its stream or inbox delivery. Rejects with `STORE_UNAVAILABLE` or `UNREADABLE_ROW`.
    */
   tailRow(id: string): Promise<Tailed>;
   /**
-   * One pass over all pending rows that are due, the inbox's rows included. Rejects with STORE_UNAVAILABLE when the
-   * store cannot be asked.
+   * Makes one pass over all due rows, including the inbox's rows. Rejects with `STORE_UNAVAILABLE` if the store is
+   * unavailable.
    */
   sweep(context: PassContext): Promise<OutboxSwept>;
-  /** Passes until the signal is aborted. Never rejects: what goes wrong is logged and tried again. */
+  /** Repeats passes until the signal is aborted. Failures are logged and retried. */
   run(signal: AbortSignal): Promise<void>;
-  /** Streams and rows that wait for an operator. */
+  /** Returns the blocked streams and the failed rows, up to `limit` (default 100) of each. */
   listFailures(limit?: number): Promise<OutboxFailures>;
   /**
-   * Lets a blocked stream go on, with the row that blocked it. False: it was not blocked. A key means the stream of its
-   * present counter; a stream of an earlier counter is named by its `ref`, as `listFailures` answers it.
+   * Unblocks a stream, which then retries the blocking row. Returns false if the stream was not blocked. Pass the
+   * sequence key, or the `ref` from `listFailures` if the key's counter has since been replaced.
    */
   resume(stream: string | StreamRef): Promise<boolean>;
   /**
-   * Skips the row that blocks the stream, or that is missing: the stream goes on behind it. Answers the last number
-   * that was skipped, undefined where there was nothing to skip. It is a gap for every consumer. With a `number` it
-   * skips that one or nothing: undefined where the stream has passed it, PermanentError `STREAM_NOT_BLOCKED` where it
-   * has not come to it. With a `number` it also skips a row that is being retried, between two attempts.
+   * Skips the row that blocks the stream, or its missing rows. This leaves a gap for every consumer. Returns the last
+   * skipped number, or undefined if there was nothing to skip.
+   *
+   * With `number`, only that number is skipped, and it may also be a row that is waiting for a retry. Returns undefined
+   * if the stream has passed `number`. Rejects with PermanentError `STREAM_NOT_BLOCKED` if the stream is not stuck
+   * there.
    */
   skip(stream: string | StreamRef, number?: number): Promise<number | undefined>;
-  /** For `gap` of a consumer's `orderedDelivery`: publishes numbers again that were lost on their way. */
+  /** Republishes missing messages. Pass it as `gap.repair` to a consumer's `orderedDelivery`. */
   repair: GapRepair;
-  /** Tries a row without order again that failed for good. False: no failed row has this name. */
+  /** Retries an unordered row that failed permanently. Returns false if no failed row has this ID. */
   reopen(id: string): Promise<boolean>;
 }>;
 
 type Flush = Readonly<{ ref: StreamRef; upTo: number }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates a relay, which publishes an outbox's committed rows. Call `run` or `sweep` to start publishing. Throws
+ * ConfigError `INVALID_OPTION` for an invalid argument.
  *
  * @example
  * const messages = relay(firestoreOutbox(firestore), publisher, { retry: { max: '5m' } });
@@ -154,7 +153,7 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
   const never = new AbortController().signal;
   const waiting: Waiting = new Map();
 
-  /** Undefined where `work` rejects. */
+  /** If `work` rejects, logs the error and returns undefined. */
   const quietly = async <Result>(
     fields: Record<string, string>,
     work: () => Promise<Result>,
@@ -163,12 +162,12 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
       return await work();
     } catch (error) {
       const failure = { code: codeOf(error), error: textOf(error) };
-      log.warn('outbox: not published; the next pass does it', { ...fields, ...failure });
+      log.warn('Could not publish outbox rows. A later pass will try again.', { ...fields, ...failure });
       return undefined;
     }
   };
 
-  /** A call that comes during a run and is not served by it gets another run, for its rows may be newer. */
+  /** A call that the current run does not cover gets another run, because its rows may be newer. */
   const flushAll = keyedBatch<Flush, Tailed>({
     async run(_name, flushes, answerEarly) {
       const ref = flushes[0]?.ref;
@@ -239,10 +238,10 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
 
 const aRef = holding({ key: text, epoch: text });
 const aStream: Check = (path, value) => (typeof value === 'string' ? text : aRef)(path, value);
-const someRows = listOf(holding({ id: text }), 'a list of rows');
-const someIds = listOf(text, 'a list of IDs of rows');
+const someRows = listOf(holding({ id: text }), 'an array of rows');
+const someIds = listOf(text, 'an array of row IDs');
 
-/** What passes and repairs of gaps have in common. */
+/** The options that passes and gap repair share. */
 type DrainOptions = Omit<RelayOptions, 'interval' | 'grace' | 'tail'>;
 
 /** One check for each option. */
@@ -257,19 +256,19 @@ const DRAIN_SHAPE: Shape<Required<DrainOptions>> = {
   newId: callable,
 };
 
-/** Throws ConfigError naming the option, its value and what is accepted. */
+/** Throws ConfigError for an invalid argument. */
 export function portsOf(store: RelayStore, publisher: Publisher, options: DrainOptions): DrainPorts {
-  port(RELAY_METHODS, 'the store of an outbox, for example firestoreOutbox(firestore)')('store', store);
+  port(RELAY_METHODS, 'an outbox store, for example firestoreOutbox(firestore)')('store', store);
   aPublisher('publisher', publisher);
   checkOptions<DrainOptions>(options, DRAIN_SHAPE);
   const { clock = systemClock(), log = consoleLog(), payloads, newId = randomUUID } = options;
   const { lease = '60s', publishTimeout = '20s', retry, pageSize = 25 } = options;
-  // The default is cut short by a shorter lease; one that is given must be able to take effect.
+  // A shorter lease caps the default timeout, but an explicit timeout must fit the lease.
   if (options.publishTimeout !== undefined) {
     checkBelow(
       { path: 'publishTimeout', given: publishTimeout, standard: publishTimeout },
       { path: 'lease', given: options.lease, standard: lease },
-      'the lease would end before a publish that is slow and succeeds',
+      'the lease would expire during a slow publish',
     );
   }
   const { minMs: retryMinMs, maxMs: retryMaxMs } = retryPauses(retry, '1s', '60s');
@@ -292,7 +291,7 @@ export function portsOf(store: RelayStore, publisher: Publisher, options: DrainO
 
 const RELAY_METHODS = ['readStream', 'writeStream', 'after', 'streamOf', 'pending', 'claim', 'markSent'];
 
-/** `relay.sweep()`, or the signal itself in the place of an object that has it. */
+/** Catches a call without a context, or with the signal itself instead of `{ signal }`. */
 const checkPass = (context: unknown): void => {
   if (typeof context !== 'object' || context === null) {
     throw refused('context', context, 'an object with a signal, for example { signal }');

@@ -1,8 +1,7 @@
 /**
- * Outgoing messages as rows of the caller's commit, and rows as messages again.
+ * Converts outgoing messages to outbox rows and back.
  *
- * Everything that a copy must have in common is in the row when it is written: the bytes, the number and the `dedupId`.
- * However often a row is published, after whatever crash, each copy is the same message.
+ * A row stores the final bytes, number and `dedupId`, so every publish of it is identical.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { PermanentError } from '../core/errors.ts';
@@ -12,7 +11,7 @@ import { fullTopicName } from '../publish/topic-name.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 
-/** One stream of one counter: a counter that was replaced begins another stream, under another epoch. */
+/** Identifies an outbox stream. A replaced counter has a new epoch and therefore starts a new stream. */
 export type StreamRef = Readonly<{ key: string; epoch: string }>;
 
 export type Place = StreamRef &
@@ -26,30 +25,27 @@ export type Row = Readonly<{
   id: string;
   /** `projects/…/topics/…` */
   topic: string;
-  /** As `encodeMessage` writes it, with the row's ID as its ID. */
+  /** The output of `encodeMessage`, with the row's ID as the message ID. */
   message: Uint8Array;
-  /** Absent: a row without order. */
+  /** The row's position in its stream. Absent for an unordered row. */
   place?: Place;
-  /** Where its data is. Absent: in the message. */
+  /** Set if the data is in the payload store. */
   payload?: PayloadRef;
-  /**
-   * Rows without order that one delivery of the inbox has written are published one after the other, and are found by
-   * its name: their IDs are `<group>.<position>`.
-   */
+  /** Set for the rows of one inbox delivery, which are published in order. Their IDs are `<group>.<position>`. */
   group?: string;
 }>;
 
 export type RowLimits = Readonly<{
-  /** Of the message as it is stored. */
+  /** The maximum size of the stored message. */
   maxMessageBytes: number;
-  /** Of data and attributes together. */
+  /** The maximum size of the data and attributes together. */
   maxBytes: number;
-  /** Of a topic without one. */
+  /** The project of topics that are named by ID. */
   project: string;
   nowMs: number;
 }>;
 
-/** Throws PermanentError, before anything is written, for what no topic or no row would take. */
+/** Throws PermanentError if Pub/Sub would reject the message or if it does not fit a row. */
 export function rowOf(
   id: string,
   message: OutgoingMessage,
@@ -58,18 +54,18 @@ export function rowOf(
   payload?: PayloadRef,
 ): Row {
   checkTypes(message);
-  // What the outbox adds would make a message of one that is empty.
+  // The added attributes would make an empty message look valid.
   if (message.data.length === 0) checkOutgoing(message, limits.maxBytes);
   for (const name of [ATTRIBUTE.sequence, ATTRIBUTE.sequenceKey, ATTRIBUTE.sequenceEpoch]) {
     if (place === undefined || message.attributes[name] === undefined) continue;
-    const text = `attribute ${name} is set; the outbox numbers the messages of a sequenceKey itself`;
+    const text = `The attribute ${name} is set, but the outbox sets it when you pass a sequenceKey. Remove the attribute.`;
     throw new PermanentError('INVALID_ATTRIBUTE', text);
   }
   const dedupId = message.attributes[ATTRIBUTE.dedupId] ?? id;
   const named = { ...message, attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: dedupId } };
   const whole = place === undefined ? named : withNumber(named, place);
   checkOutgoing(whole, limits.maxBytes);
-  // A member that the consumer would refuse, a delayed one among them, is a gap for everything behind it.
+  // A message that consumers reject, such as a delayed one, would leave a gap in the stream.
   if (place !== undefined) parseDeliveryOptions({ ...whole, publishTime: new Date(limits.nowMs) });
   const { topic, data, attributes, orderingKey } = whole;
   const bytes = encodeMessage({
@@ -80,9 +76,9 @@ export function rowOf(
     publishTime: new Date(limits.nowMs),
   });
   if (bytes.length > limits.maxMessageBytes) {
-    const text = `an outgoing message takes ${bytes.length} bytes in the outbox`;
-    const accepted = `at most ${limits.maxMessageBytes} bytes, or one that \`prepare\` has put in the payload store`;
-    throw new PermanentError('LIMIT_EXCEEDED', `${text}; accepted: ${accepted}`);
+    const text = `An outgoing message takes ${bytes.length} bytes in the outbox.`;
+    const advice = `The limit is ${limits.maxMessageBytes} bytes. For a larger message, pass the "payloads" option and call prepare() first.`;
+    throw new PermanentError('LIMIT_EXCEEDED', `${text} ${advice}`);
   }
   return {
     id,
@@ -93,7 +89,7 @@ export function rowOf(
   };
 }
 
-/** Without the data that is elsewhere. Throws PermanentError for bytes that are no message. */
+/** Returns the row's message, without any data in the payload store. Throws PermanentError for undecodable bytes. */
 export function outgoingOf({ topic, message }: Row): OutgoingMessage {
   const { data, attributes, orderingKey } = decodeMessage(message);
   return { topic, data, attributes, ...(orderingKey !== undefined && { orderingKey }) };

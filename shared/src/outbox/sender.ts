@@ -1,9 +1,9 @@
 /**
- * The outbox for publishers without a transaction of their own: numbers and messages in one commit, many messages in each.
+ * The outbox for publishers that have no transaction of their own.
  *
- * In a process one transaction is in flight for each key; what is sent meanwhile shares the next one. So a hot key
- * costs one commit for many messages, where callers with their own transactions pay one each. What is confirmed is
- * committed and will be published, whichever process dies; a rejected send of unknown outcome may be published too.
+ * Each process has one transaction in flight per key, and messages that are sent meanwhile share the next one. A busy
+ * key therefore needs one commit for many messages. A confirmed message is always published, and a send that fails with
+ * an unknown outcome may be published too.
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
@@ -17,15 +17,14 @@ import type { OutboxWriter } from './outbox-store.ts';
 import { rowOf } from './rows.ts';
 import { callable } from '../core/options.ts';
 
-/** Runs `work` in a transaction and commits: Google's `runTransaction`, or `transact` of the memory. */
+/** Runs `work` in a transaction and commits it, like Firestore's `runTransaction`. */
 export type Transact<Tx> = <Result>(work: (transaction: Tx) => Promise<Result>) => Promise<Result>;
 
 /** Sends numbered messages through the outbox, for a publisher that has no transaction of its own. */
 export type OutboxSender = Readonly<{
   /**
-   * Resolves with the numbers of the messages, which follow each other in the order of the list, once they are committed
-   * and, where a relay is given, were published or left to another. Rejects with PermanentError for a message that no topic
-   * or row takes, and nothing of the call is committed; with what the store rejects with otherwise.
+   * Commits the messages and returns their consecutive numbers. With the `relay` option, it also tries to publish them
+   * first. If a message is invalid, it rejects with PermanentError and commits nothing. Store errors are passed on.
    */
   send(sequenceKey: string, ...messages: readonly OutgoingMessage[]): Promise<readonly number[]>;
 }>;
@@ -35,11 +34,12 @@ type Sent = Readonly<{ messages: readonly OutgoingMessage[]; bytes: number }>;
 /** Firestore takes 10 MiB in a request: https://cloud.google.com/firestore/quotas#writes_and_transactions */
 const COMMIT_BYTES = 5_000_000;
 const COMMIT_MESSAGES = 200;
-/** A commit of unknown outcome is asked again under its name, which adds nothing twice. */
+/** A commit with an unknown outcome is retried with the same ID, so nothing is added twice. */
 const TRIES = 3;
 
 /**
- * `writer` is the store of an outbox, `options` are those of `outbox`. Throws ConfigError `INVALID_OPTION`.
+ * Creates a sender that numbers and commits messages in its own transactions. `writer` is an outbox store, and the
+ * options are the same as for `outbox`. Throws ConfigError `INVALID_OPTION` for an invalid argument.
  *
  * @example
  * const store = firestoreOutbox(firestore);
@@ -57,7 +57,7 @@ export function outboxSender<Tx extends object>(
 
   const commit = async (sequenceKey: string, messages: readonly OutgoingMessage[]): Promise<Added> => {
     const id = newId();
-    // Here, so that the caller that sends a large message first is numbered first.
+    // Prepared inside the batch, so that a large message keeps its place in the order.
     await box.prepare(...messages);
     for (let left = TRIES; ; left -= 1) {
       try {
@@ -108,12 +108,12 @@ export function outboxSender<Tx extends object>(
   };
 }
 
-/** Of a row's ID. */
+/** The length of a row ID. */
 const ID_LENGTH = 43;
-/** What a row has beside its message, generously. */
+/** A generous estimate of a row's overhead. */
 const ROW_BYTES = 1_000;
 
-/** How many of the first fit in one commit; one alone may be larger, and is refused by the store if it is too large. */
+/** Returns how many calls fit one commit. The first call is always included, even if the store will reject its size. */
 function fitting(sent: readonly Sent[]): number {
   let [bytes, count] = [0, 0];
   for (const [index, one] of sent.entries()) {
@@ -124,7 +124,7 @@ function fitting(sent: readonly Sent[]): number {
   return sent.length;
 }
 
-/** Google's numeric codes beside the library's own: unknown, deadline exceeded, aborted, internal, unavailable. */
+/** The gRPC codes for unknown, deadline exceeded, aborted, internal and unavailable. */
 const UNKNOWN_CODES: ReadonlySet<unknown> = new Set([2, 4, 10, 13, 14]);
 
 const isUnknown = (error: unknown): boolean =>

@@ -1,8 +1,8 @@
 /**
- * The lease of a stream: acquired, renewed and released by writes under the version that its holder has seen.
+ * Acquires, renews and releases the lease of an outbox stream with conditional writes.
  *
- * The lease is believed from the send of the last confirmed write, so it is over here before it is in the store. Google's
- * client repeats commits by itself, so a refusal may be one's own write: it is read once, and adopted if it is.
+ * The local lease counts from when the last confirmed write was sent, so it ends before the stored lease does. Google's
+ * client resends commits, so a rejection may hide our own applied write. A read then detects and adopts that write.
  */
 import { type Clock, type Moment, momentOf } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';
@@ -37,10 +37,10 @@ export type Held = {
 
 export type NotAcquired = Readonly<{ kind: Exclude<Availability, 'free'>; sent: number }>;
 
-/** Refusals of one's own writes that are followed up. */
+/** How many rejected writes are retried. */
 const ROUNDS = 3;
 
-/** By a conditional write; a refusal that is one's own write applied is recognised by its owner. */
+/** Acquires the lease. If a rejected write was in fact applied, the stored owner reveals that. */
 export async function acquire(
   { store, clock, leaseMs, newId }: DrainPorts,
   ref: StreamRef,
@@ -63,7 +63,7 @@ export async function acquire(
   }
 }
 
-/** Whether it is recorded, and the stream as it is then held. False: another has taken it, or may have. */
+/** Commits `write` and updates `held`. Returns false if another relay has or may have taken the stream. */
 export async function commit(
   { store, clock }: DrainPorts,
   ref: StreamRef,
@@ -82,11 +82,11 @@ export async function commit(
     const { state, version } = await store.readStream(ref);
     if (state === undefined || version === undefined) return false;
     if (state.owner !== held.owner) {
-      // The release may have been applied before; the process that has it now goes on from there.
+      // An earlier request may already have applied the release.
       return write.owner === undefined && state.owner === undefined && state.sent === write.sent;
     }
     if (state.sent === write.sent && ids.length > 0 && write.owner !== undefined) {
-      // Applied, and its reply lost. The lease counts from the first time that it was sent at the latest.
+      // The write was applied but its reply was lost. The local lease keeps its earlier start.
       Object.assign(held, { version, state });
       return true;
     }
@@ -95,7 +95,7 @@ export async function commit(
   return false;
 }
 
-/** Rows behind a stream that is blocked or backs off leave the selection, and the stream takes their place in it. */
+/** Parks rows of a blocked or backing-off stream, so that passes find the stream instead of each row. */
 export async function park(
   { store }: Pick<DrainPorts, 'store'>,
   ref: StreamRef,
@@ -114,8 +114,8 @@ export async function park(
 }
 
 /**
- * The stream is drained to its end. The write is made under the version from before that was read: a relay that parked
- * a row since then has changed it, and the stream stays selected.
+ * Unparks a drained stream. The write uses the version from before the last read, so it fails if another relay has
+ * parked a row since then.
  */
 export async function unpark(
   { store }: Pick<DrainPorts, 'store'>,

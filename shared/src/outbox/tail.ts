@@ -1,10 +1,9 @@
 /**
- * Log tailing: one row, looked at because the database says that it was created, so that it need not wait for a pass.
+ * Publishes a single row that a database trigger has reported, so that the row need not wait for a pass.
  *
- * A writer that lives publishes its rows right after its commit. So a row is left to its writer for `graceMs` after the
- * commit, and then published from here, also under the lease that the writer still has: a process that died does not
- * release it. Where the writer was merely slow a copy goes out, under the same `dedupId`. An event that comes twice, or
- * late, finds nothing to do; one that is lost leaves its row to the next pass. A crash here leaves a lease that ends.
+ * A live writer publishes its own rows, so this waits until `graceMs` after the commit. It then takes over the writer's
+ * lease, which a crashed writer never releases. A slow writer causes a duplicate with the same `dedupId`. Duplicate or
+ * late events find nothing to do.
  */
 import { sleep } from '../core/clock.ts';
 import { publishUnordered, type UnorderedAnswer } from './unordered-rows.ts';
@@ -12,13 +11,12 @@ import type { Place } from './rows.ts';
 import type { DrainPorts } from './stream-lease.ts';
 
 /**
- * `sent`: by this call, or by one that it shared a run with. `left`: there was nothing to do, or another process is at it,
- * or a pass comes to it when it is due. `failed`: a publish did not succeed, or the store did not answer on the way; the
- * row is due again later.
+ * The result for one row. `sent`: it was published. `left`: there was nothing to do, or another process or a later pass
+ * will publish it. `failed`: a publish or store call failed, and the row will be retried.
  */
 export type Tailed = UnorderedAnswer;
 
-/** Ends within the grace, a publish and a few calls of the store. Rejects when the store cannot be asked. */
+/** Takes at most the grace period plus the publishes and store calls. Rejects if the store is unavailable. */
 export async function tail(
   ports: DrainPorts,
   id: string,
@@ -28,7 +26,7 @@ export async function tail(
   const { store, clock } = ports;
   const seen = await store.look(id);
   if (!seen?.isSelected) return 'left';
-  // Whether a stream has a writer that publishes is not known; of a row without order its lease says it.
+  // An unordered row's lease shows whether its writer will publish it. For a stream that is unknown, so assume it will.
   const hasWriter = seen.place !== undefined || seen.isWriters;
   const leftMs = Math.min(graceMs, seen.createdMs + graceMs - seen.nowMs);
   const waits = hasWriter && leftMs > 0;

@@ -40,7 +40,7 @@ test('an event of another collection or database is refused, and nothing is aske
     await assert.rejects(created(eventOf(`projects/p/databases/${place}/r1`)), {
       name: 'PermanentError',
       code: 'EVENT_REFUSED',
-      message: /^the document was created in ".*"; accepted: \(default\)\/rows$/,
+      message: /^The document was created in ".*"\. Expected: \(default\)\/rows\.$/,
     });
   }
   await assert.rejects(created({ headers: HEADERS, rawBody: Buffer.from('x') }), { code: 'EVENT_REFUSED' });

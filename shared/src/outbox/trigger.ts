@@ -1,9 +1,8 @@
 /**
- * The outbox's second way to notice a row: a Firestore trigger (Eventarc) on the collection of rows, in place of the next
- * pass. It gets each row within a fraction of a second, and makes the relay look at that one.
+ * Handles Eventarc events for new rows in the Firestore outbox, so that rows need not wait for the next pass.
  *
- * Eventarc delivers at least once, in any order, and stops after a day: an event that comes twice does nothing twice,
- * and one that is lost costs the time until the next pass, which stays as the net.
+ * Eventarc delivers at least once, in any order, and gives up after a day. Duplicate events are harmless, and the next
+ * pass publishes the row of a lost event.
  */
 import { type DocumentEvent, refusedEvent, readCreatedDocument, shown } from '../firestore/document-event.ts';
 import { checkOptions, port, text } from '../core/options.ts';
@@ -11,17 +10,18 @@ import type { Relay } from './relay.ts';
 import type { Tailed } from './tail.ts';
 
 export type OutboxTriggerOptions = Readonly<{
-  /** The collection of the rows, as for the outbox's store (default `pubsub-guarantees-outbox-rows`). */
+  /** The collection of the outbox rows (default `pubsub-guarantees-outbox-rows`). */
   rows?: string;
-  /** The database that the relay's store is in (default `(default)`). */
+  /** The Firestore database of the outbox (default `(default)`). */
   database?: string;
 }>;
 
 /**
- * What an endpoint does with a delivered event: resolves with what became of the row. Rejects with PermanentError
- * `EVENT_REFUSED` for what is no event of a document that was created in `rows`, which another delivery would not change;
- * and with TransientError when the store cannot be asked: answer so that Eventarc delivers the event again. Throws
- * ConfigError `INVALID_OPTION`.
+ * Returns a function that handles one Eventarc event and resolves with the result for its row.
+ *
+ * The function rejects with PermanentError `EVENT_REFUSED` unless the event reports a new document in `rows`. If it
+ * rejects with TransientError or returns `failed`, respond with an error status so that Eventarc redelivers the event.
+ * Throws ConfigError `INVALID_OPTION` for an invalid argument.
  *
  * @example
  * const created = outboxTrigger(relay(firestoreOutbox(new Firestore()), publisher));
@@ -32,14 +32,14 @@ export function outboxTrigger(
   relay: Pick<Relay, 'tailRow'>,
   options: OutboxTriggerOptions = {},
 ): (event: DocumentEvent) => Promise<Tailed> {
-  port(['tailRow'], 'a relay of the outbox, for example relay(store, publisher)')('relay', relay);
+  port(['tailRow'], 'an outbox relay, for example relay(store, publisher)')('relay', relay);
   checkOptions<OutboxTriggerOptions>(options, { rows: text, database: text });
   const { rows = 'pubsub-guarantees-outbox-rows', database = '(default)' } = options;
   return async (event) => {
     const created = readCreatedDocument(event);
     if (created.database !== database || created.collection !== rows) {
       const place = `${created.database}/${created.collection}`;
-      throw refusedEvent(`the document was created in ${shown(place)}; accepted: ${database}/${rows}`);
+      throw refusedEvent(`The document was created in ${shown(place)}. Expected: ${database}/${rows}.`);
     }
     return relay.tailRow(created.id);
   };

@@ -1,9 +1,9 @@
 /**
- * Publishes rows without order, each under a lease of its own, or a group of them under that of its first.
+ * Publishes unordered rows. Each row has its own lease, and a group shares the lease of its first row.
  *
- * The process that commits them has that lease from the commit on, so its fast path costs one read and one write, and a
- * relay takes only what it leaves behind. A crash after the publish is one copy more, under the same `dedupId`. A row
- * that can never be published is set aside as failed and delays only those behind it in its group.
+ * The writer gets the lease with its commit, so publishing right away costs one read and one write. A crash after the
+ * publish causes one duplicate with the same `dedupId`. A row that can never be published is marked as failed, and
+ * delays only the later rows of its group.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs, momentOf } from '../core/clock.ts';
@@ -16,9 +16,8 @@ import type { Row } from './rows.ts';
 import { recordPublished, recordFailure } from './metrics.ts';
 
 /**
- * What the writer of the rows does after its commit. Their content is at hand, but not whether they were committed: a
- * transaction's function may have run again and decided otherwise. So the first is looked for: a commit has all or none.
- * Rejects when the store does not answer.
+ * Publishes rows right after their commit. The transaction may have rolled back or rerun with other rows, so this first
+ * checks that the first row exists. Rejects if the store is unavailable.
  */
 export async function publishOwn(ports: DrainPorts, rows: readonly Row[]): Promise<void> {
   const [first] = rows;
@@ -31,7 +30,7 @@ export async function publishOwn(ports: DrainPorts, rows: readonly Row[]): Promi
     if (answer?.status === 'fulfilled') sent.push(id);
     else
       ports.log.warn(
-        'outbox: a row could not be published; a relay does it later',
+        'Could not publish an outbox row after its commit. A relay will publish it later.',
         fieldsOf(id, answer?.reason),
       );
   }
@@ -40,7 +39,10 @@ export async function publishOwn(ports: DrainPorts, rows: readonly Row[]): Promi
 
 export type UnorderedAnswer = 'sent' | 'left' | 'failed';
 
-/** `left`: another's, or not due. `failed`: not published this time, or never. Rejects when the store does not answer. */
+/**
+ * Returns `left` if the row is leased or not due, and `failed` if a publish failed. Rejects if the store is
+ * unavailable.
+ */
 export async function publishUnordered(
   ports: DrainPorts,
   id: string,
@@ -69,8 +71,8 @@ export async function publishUnordered(
 }
 
 /**
- * A group whose writer has just committed it and has its content. Answers what it could not publish the rest for; what
- * is left is due again later. Never rejects: what is not recorded is published again.
+ * Publishes a group right after its commit. Returns the error that stopped it, if any, and reschedules the remaining
+ * rows. Never rejects, because unrecorded rows are published again.
  */
 export async function publishOwnGroup(
   ports: DrainPorts,
@@ -90,7 +92,7 @@ export async function publishOwnGroup(
     }
   } catch (error) {
     const fields = { rows: run.done.length, error: textOf(error) };
-    const text = 'published messages stay in the outbox and will be published again';
+    const text = 'Could not remove published messages from the outbox. They will be published again.';
     ports.log.warn(text, { event: 'outbox_not_removed', ...fields });
   }
   return at === undefined ? undefined : (run.error ?? signal.reason ?? new Error('aborted'));
@@ -100,13 +102,13 @@ type Seen = Readonly<{ createdMs: number; nowMs: number }>;
 
 type Run = Readonly<{
   done: readonly string[];
-  /** The row that is not published. Absent: all are. */
+  /** The first unpublished row. Absent if all rows were published. */
   at?: Row;
   isFailed: boolean;
   error?: unknown;
 }>;
 
-/** The row and, page by page, the rows behind it in its group. */
+/** Publishes the row and then the later rows of its group, page by page. */
 async function publishRun(ports: DrainPorts, row: Row, seen: Seen, isOver: () => boolean): Promise<Run> {
   const done: string[] = [];
   for (let rows: readonly Row[] = [row]; rows.length > 0; ) {
@@ -139,7 +141,7 @@ async function publishAll(
   return { done, isFailed: false };
 }
 
-/** `at` waits, for itself and those behind it; those before it are published. */
+/** Reschedules `at` or marks it as failed, and deletes the published rows before it. */
 async function setAside(
   ports: DrainPorts,
   { row, version, attempts: before, nowMs }: Omit<ClaimedRow, 'createdMs' | 'version'> & { version?: string },
@@ -153,8 +155,12 @@ async function setAside(
   const nextTryMs = nowMs + pauseOf(attempts, error, ports);
   await store.reschedule(row.id, version, failed ?? { attempts, nextTryMs }, group);
   const fields = { ...fieldsOf(at.id, error), attempts };
-  if (failed === undefined) log.warn('outbox: a row could not be published; it is tried again', fields);
-  else log.error('outbox: a row can never be published', { event: 'outbox_failed', ...fields });
+  if (failed === undefined) log.warn('Could not publish an outbox row. It will be retried.', fields);
+  else
+    log.error('An outbox row failed permanently. Fix the cause, then run "outbox reopen".', {
+      event: 'outbox_failed',
+      ...fields,
+    });
 }
 
 async function publish(
@@ -165,7 +171,7 @@ async function publish(
   const began = clock.monotonic();
   const limitMs = Math.min(publishTimeoutMs, leaseMs);
   const late = (): TransientError =>
-    new TransientError('PUBLISH_TIMEOUT', `the publish was not confirmed within ${limitMs} ms`);
+    new TransientError('PUBLISH_TIMEOUT', `The publish was not confirmed within ${limitMs} ms.`);
   try {
     await withTimeLimit(clock, limitMs, async () => publisher.publish(await load(row, payloads)), late);
   } catch (error) {

@@ -1,34 +1,28 @@
-/**
- * The port under the sequencer: one counter per key.
- */
+/** The store interface for the sequencer, with one counter per key. */
 export type NumberRequest = Readonly<{
-  /** Minted before the first attempt: the same request always gets the same numbers. */
+  /** Generated before the first attempt, so that a resent request gets the same numbers. */
   id: string;
-  /** How many numbers. */
+  /** How many numbers to take. */
   count: number;
-  /** The identity of the counter, if this request is what creates it. */
+  /** The counter's epoch, if this request creates the counter. */
   epoch: string;
 }>;
 
 export type NumberRange = Readonly<{ first: number; epoch: string }>;
 
-/** Keeps the counters from which a sequencer takes numbers. */
+/** Stores the counters from which a sequencer takes numbers. */
 export type CounterStore = Readonly<{
   /**
-   * Takes `count` numbers that follow each other, in one transaction, and resolves once it is committed.
+   * Takes `count` consecutive numbers atomically and resolves after the commit.
    *
-   * A request that was applied answers the same range when it comes again, as long as not more than
-   * `REMEMBERED_REQUESTS` others have come since: a commit whose reply was lost leaks no number.
-   * Rejects with TransientError `SEQUENCE_CONTENTION` when other transactions won each time and nothing was taken,
-   * with `STORE_UNAVAILABLE` when the outcome is unknown.
+   * A resent request returns the same range if it is among the key's last 50 requests, so a lost reply wastes no
+   * number. Rejects with TransientError `SEQUENCE_CONTENTION` if conflicts prevented taking any number, and with
+   * `STORE_UNAVAILABLE` if the outcome is unknown.
    */
   take(key: string, request: NumberRequest): Promise<NumberRange>;
 }>;
 
-/**
- * More than the requests that can be in flight at once: a process has one for each key. A list of the last 2 leaked
- * numbers in a model with 8 concurrent requests, a list of 50 leaked none.
- */
+/** Must exceed the number of concurrent requests for a key. Each process sends one at a time. */
 const REMEMBERED_REQUESTS = 50;
 
 export type Counter = Readonly<{
@@ -37,7 +31,7 @@ export type Counter = Readonly<{
   requests: readonly Readonly<{ id: string; first: number }>[];
 }>;
 
-/** What a request does to a counter; `counter` is undefined when nothing is to be written. Pure. */
+/** Applies a request to a counter. The returned `counter` is undefined if nothing must be written. Pure. */
 export function taken(
   counter: Counter | undefined,
   request: NumberRequest,

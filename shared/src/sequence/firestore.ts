@@ -1,16 +1,9 @@
 /**
- * Counters in Firestore, one document per key. Publishers in other languages can take numbers from the same ones:
+ * Counters in Firestore, with one document per key. Publishers in other languages may share them, and
+ * docs/wire-contract.md specifies the format. `requests` and `outboxed` belong to this library: they hold the recent
+ * requests and the last number that has an outbox row.
  *
- *   document   <collection>/<id>, collection "pubsub-guarantees-counters" unless configured
- *   id         URL-safe base64 without padding of SHA-256 over the scope, if there is one, and the key, each preceded
- *              by its length in bytes of UTF-8, in decimal, and a colon. Key "orders": SHA-256 of "6:orders"
- *   fields     v = 1 · next = the next number to hand out, from 1 · epoch = any text, chosen once when the document
- *              is created, sent as `sequenceEpoch` · requests, outboxed = written by this library (the last caller's;
- *              the last number with a row in the outbox), left as they are by others
- *   rule       in one transaction: read; take `next` (1 if there is no document); write `next + 1`. Or without one, if
- *              the write names the update time that was read, and a new document is created
- *
- * It has no expiry: a counter that is deleted begins again under another epoch, which consumers refuse visibly.
+ * Counters never expire. A deleted counter restarts at 1 with a new epoch, and consumers dead-letter its messages.
  */
 import type { DocumentReference, Firestore } from '@google-cloud/firestore';
 import { TransientError } from '../core/errors.ts';
@@ -30,9 +23,9 @@ import { checkOptions, text } from '../core/options.ts';
 
 export type FirestoreCountersOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-counters`. */
+    /** The collection of the counters (default `pubsub-guarantees-counters`). */
     collection?: string;
-    /** Part of the document's name: separates counters of equal keys, for example of two topics (default: none). */
+    /** A namespace that gives the same key separate counters, for example one per topic (default: none). */
     scope?: string;
   }>;
 
@@ -48,16 +41,15 @@ export function counterDocuments(
   return (key) => client.collection(collection).doc(scope === undefined ? hashOf(key) : hashOf(scope, key));
 }
 
-/** Tries without a lock before a transaction: among four processes that go on and on, few ever need one. */
+/** The number of conditional writes to try before falling back to a transaction. */
 const LONE_ROUNDS = 10;
 
 /**
- * The caller owns `firestore` and closes it. Throws ConfigError for a client of another copy of its package.
+ * Creates the Firestore store for `sequencer`. You remain responsible for closing `firestore`. Throws ConfigError for
+ * an invalid client or option.
  *
- * Numbers are taken in a transaction. Transactions that have all read a counter may wait for each other until their locks
- * time out: once one was run again, this process first tries without locks. It reads the counter, and writes it under the
- * version that it read; the request that comes second learns at once that it lost. What has lost too often is a
- * transaction again, which such writes wait for.
+ * Numbers are taken in a transaction. Competing transactions can block each other until their locks time out, so after
+ * its first conflict the store tries conditional writes first. If those fail ten times, it uses a transaction again.
  *
  * @example
  * const numbers = sequencer(firestoreCounters(new Firestore(), { scope: 'orders' }));
@@ -71,10 +63,10 @@ export function firestoreCounters(
   const calls = boundedCalls(options);
   const documentOf = counterDocuments(firestore, options);
 
-  // Whether a transaction of ours was run again, so that others are likely to be at the same counters.
+  // Set after a transaction was rerun, which suggests that other processes use the same counters.
   let meetsOthers = false;
 
-  /** Undefined: this write was refused, most likely because another publisher came first. */
+  /** Returns undefined if the write was rejected, most likely because another publisher came first. */
   const takenAlone = async (
     document: DocumentReference,
     request: NumberRequest,
@@ -113,7 +105,7 @@ export function firestoreCounters(
             unseen = sent;
             const range = await takenAlone(document, request, alive);
             if (range !== undefined) return range;
-            // It may be applied all the same: the client repeats what has no reply. The next read shows it.
+            // The write may still have been applied, if the client resent it. The next read shows that.
             sent = true;
           }
           return firestore.runTransaction(
@@ -138,14 +130,14 @@ export function firestoreCounters(
       } catch (error) {
         if (mine !== undefined) return mine;
         if (unseen || !isContention(error)) throw error;
-        const text = `other publishers took numbers of sequenceKey ${identifierHash(key)} each time`;
+        const text = `Could not take a number for sequenceKey ${identifierHash(key)} because of conflicts with other publishers. No number was used, so you can try again.`;
         throw new TransientError('SEQUENCE_CONTENTION', text, { cause: error });
       }
     },
   };
 }
 
-/** Throws TransientError `UNREADABLE_COUNTER`: no number is taken from what is not exactly a counter. */
+/** Throws TransientError `UNREADABLE_COUNTER` if the document is not a valid counter. */
 export function counterOf(
   data: Readonly<Record<string, unknown>> | undefined,
   path: string,
@@ -157,7 +149,7 @@ export function counterOf(
   }
   throw new TransientError(
     'UNREADABLE_COUNTER',
-    `document ${path} is no counter; accepted: v = ${VERSION}, next a whole number, epoch a text`,
+    `Document ${path} is not a valid counter. Expected: v = ${VERSION}, an integer "next" and a string "epoch".`,
   );
 }
 

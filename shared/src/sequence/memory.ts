@@ -1,10 +1,8 @@
-/**
- * Counters in this process's memory, for tests: a restart begins at 1 again, under another epoch.
- */
+/** In-memory counters for tests. After a restart they begin at 1 with a new epoch. */
 import { type Counter, type CounterStore, taken } from './counter-store.ts';
 
 /**
- * A store of counters that ends with its process.
+ * Creates an in-memory store for `sequencer`. Its counters are lost when the process exits.
  *
  * @example
  * const numbers = sequencer(memoryCounters());

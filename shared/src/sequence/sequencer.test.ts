@@ -170,12 +170,12 @@ test('what no topic would take is refused before a number is taken', async () =>
   await assert.rejects(next(''), {
     name: 'PermanentError',
     code: 'INVALID_MESSAGE',
-    message: /^the sequenceKey has 0 bytes/,
+    message: /^The sequenceKey has 0 bytes/,
   });
   await assert.rejects(next('ł'.repeat(513)), {
     name: 'PermanentError',
     code: 'INVALID_MESSAGE',
-    message: /^the sequenceKey has 1026 bytes/,
+    message: /^The sequenceKey has 1026 bytes/,
   });
   assert.equal(counters.calls.length, 0);
   assert.throws(() => sequencer(counters, { maxAttempts: 0 }), refusal('maxAttempts'));

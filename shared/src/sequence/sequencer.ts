@@ -1,10 +1,8 @@
 /**
- * Numbers for ordered streams, without holes: 1, 2, 3, … per key over all processes that share the counters.
+ * Assigns consecutive sequence numbers per key, across all processes that share the counters.
  *
- * A number is handed out only after its transaction is committed. In a process one transaction is in flight per key;
- * what asks meanwhile joins the next one, so a hot key costs one transaction for many numbers.
- *
- * A process that dies between taking a number and publishing with it leaves a gap: consumers wait there, visibly.
+ * A number is returned only after its commit. Each process has one request in flight per key, and calls that arrive
+ * meanwhile share the next request. A crash between taking a number and publishing its message leaves a gap.
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
@@ -26,40 +24,46 @@ import {
 
 export type SequencerOptions = Readonly<{
   /**
-   * How often a request for numbers is sent at most, the first time included: one of unknown outcome is sent again under
-   * the same ID (default 3, at least 1).
+   * The maximum number of attempts to take numbers (default 3, at least 1). Only a request with an unknown outcome is
+   * retried, with the same ID.
    */
   maxAttempts?: number;
-  /** Mints request IDs and epochs (default: random UUIDs). */
+  /** Generates request IDs and epochs (default: random UUIDs). */
   newId?: () => string;
 }>;
 
 /** A position in an ordered stream. */
 export type Numbered = Readonly<{ key: string; number: number; epoch: string }>;
 
-/** Each method rejects with ConfigError `INVALID_OPTION` for an argument that is not of its type, and takes no number. */
+/**
+ * Numbers messages for ordered streams. For an argument of the wrong type, each method rejects with ConfigError
+ * `INVALID_OPTION` and takes no number.
+ */
 export type Sequencer = Readonly<{
   /**
-   * The next number of `key` (1 to 1,024 bytes). Rejects with TransientError: `SEQUENCE_CONTENTION` (nothing was
-   * taken) or `STORE_UNAVAILABLE` (unknown: a number may be lost, which consumers see as a gap).
+   * Takes the next number for `key` (1 to 1,024 bytes). Rejects with TransientError `SEQUENCE_CONTENTION` if no number
+   * was taken. After `STORE_UNAVAILABLE`, a number may have been taken, which leaves a gap.
    */
   next(key: string): Promise<Numbered>;
   /**
-   * The message with the next number of `key` in its attributes. If publishing it fails, publish this same message
-   * again: its number is taken, and another number would leave a gap.
+   * Returns a copy of the message with the next number for `key` in its attributes. If the publish fails, publish the
+   * same copy again. Taking another number would leave a gap.
    */
   number(key: string, message: OutgoingMessage): Promise<OutgoingMessage>;
   /**
-   * The same for several messages: their numbers follow each other, in the order of the list, out of one reservation.
-   * Nothing is taken for an empty list, or when one of them is refused.
+   * Like `number`, but gives the messages consecutive numbers with one request. If any message is invalid, no number is
+   * taken.
    */
   numberBatch(key: string, messages: readonly OutgoingMessage[]): Promise<readonly OutgoingMessage[]>;
-  /** Numbers and publishes. After a rejected publish the number stays taken: use `number` to be able to try again. */
+  /**
+   * Numbers and publishes the message, and returns its ID. A failed publish leaves a gap, so use `number` if you want
+   * to retry.
+   */
   publish(publisher: Publisher, key: string, message: OutgoingMessage): Promise<string>;
   /**
-   * Numbers all of them with one reservation and publishes them together; the message IDs in the order of the list.
-   * Rejects with the first failure once every publish is answered; the others may have been published: use
-   * `numberBatch` to be able to publish those that failed again.
+   * Numbers the messages with one request, publishes them concurrently and returns their IDs in the same order. If a
+   * publish fails, this rejects after all have finished, and the other messages may have been published. Use
+   * `numberBatch` if you want to retry.
    */
   publishBatch(
     publisher: Publisher,
@@ -69,14 +73,15 @@ export type Sequencer = Readonly<{
 }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates a sequencer, which numbers messages from 1 for each key. Throws ConfigError `INVALID_OPTION` for an invalid
+ * store or option.
  *
  * @example
  * const numbers = sequencer(firestoreCounters(firestore));
  * await numbers.publish(publisher, 'order-42', { topic: 'orders', data: Buffer.from('x'), attributes: {} });
  */
 export function sequencer(counters: CounterStore, options: SequencerOptions = {}): Sequencer {
-  port(['take'], 'a store of counters, for example firestoreCounters(firestore)')('counters', counters);
+  port(['take'], 'a counter store, for example firestoreCounters(firestore)')('counters', counters);
   checkOptions<SequencerOptions>(options, { maxAttempts: whole(1), newId: callable });
   const { maxAttempts = 3, newId = randomUUID } = options;
   const take = keyedBatch<number, Numbered>({
@@ -101,10 +106,10 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
   ): Promise<readonly OutgoingMessage[]> => {
     checkSequenceKey(key);
     someMessages('messages', messages);
-    // Refused before a number is taken: a message that no topic or consumer takes would leave a gap.
+    // Validate before taking a number, because an invalid message would leave a gap.
     const longest = { key, number: Number.MAX_SAFE_INTEGER, epoch: newId() };
     for (const message of messages) {
-      // As it is given, too: what is added would make a message of one that is empty, or that has no attributes.
+      // The original is checked too, because the added attributes would make an empty message look valid.
       checkOutgoing(message);
       const whole = withNumber(message, longest);
       checkOutgoing(whole);
@@ -139,10 +144,10 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
   };
 }
 
-/** Each message is checked as one that a topic takes. */
-const someMessages = listOf(anything, 'a list of messages');
+/** `numberBatch` validates the elements. */
+const someMessages = listOf(anything, 'an array of messages');
 
-/** The request keeps its ID over the attempts, so one that was applied gives its numbers instead of new ones. */
+/** The request keeps its ID across attempts, so an applied request returns its original numbers. */
 async function takeRange(
   counters: CounterStore,
   key: string,
@@ -158,13 +163,13 @@ async function takeRange(
     } catch (error) {
       const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
       if (isUnknown) unknown = error;
-      // Contention says that nothing was taken, which an earlier attempt may have done.
+      // A contention error promises that nothing was taken, but an earlier attempt may have taken numbers.
       if (left <= 1 || !isUnknown) throw codeOf(error) === 'SEQUENCE_CONTENTION' ? (unknown ?? error) : error;
     }
   }
 }
 
-/** For code that gives numbers another way: the outbox takes them in the caller's own transaction. */
+/** Adds the sequence attributes to a message. The outbox uses it too. */
 export const withNumber = (message: OutgoingMessage, { key, number, epoch }: Numbered): OutgoingMessage => ({
   ...message,
   attributes: {
@@ -181,7 +186,7 @@ export function checkSequenceKey(key: string): void {
   if (!key.isWellFormed() || bytes < 1 || bytes > LIMITS.attributeValueBytes) {
     throw new PermanentError(
       'INVALID_MESSAGE',
-      `the sequenceKey has ${bytes} bytes; accepted: well-formed text of 1 to ${LIMITS.attributeValueBytes}`,
+      `The sequenceKey has ${bytes} bytes. Expected: a well-formed string of 1 to ${LIMITS.attributeValueBytes} bytes.`,
     );
   }
 }

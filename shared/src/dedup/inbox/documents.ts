@@ -1,7 +1,8 @@
 /**
- * The inbox over documents: the claim protocol of document-claims.ts, and what it takes to know after a failed commit
- * whether it was applied after all. Reading alone cannot tell, for a commit may arrive late; taking the claim away
- * under its revision can, because then the late commit is refused.
+ * Builds an inbox store on the claim protocol of document-claims.ts.
+ *
+ * After a failed commit, a read cannot tell whether the commit will still arrive. Deleting the claim at its known
+ * revision can, because a late commit is then rejected.
  */
 import type { Clock } from '../../core/clock.ts';
 import { storeUnavailable } from '../../core/errors.ts';
@@ -15,10 +16,10 @@ export type InboxDocuments<Tx> = ClaimDocuments &
 
 const READING = 'the reading of outgoing messages';
 
-/** Refusals in a row that a withdrawal follows up. */
+/** How many conflicts a withdrawal tolerates. */
 const ROUNDS = 3;
 
-/** `timeoutMs` bounds each operation but `transact`, which lasts as long as its attempts do. */
+/** `timeoutMs` limits every operation except `transact`. */
 export function documentInbox<Tx>(
   documents: InboxDocuments<Tx>,
   clock: Clock,
@@ -54,7 +55,7 @@ export function documentInbox<Tx>(
         if (found.kind !== 'held') return found.kind;
         ({ revision } = found.held);
       }
-      throw storeUnavailable(`the withdrawal of a claim was refused ${ROUNDS} times in a row`);
+      throw storeUnavailable(`Could not release the claim after ${ROUNDS} write conflicts.`);
     },
   };
 }

@@ -1,10 +1,10 @@
 /**
- * Once, exactly: the inbox. The handler gets a transaction of the store; its writes through it, the record that the
- * message is done, and the messages that it returns are committed together. A crash at any point leaves all of it or
- * nothing: what is not committed runs again, what is committed never does.
+ * The inbox: exactly-once writes for a handler. The handler's writes, the record that the message is done and its
+ * outgoing messages commit in one transaction. After a crash, uncommitted work runs again and committed work never
+ * does.
  *
- * Outgoing messages are published after the commit and before the message is acknowledged. A crash in between publishes
- * them with the next delivery of the message, or with the pass of a relay: they are rows of the outbox.
+ * Outgoing messages are outbox rows. They are published after the commit and before the acknowledgment. After a crash
+ * in between, a redelivery or a relay publishes them.
  */
 import { rejectBatches } from '../../core/batching.ts';
 import { sleep, systemClock } from '../../core/clock.ts';
@@ -25,43 +25,43 @@ import { callable, checkOptions, oneOf, publisher as aPublisher, text, whole } f
 
 export type InboxOptions = Omit<DedupOptions, 'onConflict' | 'onStoreUnavailable'> &
   Readonly<{
-    /** As for `dedup`: `deadLetter` (default) or `ack`. There is no `process`, which would be a second effect. */
+    /**
+     * How to handle a `dedupId` that is reused with different data: `deadLetter` (default) or `ack`. Unlike `dedup`,
+     * the inbox has no `process`, because that could repeat the writes.
+     */
     onConflict?: 'deadLetter' | 'ack';
-    /** Publishes what the handler returns, after the commit. Without one a handler that returns messages is refused. */
+    /**
+     * Publishes the handler's outgoing messages after the commit. Without it, a handler that returns messages fails
+     * with `PUBLISHER_MISSING`.
+     */
     publisher?: Publisher;
     /**
-     * The limit on data and attributes of a message together, in bytes (default 10,000,000, Pub/Sub's own; at least
-     * 1).
+     * The maximum size of an outgoing message's data and attributes, in bytes (default 10,000,000, at least 1). The
+     * store may have a lower limit.
      */
     maxBytes?: number;
-    /** The project of topics that are given by their ID alone. Default: that of the store's client. Rows hold full names. */
+    /** The project of topics that you name by ID. Default: the store's project. */
     projectId?: string;
   }>;
 
-/** Before the second look at messages that another delivery is publishing; each further pause is twice as long. */
+/** The first pause while another delivery is publishing the messages. Each further pause doubles. */
 const FIRST_PAUSE_MS = 500;
 
 /**
- * `inbox(firestoreInbox(firestore), { publisher })(async (message, { transaction }) => { …; return ack(); })` is a Handler
- * for push and for pull. It does the work of `dedup` and `publishing`; put neither of them around it.
+ * Wraps a handler so that its database writes commit exactly once per message. Use it instead of the `dedup` and
+ * `publishing` middleware. Leases, conflicts, retries and dead letters work as in `dedup`.
  *
- * - The handler may be called several times for one delivery, because the store's client runs a transaction again when
- *   another writer was in the way or a reply was lost. One call's writes are committed, never two. It must write through
- *   `transaction` alone, and look at `signal` before anything else that has an effect: whatever it does outside of the
- *   transaction (another database, an HTTP call, a publish of its own) is not covered and may happen more than once.
- * - It has `store.transactionMs` for one call (Firestore: `attemptTimeout`, 60 s by default), then its signal is aborted and its
- *   writes are dropped. An outcome other than `ack`, and a throw, drops them as well.
- * - A dead letter, a retry, and everything about conflicts, waiting and leases is as with `dedup`. A record that is not
- *   the library's is a retry (`UNRECOGNISED_CLAIM`) until an operator removes it: processing it could be a second
- *   effect.
+ * - The handler may run several times for one delivery, but only one run commits. Write only through `transaction`.
+ *   Other effects, such as HTTP calls, may repeat, so check `signal` before you cause them.
+ * - Nothing is written if the handler throws, returns anything but `ack`, or exceeds the store's `attemptTimeout`.
+ * - If the stored record is unreadable, the message is retried with `UNRECOGNISED_CLAIM` until you delete the record.
  *
- * Throws ConfigError for an invalid option. Outcomes of its own, beside those of `dedup`: retry with
- * TRANSACTION_TIMED_OUT, TRANSACTION_REFUSED (a write of the handler's that the store does not take),
- * TRANSACTION_CONTENTION, OUTBOX_UNPUBLISHED (committed, but not all is published), PUBLISHER_MISSING,
- * UNRECOGNISED_CLAIM; dead letter LIMIT_EXCEEDED (an outgoing message larger than a row: Firestore about 1 MB).
+ * The message is also retried on `TRANSACTION_TIMED_OUT`, `TRANSACTION_REFUSED` (the store rejected a write),
+ * `TRANSACTION_CONTENTION`, `OUTBOX_UNPUBLISHED` (committed but not fully published) and `PUBLISHER_MISSING`. It is
+ * dead-lettered with `LIMIT_EXCEEDED` if an outgoing message exceeds about 1 MB.
  *
- * Cost beside the handler's own reads and writes: as `dedup`, for the record is written in the handler's commit; per outgoing
- * message a write and a delete. With a publisher a duplicate costs one more read.
+ * It costs the same store operations as `dedup`, plus one write and one delete per outgoing message. With a publisher,
+ * a duplicate costs one more read. Throws ConfigError for an invalid option.
  *
  * @example
  * const handler = inbox(firestoreInbox(firestore), { publisher })(async (message, { transaction }) => {
@@ -77,7 +77,7 @@ export function inbox<Tx>(
   checkStore(store, methods, 'firestoreInbox(firestore)');
   checkOptions<InboxOptions & DedupOptions>(options, {
     ...DEDUP_SHAPE,
-    // `process` would be a second effect.
+    // `process` could repeat the handler's writes.
     onConflict: oneOf('deadLetter', 'ack'),
     onStoreUnavailable: oneOf('retry'),
     publisher: aPublisher,
@@ -89,17 +89,20 @@ export function inbox<Tx>(
   const observed = { ...store, ...measureClaims(store, clock) };
 
   const unpublished = ({ context, message }: Received, failure: unknown): Outcome => {
-    context.log.error('the work is done, but not all of its messages are published', {
-      event: 'outbox_unpublished',
-      messageId: message.id,
-      error: textOf(failure),
-    });
+    context.log.error(
+      "The handler's transaction committed, but some of its outgoing messages are not published yet.",
+      {
+        event: 'outbox_unpublished',
+        messageId: message.id,
+        error: textOf(failure),
+      },
+    );
     return retry(new TransientError('OUTBOX_UNPUBLISHED', textOf(failure), { cause: failure }));
   };
 
   /**
-   * Publishes what is left of messages that are committed, once no other process has them. A look reads one row without
-   * its content, and what is read whole is published. Undefined: nothing is left.
+   * Publishes the remaining committed messages once no other process has leased them. Each poll reads one row without
+   * its content. Returns undefined if nothing remains.
    */
   const publishLeft = async (
     sink: Publisher,
@@ -115,7 +118,11 @@ export function inbox<Tx>(
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 2) {
       const first = await store.outbox.first(prefix);
       if (first === undefined) return undefined;
-      if (first.isFailed) return unpublished(received, `row ${first.id} failed for good`);
+      if (first.isFailed)
+        return unpublished(
+          received,
+          `Outbox row ${first.id} failed permanently. Fix the cause, then run "outbox reopen".`,
+        );
       const busyMs = owner === undefined ? first.freeMs - first.nowMs : 0;
       if (busyMs <= 0) {
         const how = await publishUnordered(ports, first.id, {
@@ -123,11 +130,13 @@ export function inbox<Tx>(
           ...(owner !== undefined && { owner }),
         });
         if (how === 'sent') continue;
-        if (how === 'failed') return unpublished(received, `row ${first.id} was not published`);
+        if (how === 'failed') return unpublished(received, `Could not publish outbox row ${first.id}.`);
       }
       const leftMs = until - clock.monotonic();
       if (signal.aborted || leftMs <= 0) {
-        return retry(inProgressElsewhere(`the messages of ${identity.name} are being published`));
+        return retry(
+          inProgressElsewhere(`The outgoing messages of ${identity.name} are still waiting to be published.`),
+        );
       }
       await sleep(clock, Math.min(busyMs > 0 ? busyMs : pauseMs, pauseMs, leftMs), signal);
     }
@@ -150,7 +159,7 @@ export function inbox<Tx>(
         if (ran.kind === 'rolledBack' || publisher === undefined) return ran.outcome;
         const { request } = answer.held;
         if (ran.rows === undefined) {
-          // The answer to the commit was lost: its rows are in the store, under this very lease.
+          // The commit's reply was lost. Its rows are in the store and leased to this owner.
           const left = await publishLeft(publisher, `${groupOf(request)}.`, received, request.owner);
           return left ?? ran.outcome;
         }

@@ -57,10 +57,10 @@ test('after a commit whose answer was lost, what the handler wanted after it is 
   const outcome = await clock.until(handle(aMessage('m'), { ...aContext(clock), log }));
   assert.deepEqual([outcome, store.peek('a'), runs], [ack(), 1, 1]);
   assert.deepEqual(called, ['run 1', 'the next one']);
-  assert.deepEqual(warnings, ['what a handler wanted after its commit failed: a metric without a reader']);
+  assert.deepEqual(warnings, ['An afterCommit callback failed.: a metric without a reader']);
 });
 
-test('a transaction in memory reads before it writes, and sees what is committed', async () => {
+test('a transaction in memory reads before its first write, and sees what is committed', async () => {
   const store = memoryInbox({ clock: virtualClock() });
   store.put('a', 1);
   const failing = store.transact(async (transaction) => {
@@ -69,6 +69,6 @@ test('a transaction in memory reads before it writes, and sees what is committed
     await transaction.get('b');
     throw new Error('unreachable');
   });
-  await assert.rejects(failing, /reads before it writes/);
+  await assert.rejects(failing, /reads before its first write/);
   assert.equal(store.peek('a'), 1);
 });

@@ -1,7 +1,6 @@
 /**
- * The inbox in this process's memory: for tests of handlers, with the conflicts of a real store. A transaction that read
- * what another has changed since is not committed, and its function runs again; a commit is refused when the claim has
- * another revision; reads come before writes.
+ * An in-memory inbox store for handler tests. It has the conflicts of a real store: a transaction reruns if its reads
+ * are outdated, a commit fails if the claim's revision has changed, and reads must precede writes.
  */
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
@@ -22,38 +21,41 @@ import {
   whole,
 } from '../../core/options.ts';
 
-/** A transaction of `memoryInbox`, with values by ID in place of your documents. */
+/** A transaction of `memoryInbox`. It stores values by ID instead of documents. */
 export type MemoryTransaction = Readonly<{
-  /** Undefined when there is none. Throws after the first write. */
+  /** Returns the value, or undefined if there is none. Rejects if the transaction has already written. */
   get(id: string): Promise<unknown>;
-  /** Visible to others, and to `get`, after the commit. A function is called with the time of the commit, and makes the value. */
+  /**
+   * Stores the value at the commit. If `value` is a function, it is called with the commit time and its result is
+   * stored.
+   */
   set(id: string, value: unknown): void;
   delete(id: string): void;
 }>;
 
-/** An inbox's store in memory, for tests. */
+/** An in-memory inbox store that a test can inspect. */
 export type MemoryInbox = InboxStore<MemoryTransaction> &
   Readonly<{
-    /** What is committed. */
+    /** Returns the committed value for `id`. */
     peek(id: string): unknown;
-    /** A change from outside of any transaction. */
+    /** Stores a value outside any transaction. */
     put(id: string, value: unknown): void;
-    /** Messages that are committed and not yet published. */
+    /** Returns the outbox rows in the store. */
     rows(): readonly MemoryRow[];
   }>;
 
 export type MemoryInboxOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** How long one attempt, and so one call of the handler, may take (default `60s`, at least `1ms`). */
+  /** The time limit for one run of the handler (default `60s`, at least `1ms`). */
   attemptTimeout?: Duration;
-  /** How often a transaction is started at most, the first time included (default 5, at least 1). */
+  /** The maximum number of attempts per transaction (default 5, at least 1). */
   maxAttempts?: number;
-  /** Every request passes through it: where a test loses, delays or repeats one (default: nothing goes wrong). */
+  /** Intercepts store requests, so that a test can lose, delay or repeat them (default: no faults). */
   network?: Network;
-  /** Shared with a `memoryOutbox` (default: a new one). */
+  /** The row storage, which a `memoryOutbox` can share (default: a new table). */
   table?: Table;
-  /** Of the outbox (default 16, 1 to 256). */
+  /** The number of outbox shards (default 16, 1 to 256). */
   shards?: number;
 }>;
 
@@ -68,11 +70,11 @@ type Ended = 'committed' | 'conflict' | 'refused';
 const TIMEOUT_MS = 5_000;
 /** Firestore's client pauses for about as long before it tries a transaction again. */
 const PAUSE_MS = 1_000;
-/** As Firestore's, so that a test finds what would not fit there. */
+/** The same limit as in Firestore, so that tests find oversized messages. */
 const MAX_MESSAGE_BYTES = 1_040_000;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates an in-memory store for `inbox`, for tests. Throws ConfigError `INVALID_OPTION` for an invalid option.
  *
  * @example
  * const store = memoryInbox({ clock: virtualClock() });
@@ -120,7 +122,7 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
     const writes = new Map<string, unknown>();
     const transaction: MemoryTransaction = {
       async get(id) {
-        if (writes.size > 0) throw new Error('a transaction reads before it writes');
+        if (writes.size > 0) throw new Error('A transaction must do all its reads before its first write.');
         return network('get', async () => {
           const found = values.get(id);
           seen.set(id, found?.version ?? 0);
@@ -130,7 +132,7 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
       set: (id, value) => void writes.set(id, value),
       delete: (id) => void writes.set(id, undefined),
     };
-    /** In one turn: nothing comes between the look and the writes. */
+    /** Synchronous, so nothing can run between the checks and the writes. */
     const commit = ({ held: { request, revision }, rows: written }: Completion): Ended => {
       if (claims.revisionOf(request.key) !== revision) return 'refused';
       for (const [id, at] of seen) if ((values.get(id)?.version ?? 0) !== at) return 'conflict';
@@ -164,13 +166,13 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
       for (let number = 1; ; number += 1) {
         let failure: unknown = new TransientError(
           'TRANSACTION_CONTENTION',
-          'others were in the way each time',
+          'The transaction conflicted with other writers on every attempt.',
         );
         try {
           const ended = await once(attempt);
           if (ended === 'committed') return;
           if (ended === 'refused') {
-            failure = new TransientError('TRANSACTION_REFUSED', 'the claim has another revision');
+            failure = new TransientError('TRANSACTION_REFUSED', 'The claim changed before the commit.');
             throw failure;
           }
         } catch (error) {

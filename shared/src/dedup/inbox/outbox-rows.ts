@@ -1,9 +1,9 @@
 /**
- * Outgoing messages as rows of the handler's own commit: one group, which is published in order, under the name of the
- * claim.
+ * Turns a handler's outgoing messages into outbox rows. They form one group, which is named after the claim and
+ * published in order.
  *
- * They get their `dedupId` when they are written (from consumer, input key and position), so a row that is published
- * twice is recognisable: a crash between its publish and its removal repeats it, and never loses it.
+ * Each message gets its `dedupId` before it is stored. A crash between publishing and deleting a row therefore causes a
+ * recognizable duplicate.
  */
 import type { Clock } from '../../core/clock.ts';
 import { ConfigError, PermanentError } from '../../core/errors.ts';
@@ -20,22 +20,22 @@ const POSITION_DIGITS = 6;
 
 export type CollectorOptions = Readonly<{
   clock: Clock;
-  /** Of the message as it is stored. */
+  /** The maximum size of the stored message. */
   maxMessageBytes: number;
-  /** Of data and attributes together. */
+  /** The maximum size of the data and attributes together. */
   maxBytes: number;
   hasPublisher: boolean;
-  /** Of topics that are given by their ID. */
+  /** The project of topics that are named by ID. */
   project: string;
 }>;
 
 export type RowCollector = Publisher & Readonly<{ rows: readonly Row[] }>;
 
-/** The owner keeps apart what two records of one key leave behind, once the first has outlived its retention. */
+/** Includes the owner, so that a new claim of an expired key does not collide with leftover rows. */
 export const groupOf = ({ key, owner }: Pick<ClaimRequest, 'key' | 'owner'>): string =>
   `${key}.${hashOf(owner).slice(0, 10)}`;
 
-/** Takes messages as `publishing` hands them over. Rejects with what a publish would reject with, before anything is written. */
+/** A publisher that collects rows. It rejects an invalid message before anything is written. */
 export function rowCollector(
   request: ClaimRequest,
   { clock, maxMessageBytes, maxBytes, hasPublisher, project }: CollectorOptions,
@@ -47,7 +47,7 @@ export function rowCollector(
     async publish(outgoing) {
       if (!hasPublisher) {
         const text =
-          'the handler returned messages and inbox has no publisher; accepted: the option publisher';
+          'The handler returned messages, but the inbox has no publisher. Pass the "publisher" option.';
         throw new ConfigError('PUBLISHER_MISSING', text);
       }
       checkOutgoing(outgoing, maxBytes);
@@ -57,8 +57,8 @@ export function rowCollector(
       const data = Buffer.from(outgoing.data);
       const message = encodeMessage({ ...parts, data, id, publishTime: new Date(clock.now()) });
       if (message.length > maxMessageBytes) {
-        const text = `an outgoing message takes ${message.length} bytes in the outbox`;
-        throw new PermanentError('LIMIT_EXCEEDED', `${text}; accepted: at most ${maxMessageBytes} bytes`);
+        const text = `An outgoing message takes ${message.length} bytes in the outbox.`;
+        throw new PermanentError('LIMIT_EXCEEDED', `${text} The limit is ${maxMessageBytes} bytes.`);
       }
       rows.push({ id, topic: fullTopicName(topic, project), message, group });
       return id;

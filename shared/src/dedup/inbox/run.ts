@@ -1,11 +1,9 @@
 /**
- * Running a handler within a transaction under its claim, so that its writes, the claim as done and what it wants
- * published are committed together or not at all.
+ * Runs a handler in a transaction that also completes its claim and stores its outgoing messages.
  *
- * No lock is held on the claim while the handler runs, so the heartbeat goes on beside it; the commit is refused if the
- * claim has another revision by then. The heartbeat pauses for the commit, because a renewal would change the revision.
- * After a commit without an answer the claim is taken away under its revision before anything is said about the
- * message: what arrives later is refused.
+ * The claim is not locked while the handler runs, so lease renewals continue. They pause for the commit, which is
+ * conditional on the claim's revision. If the commit's outcome is unknown, the claim is deleted at that revision before
+ * an outcome is returned, so a late commit is rejected.
  */
 import type { Clock, Moment } from '../../core/clock.ts';
 import { countsAsAttempt, leaseLost, textOf, TransientError } from '../../core/errors.ts';
@@ -32,10 +30,9 @@ export type InboxContext<Tx> = Context &
   Readonly<{
     transaction: Tx;
     /**
-     * Calls `work` once this call's writes are committed, before anything is published: for a metric or a line of the log
-     * that is about what has happened. Of a call whose writes are dropped it is not called, and not at all where the
-     * process dies, or does not learn that the commit was applied; so nothing that must happen belongs into it. What it
-     * throws is logged.
+     * Calls `work` after this run's writes commit and before any message is published. Use it for logs and metrics. It
+     * is not called if the run rolls back, if the process crashes or if the commit cannot be confirmed, so don't use it
+     * for anything essential. Errors from `work` are logged.
      */
     afterCommit(work: () => void): void;
   }>;
@@ -46,7 +43,7 @@ type Ran =
   | Readonly<{
       kind: 'committed';
       outcome: Outcome;
-      /** Absent when the answer to the commit was lost: they are in the store. */
+      /** Absent if the commit's reply was lost. The rows are then read from the store. */
       rows?: readonly Row[];
     }>
   | Readonly<{ kind: 'rolledBack'; outcome: Outcome }>;
@@ -61,7 +58,7 @@ export type InboxRunOptions = Readonly<{
   project: string | undefined;
 }>;
 
-/** Ends the client's attempts with an error that it does not try again for. */
+/** An error that the database client does not retry. */
 class RolledBack extends Error {}
 
 export function runInTransaction<Tx>(
@@ -71,7 +68,7 @@ export function runInTransaction<Tx>(
 ): RunInTransaction {
   const { clock, settings } = options;
 
-  /** One run of the handler; throws what it threw. */
+  /** Runs the handler once and rethrows its error. */
   const run = async (
     transaction: Tx,
     { message, context }: Received,
@@ -83,7 +80,10 @@ export function runInTransaction<Tx>(
     const project = options.project ?? store.outbox.project();
     const collector = rowCollector(held.request, { ...options, maxMessageBytes, project });
     const late = (): unknown =>
-      new TransientError('TRANSACTION_TIMED_OUT', `the handler took longer than ${transactionMs} ms`);
+      new TransientError(
+        'TRANSACTION_TIMED_OUT',
+        `The handler took longer than ${transactionMs} ms (attemptTimeout), so its transaction was rolled back.`,
+      );
     const guard = deadlineSignal(clock, lease.signal, clock.monotonic() + transactionMs, late);
     const { signal } = guard;
     const inner = { ...context, signal, fencingToken };
@@ -119,7 +119,7 @@ export function runInTransaction<Tx>(
     const obstacle = reasonNotToStart(clock, sentAt, context, settings);
     if (obstacle !== undefined) {
       await withdraw(store, held, context);
-      const error = leaseLost(`the work was not begun under its claim: ${obstacle}`);
+      const error = leaseLost(`The handler was not started: ${obstacle}.`);
       return { kind: 'rolledBack', outcome: retry(error) };
     }
     const { deadline: deliveryDeadline, signal: parent, log } = context;
@@ -128,7 +128,7 @@ export function runInTransaction<Tx>(
     let isOver = false;
     let said: Outcome | undefined;
     let rows: readonly Row[] = [];
-    // Of the latest call of the handler: of several, only its writes can have been committed.
+    // The callbacks of the latest run, which is the only run that can have committed.
     let wanted: readonly (() => void)[] = [];
 
     let running: Promise<unknown> | undefined;
@@ -143,7 +143,9 @@ export function runInTransaction<Tx>(
     const confirmed = async (): Promise<HeldClaim> => {
       const status = await store.look(held);
       if (status.kind === 'held') return status.held;
-      throw status.kind === 'lost' ? leaseLost('another delivery has the claim') : new RolledBack();
+      throw status.kind === 'lost'
+        ? leaseLost('Another delivery has taken over the claim.')
+        : new RolledBack();
     };
     const attempt = async (transaction: Tx): Promise<Completion> => {
       if (isOver) throw new RolledBack();
@@ -215,7 +217,7 @@ function callEach(wanted: readonly (() => void)[], { log }: Context): void {
     try {
       call();
     } catch (error) {
-      log.warn('what a handler wanted after its commit failed', { error: textOf(error) });
+      log.warn('An afterCommit callback failed.', { error: textOf(error) });
     }
   }
 }
@@ -227,11 +229,11 @@ type Failed = Readonly<{
   isLost: boolean;
 }>;
 
-/** What to say of a message none of whose attempts is known to be committed. */
+/** Returns the outcome for a message that has no confirmed commit. */
 function outcomeAfter({ end, said, failure, isLost }: Failed): Outcome {
   const refused = said === undefined || said.kind === 'ack' ? outcomeOf(failure) : said;
   if (end === 'lost' || (isLost && refused.kind === 'retry')) {
-    return retry(leaseLost('the lease was lost while the handler ran', failure));
+    return retry(leaseLost('The lease was lost while the handler ran.', failure));
   }
   // Another delivery, or a commit of this one that is still on its way, may do the work: the message must not be
   // dead-lettered.
@@ -239,7 +241,7 @@ function outcomeAfter({ end, said, failure, isLost }: Failed): Outcome {
   return refused;
 }
 
-/** `unknown`: the claim lapses by itself after its lease. */
+/** After `unknown`, the claim expires with its lease. */
 export async function withdraw<Tx>(
   store: InboxStore<Tx>,
   held: HeldClaim,
@@ -249,7 +251,11 @@ export async function withdraw<Tx>(
     return await store.withdraw(held);
   } catch (error) {
     const { key } = held.request;
-    log.warn('a claim could not be released', { event: 'dedup_release_failed', key, error: textOf(error) });
+    log.warn('Could not release a claim. It will expire with its lease.', {
+      event: 'dedup_release_failed',
+      key,
+      error: textOf(error),
+    });
     return 'unknown';
   }
 }

@@ -7,6 +7,6 @@ test('a client that stays silent is reported as a transaction without an answer'
   const clock = virtualClock();
   await assert.rejects(clock.until(withSilenceLimit(clock, () => new Promise(() => {}))), {
     code: 'STORE_UNAVAILABLE',
-    message: /the transaction was not answered within 15000 ms/,
+    message: /The transaction got no reply within 15000 ms/,
   });
 });

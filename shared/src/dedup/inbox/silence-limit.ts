@@ -1,5 +1,6 @@
 /**
- * The end of waiting for a client that does not answer. An abandoned call goes on by itself, and must be harmless.
+ * A timeout for a database client that stops responding between attempts. The abandoned call keeps running, so it must
+ * be harmless.
  */
 import type { Clock } from '../../core/clock.ts';
 import { storeUnavailable } from '../../core/errors.ts';
@@ -7,12 +8,12 @@ import { storeUnavailable } from '../../core/errors.ts';
 export type WatchAttempt = <Value>(attempt: () => Promise<Value>) => Promise<Value>;
 
 /**
- * From the last attempt to its answer, or to the next attempt. Firestore's client pauses for at most 5 s between five
- * attempts (a second, half as much again each time, and jitter), and for minutes where no server answers.
+ * The limit from the end of an attempt to the commit's reply or the next attempt. Firestore's client pauses up to 5 s
+ * between five attempts, but for minutes if the server is unreachable.
  */
 const ANSWER_MS = 15_000;
 
-/** Rejects when no attempt has begun or ended for 15 s while none was running. */
+/** Rejects if 15 s pass while no attempt is running. */
 export async function withSilenceLimit(
   clock: Clock,
   call: (watch: WatchAttempt) => Promise<void>,
@@ -20,7 +21,7 @@ export async function withSilenceLimit(
   const silence = Promise.withResolvers<never>();
   const listen = () =>
     clock.after(ANSWER_MS, () => {
-      const text = `the transaction was not answered within ${ANSWER_MS} ms; whether it was done is not known`;
+      const text = `The transaction got no reply within ${ANSWER_MS} ms. It may or may not have committed.`;
       silence.reject(storeUnavailable(text));
     });
   let cancel = listen();

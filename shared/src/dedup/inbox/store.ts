@@ -1,50 +1,47 @@
 /**
- * The port behind the inbox: a claim store that completes a claim in the same commit as the handler's own writes and
- * the messages that the handler wants published.
+ * The store interface for the inbox: a claim store that completes a claim in the same commit as the handler's writes
+ * and outgoing messages.
  *
- * The commit is refused unless the claim is still the very revision that its holder has seen. That alone is the fence:
- * a delivery that takes a claim over changes its revision, so of all deliveries and all attempts of a message at most
- * one can ever commit, whatever arrives late and however slow a process was.
+ * The commit applies only if the claim still has the revision that its holder last saw. A takeover changes the
+ * revision, so at most one attempt per message can commit, however late its request arrives.
  */
 import type { OutboxWriter, RelayStore } from '../../outbox/outbox-store.ts';
 import type { Row } from '../../outbox/rows.ts';
 import type { ClaimStore, HeldClaim } from '../claim-store.ts';
 
-/** What is committed beside the handler's own writes. */
+/** The claim and the outbox rows that commit together with the handler's writes. */
 export type Completion = Readonly<{ held: HeldClaim; rows: readonly Row[] }>;
 
 type InboxOutbox = RelayStore & Pick<OutboxWriter<never>, 'project'>;
 
 export type ClaimStatus =
   | Readonly<{ kind: 'held'; held: HeldClaim }>
-  /** By its own owner. */
+  /** This owner has completed the claim. */
   | Readonly<{ kind: 'completed' }>
-  /** Another's, gone, or not ours: nothing of this owner can be committed any more. */
+  /** The claim was taken over, deleted or is unreadable. This owner can no longer commit. */
   | Readonly<{ kind: 'lost' }>;
 
-/** `Tx` is what the handler reads and writes with. */
+/** A store for `inbox`. `Tx` is the type of the transaction that the handler gets. */
 export type InboxStore<Tx> = ClaimStore &
   Readonly<{
-    /** How long a transaction may take: the handler is aborted then. */
+    /** The time limit for one run of the handler, in milliseconds. */
     transactionMs: number;
-    /** How large a stored message may be. */
+    /** The maximum size of a stored outgoing message, in bytes. */
     maxMessageBytes: number;
-    /**
-     * Where the rows of completions are, with those of the transactional outbox: a relay over it publishes what
-     * deliveries leave behind.
-     */
+    /** The outbox that stores the outgoing messages. A relay for it publishes the rows that deliveries leave behind. */
     outbox: InboxOutbox;
     /**
-     * Calls `attempt` within a transaction and commits, all or nothing, what it wrote through `Tx`, the claim as done
-     * and the rows, as one group, leased to the claim's owner for as long as the claim was. Calls it again, in a new transaction, when others were in the way or a reply was lost; never two
-     * at once. Resolves only when a commit is confirmed.
+     * Calls `attempt` in a transaction and atomically commits its writes, the completed claim and the rows. The rows
+     * form one group, leased to the claim's owner for the length of the claim's lease. After a conflict or a lost
+     * reply, calls `attempt` again in a new transaction, but never concurrently. Resolves only after a confirmed
+     * commit.
      *
-     * Rejects with what `attempt` threw, and nothing of that attempt is committed; with TRANSACTION_REFUSED when the
-     * claim has another revision or a write of the handler's is not possible; with TRANSACTION_CONTENTION when others
-     * were in the way each time; with STORE_UNAVAILABLE when nothing is known. Whatever it rejects with, an earlier
-     * attempt may have been committed, or be yet: `withdraw` tells and ends that.
+     * If `attempt` throws, that attempt is rolled back and the promise rejects with its error. Other rejections are
+     * `TRANSACTION_REFUSED` (the revision changed or a write is invalid), `TRANSACTION_CONTENTION` and
+     * `STORE_UNAVAILABLE`. After any rejection an earlier attempt may still commit, so call `withdraw`.
      *
-     * An attempt rejects without waiting for a handler that has timed out. `runningHandler` then returns its promise.
+     * An attempt rejects without waiting for a handler that has timed out. `runningHandler` then returns that handler's
+     * promise.
      */
     transact(
       attempt: (transaction: Tx) => Promise<Completion>,
@@ -52,9 +49,6 @@ export type InboxStore<Tx> = ClaimStore &
     ): Promise<void>;
     /** Reads the claim, outside of any transaction. */
     look(held: HeldClaim): Promise<ClaimStatus>;
-    /**
-     * Gives the claim up unless it is completed. After `withdrawn` and `lost` no attempt that is still in flight can
-     * be committed.
-     */
+    /** Releases the claim unless it is completed. After `withdrawn` or `lost`, no attempt in flight can commit. */
     withdraw(held: HeldClaim): Promise<'withdrawn' | 'completed' | 'lost'>;
   }>;

@@ -32,7 +32,7 @@ type AttemptPorts = Readonly<{
 const MARK = 'pubsub_guarantees.inbox';
 const ABORT = `do $$ begin raise exception 'the inbox has abandoned this handler'; end $$`;
 
-/** The transaction may be begun again, for as long as attempts are left. */
+/** Marks an error after which the transaction may be retried. */
 export class Again extends Error {
   readonly reason: TransientError;
 
@@ -88,7 +88,7 @@ export function attemptInOrm<Tx>(
     let phase = 'begin' as 'begin' | 'handler' | 'commit';
     const run = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
       if (!isOrmTransaction(tx))
-        throw refused('the argument of run', tx, 'an adapter, such as fromPrisma(tx)');
+        throw refused('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
       const query: Statement = (what, text, values) => statementIn(tx, what, text, values);
       await query('begin', setup, [mark]);
       phase = 'handler';
@@ -109,7 +109,11 @@ export function attemptInOrm<Tx>(
     try {
       const result = await Promise.race([open(run), abandoned.promise]);
       if (!isOrmTransaction(result))
-        throw refusedAs('transaction', 'a function that drops the result of run', 'one that returns it');
+        throw refusedAs(
+          'transaction',
+          'a function that drops the result of run',
+          'a function that returns it',
+        );
     } catch (error) {
       const cause = driverErrorOf(error);
       if (phase === 'begin') throw orAgain(translate('begin', cause));
@@ -131,7 +135,8 @@ async function complete(
   const text = completionStatement(schema, MARK) + returning;
   const done = await query('a completion', text, [key, held.revision, owner, mark]);
   if (done.length === 0) {
-    const why = 'the claim has another revision, or the handler has ended the transaction';
+    const why =
+      'Could not commit, because the claim has changed or the handler ended the transaction itself.';
     throw new TransientError('TRANSACTION_REFUSED', why);
   }
   if (rows.length === 0) return;

@@ -1,8 +1,8 @@
 /**
- * Records of claims as rows in Postgres: each method is one statement and one commit, and each write has a revision that no
- * other write has, also after the record was deleted and made anew.
+ * The inbox's claims as Postgres rows. Each method is one statement and one commit.
  *
- * A revision is a number of one sequence, so it is a fencing token: it grows whatever the server's clock does.
+ * Every write takes a new revision from one sequence. Revisions therefore never repeat, even after a row is deleted,
+ * and serve as fencing tokens regardless of the server's clock.
  */
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import type { ClaimRequest } from '../claim-store.ts';
@@ -19,7 +19,7 @@ export type InboxStatements = Readonly<{
   /** The quoted schema. */
   schema: string;
   query: Statement;
-  /** For renewals: handlers may have all the other connections. */
+  /** Uses the reserved connection, because handlers may occupy all the others. */
   kept: Statement;
 }>;
 
@@ -78,7 +78,7 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
           'messageId', message_id, 'leaseMs', lease_ms, 'nonce', nonce, 'sinceMs', since_ms,
           'revision', revision::text, 'readAtMs', ${NOW})::text as answer
         from ${s}.inbox_message where key = $1`;
-      // Beside handlers too, which may have all the other connections while one of them looks at its own claim.
+      // Uses the reserved connection too, because a handler's attempt reads its claim while the pool may be exhausted.
       const [row] = await kept('a claim', text, [key]);
       return row === undefined ? { kind: 'absent' } : foundIn(jsonOf<Stored>(row, 'answer'));
     },
@@ -96,13 +96,13 @@ function foundIn({ v, state, revision, readAtMs, ...rest }: Stored): FoundClaim 
 }
 
 function requestOf(write: ClaimWrite): ClaimRequest {
-  if (write.kind === 'renewal') throw new Error('a record is not made by a renewal');
+  if (write.kind === 'renewal') throw new Error('A renewal cannot create a record.');
   return write.request;
 }
 
 /**
- * The completion, for a commit that has other writes too: of the parameters key, revision, owner, lease, and the mark of the
- * transaction, which is no longer there where a handler has ended the transaction behind its inbox's back.
+ * The statement that completes a claim inside the handler's transaction. Its parameters are the key, the revision, the
+ * owner and the transaction's mark. The mark is gone if the handler has ended the transaction itself.
  */
 export const completionStatement = (s: string, setting: string): string =>
   `update ${s}.inbox_message set state = ${DONE}, nonce = 0, since_ms = ${NOW}, revision = nextval('${s}.inbox_revision')
@@ -111,8 +111,8 @@ export const completionStatement = (s: string, setting: string): string =>
     returning 'true' as answer`;
 
 /**
- * Deletes at most `$1` records that count no more. A claim counts for its lease, what is done for its retention. A record of
- * another version stays: only that version knows how long it counts.
+ * Deletes up to `$1` records whose lease or retention has ended. Records of another format version stay, because their
+ * expiry rules are unknown.
  */
 export const tidyStatement = (s: string): string =>
   `with x as (delete from ${s}.inbox_message where key = any (array(select key from ${s}.inbox_message

@@ -1,22 +1,22 @@
 /**
- * The table of the inbox in Postgres. Version 1. Times are milliseconds since the epoch, by the server's clock.
+ * The Postgres table of the inbox. Times are epoch milliseconds on the server's clock. `state` is 0 for claimed and 1
+ * for done.
  *
- * State of a record: 0 claimed, 1 done. `expires_ms` is written with the claim and not with a renewal or the completion, and
- * no other column that those change stands in an index: they leave no dead entries behind (heap-only tuples). What has
- * expired is deleted by `deleteExpired` only where it does not count any more.
+ * Only a claim writes the indexed column `expires_ms`. Renewals and completions are therefore heap-only updates, which
+ * leave no dead index entries. `deleteExpired` also checks the lease or retention before it deletes a row.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
 
 export const INBOX_VERSION = 1;
 
-/** Beyond the retention, which counts from the completion: no delivery renews its claim for so long. */
+/** Added to `expires_ms`, because the retention counts from the completion and not from the claim. */
 export const EXPIRY_MARGIN_MS = 3_600_000;
 
 function inboxTables(name: string): readonly string[] {
   const s = quote(name);
   return [
-    // Revisions, which are fencing tokens too, are greater than those that a store with times in microseconds gave.
+    // Revisions are also fencing tokens, so they start above the microsecond tokens of the other stores.
     `create sequence ${s}.inbox_revision as bigint`,
     `select setval('${s}.inbox_revision', floor(extract(epoch from clock_timestamp()) * 1000000)::bigint)`,
     `create table ${s}.inbox_message (

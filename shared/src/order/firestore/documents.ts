@@ -1,9 +1,9 @@
 /**
- * How streams and held messages are stored in Firestore, and read back. A document of another format, or one that
- * another program has written to, is refused as a whole: a pointer that is no number would make every comparison false.
+ * Converts streams and held messages to and from Firestore documents. A document with another format or an invalid
+ * field is rejected entirely, because a corrupt position would make every comparison false.
  *
- * A lease's end is never stored: `leasedAt` is the server's commit time, and readers add the length and compare with
- * their read time, so no process's clock takes part. The other times are worked out from read times.
+ * A lease's end is not stored. Readers add its length to `leasedAt`, the server's commit time, and compare the sum with
+ * their read time. No process's clock is involved.
  */
 import type { DocumentData, DocumentReference, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
@@ -49,14 +49,14 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
     ...(blocked !== undefined && {
       blocked: blocked && { at: sortable('', blocked.atMs), code: blocked.code, text: blocked.text },
     }),
-    // Joined: a list would be one index entry for each element, where an index is left on.
+    // Joined into one string, because an array would create one index entry per element.
     ...(run !== undefined && { run: run && { number: run.number, hashes: run.hashes.join(' ') } }),
     ...(recentHashes !== undefined && { recentHashes: recentHashes.join(' ') }),
     ...(skipped !== undefined && { skipped: skipped.map((range) => ({ ...range })) }),
   };
 }
 
-/** A whole document, for a stream that has none. */
+/** The complete document of a new stream. */
 export function newStreamFields(
   sdk: FirestoreSdk,
   ref: StreamRef,
@@ -69,8 +69,8 @@ export function newStreamFields(
 }
 
 /**
- * Throws TransientError `UNREADABLE_STATE`: the messages wait until a reader knows the format, or the document is
- * corrected.
+ * Throws TransientError `UNREADABLE_STATE`, so messages are retried until the reader is upgraded or the document is
+ * fixed.
  */
 export function streamState(snapshot: StoredDocument): StreamState {
   const data = checked(snapshot, STREAM_FIELDS);
@@ -133,7 +133,7 @@ export function heldMessage(snapshot: StoredDocument): HeldMessage {
   };
 }
 
-/** `documentOf` says where a stream's document is: one that says that it belongs to another is not used. */
+/** Returns an error for a document whose ID does not match its `source` and `key` fields. */
 export function listedStream(
   snapshot: DocumentSnapshot,
   consumer: string,
@@ -143,16 +143,16 @@ export function listedStream(
   try {
     const state = streamState(snapshot);
     if (documentOf(ref).id !== snapshot.id)
-      throw unreadable(snapshot, 'its source and key are those of another one');
+      throw unreadable(snapshot, 'its source and key belong to another stream');
     const [version, nowMs] = [versionOf(snapshot.updateTime), millisOf(snapshot.readTime)];
-    if (version === undefined) throw unreadable(snapshot, 'it is gone');
+    if (version === undefined) throw unreadable(snapshot, 'it was deleted');
     return { ref, state, version, nowMs };
   } catch (error) {
     return { ref, error };
   }
 }
 
-/** The update time in microseconds: a whole number of them fits a double until the year 2255. */
+/** The update time in microseconds, which is a safe integer until the year 2255. */
 export const versionOf = (updateTime: Timestamp | undefined): string | undefined =>
   updateTime && String(micros(updateTime));
 
@@ -164,11 +164,13 @@ export function updateTimeOf(sdk: FirestoreSdk, version: string): Timestamp {
 
 export const millisOf = (time: Timestamp): number => Math.floor(micros(time) / 1_000);
 
-/** A time that sorts as text, behind its shard: `07 2026-12-01T08:00:00.000Z`. Rounded up, so that nothing is early. */
+/**
+ * A sortable time with its shard prefix, such as `07 2026-12-01T08:00:00.000Z`. Rounded up, so that nothing is early.
+ */
 export const sortable = (shard: string, ms: number | null): string | null =>
   ms === null ? null : `${shard}${new Date(Math.ceil(ms)).toISOString()}`;
 
-/** What `sortable` stands before, without the shard; empty where it is no such text. */
+/** Returns the time part of a `sortable` value, or an empty string for any other value. */
 export const sortedTime = (value: unknown): string =>
   typeof value === 'string' ? (SORTABLE.exec(value)?.[1] ?? '') : '';
 
@@ -197,17 +199,17 @@ function checked(snapshot: StoredDocument, fields: Fields): DocumentData {
   const data = dataOf(snapshot) ?? {};
   if (data.v !== STREAM_FORMAT) {
     const found = JSON.stringify(data.v);
-    throw unreadable(snapshot, `it has format version ${found}; accepted: ${STREAM_FORMAT}`);
+    throw unreadable(snapshot, `it has format version ${found}. Expected: ${STREAM_FORMAT}`);
   }
   const wrong = wrongField(fields, data);
   if (wrong === undefined) return data;
-  throw unreadable(snapshot, `its field ${wrong} has no value of its kind`);
+  throw unreadable(snapshot, `its field ${wrong} is missing or has the wrong type`);
 }
 
 const unreadable = (snapshot: StoredDocument, text: string): TransientError =>
-  new TransientError('UNREADABLE_STATE', `document ${snapshot.ref.path} cannot be used: ${text}`);
+  new TransientError('UNREADABLE_STATE', `Cannot read document ${snapshot.ref.path}: ${text}.`);
 
-/** The first field that is not what it must be. */
+/** Returns the name of the first invalid field. */
 const wrongField = (fields: Fields, data: Readonly<Record<string, unknown>>): string | undefined =>
   Object.entries(fields).find(([name, isRight]) => !isRight(data[name]))?.[0];
 
@@ -247,7 +249,7 @@ const STREAM_FIELDS: Fields = {
   blocked: orNull(has({ at: isSortable, code: isText, text: isText })),
   skipped: (value) => Array.isArray(value) && value.every(has({ from: isWhole, to: isWhole })),
   recentHashes: isText,
-  // Only where the stream began at its counter.
+  // Present only if the stream started at its counter.
   opening: (value) => value === undefined || isWhole(value),
 };
 

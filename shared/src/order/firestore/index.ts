@@ -1,14 +1,14 @@
 /**
- * The stream store in Firestore.
+ * The Firestore store for ordered streams.
  *
- *   <collection>/<hashOf(consumer)>/<collection>-streams/<hashOf(consumer, source, key)>                a stream
- *   <collection>/<hashOf(consumer)>/<collection>-streams/<…>/<collection>-held/<hashOf(stream, number)>  a held message
+ * - A stream: `<collection>/<hash>/<collection>-streams/<hashOf(consumer, source, key)>`
+ * - A held message: `<stream>/<collection>-held/<hashOf(stream ID, number)>`
  *
- * Held messages are under their stream and streams under their consumer, so that the queries (`number`, `readyAt`,
- * `waitingSince`, `blocked.at`) need only single-field indexes. All other fields should be exempt from indexing. Names
- * are hashes: increasing ones would put all writes on one server.
+ * Held messages are nested under their stream, and streams under their consumer. The queries on `number`, `readyAt`,
+ * `waitingSince` and `blocked.at` therefore need only single-field indexes, and all other fields should be exempt from
+ * indexing. IDs are hashes, because increasing IDs would send all writes to one server.
  *
- * Neither kind has an expiry: a held message is work, and a stream without its pointer would start again at 1.
+ * Nothing expires. A held message is unfinished work, and a stream without its document would restart at 1.
  */
 import type {
   CollectionReference,
@@ -46,23 +46,23 @@ export { type FirestoreCountersOptions, firestoreCounters } from '../../sequence
 
 export type FirestoreStreamsOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-order`. */
+    /** The root collection of the streams (default `pubsub-guarantees-order`). */
     collection?: string;
     /**
-     * Over how many ranges of their index the streams' times are spread (default 16, 1 to 100). Some 500 changes a second
-     * fit into one; each sweep asks all of them. It may be changed at any time.
+     * The number of index ranges for the streams' due and waiting times (default 16, 1 to 100). Each range supports
+     * about 500 writes per second, and a sweep queries every range. You can change it at any time.
      */
     shards?: number;
   }>;
 
 /** A document has at most 1,048,576 bytes with its name and field names: https://cloud.google.com/firestore/quotas#collections_documents_and_fields */
 const MAX_HELD_BYTES = 1_040_000;
-/** A stream that is due this much longer is found by the next sweep; asking again would not be worth its price. */
+/** A smaller clock skew does not justify a second query. The next sweep finds the streams that it hides. */
 const TOLERATED_SKEW_MS = 5_000;
 
 /**
- * The caller owns `firestore` and closes it. Throws ConfigError `INVALID_OPTION`, also for a client of
- * another copy of its package.
+ * Creates the Firestore store for `orderedDelivery`. You remain responsible for closing `firestore`. Throws ConfigError
+ * `INVALID_OPTION` for an invalid client or option.
  *
  * @example
  * const store = firestoreStreams(new Firestore());
@@ -91,7 +91,7 @@ export function firestoreStreams(
   const heldFrom = (ref: StreamRef, from: number, limit: number): Query =>
     heldOf(documentOf(ref)).where('number', '>=', from).orderBy('number').limit(limit);
 
-  /** What a batch of writes and a transaction have in common. Both refuse to create what exists. */
+  /** The methods that a write batch and a transaction share. In both, `create` fails if the document exists. */
   type Writer = Readonly<{
     create(document: DocumentReference, data: object): unknown;
     update(document: DocumentReference, data: object): unknown;
@@ -113,7 +113,7 @@ export function firestoreStreams(
     for (const number of remove) writer.delete(heldDocument(stream, number));
   };
 
-  // The server's clock minus this process's, from the latest list: it says until when streams are due.
+  // The server's clock minus this process's, from the latest list. It sets the cutoff for due streams.
   let skewMs = 0;
 
   const old = oldStreams(client.collection(collection), calls);
@@ -195,7 +195,7 @@ export function firestoreStreams(
           if (answer === undefined || !isRefused(error)) throw error;
           return { applied: false, result: answer.result };
         }
-        if (answer === undefined) throw new Error('the transaction ended without its work');
+        if (answer === undefined) throw new Error('The transaction ended without running its callback.');
         return { applied: true, result: answer.result };
       }),
 
@@ -204,7 +204,7 @@ export function firestoreStreams(
         const streams = streamsOf(consumer);
         let untilMs = calls.clock.now() + skewMs;
         let found = await pageOf(streams, query, shards, untilMs);
-        // This process's clock is behind, or has just jumped: the server says what time it is.
+        // This process's clock is behind or has jumped, so query again with the server's time.
         if (found.documents.length < query.limit && found.nowMs - untilMs > TOLERATED_SKEW_MS) {
           untilMs = found.nowMs;
           found = await pageOf(streams, query, shards, untilMs);
@@ -229,9 +229,10 @@ export function firestoreStreams(
 }
 
 /**
- * The sequencer's counters as the place where streams begin: the option `start`. It reads, and writes nothing.
- * `collection` and `scope` are those of the publishers' `firestoreCounters` or outbox. `read` rejects with
- * `STORE_UNAVAILABLE`, or with `UNREADABLE_COUNTER` for a document that is no counter. The caller owns `firestore`.
+ * Returns a `start` option for `orderedDelivery` that starts each new stream at its publisher's counter. It only reads
+ * the counters. Use the same `collection` and `scope` as the publishers' `firestoreCounters` or outbox.
+ *
+ * `read` rejects with `STORE_UNAVAILABLE`, or with `UNREADABLE_COUNTER` for an invalid counter document.
  *
  * @example
  * const streams = orderedDelivery(firestoreStreams(firestore), { start: firestoreCounterStart(firestore) });

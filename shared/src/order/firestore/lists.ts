@@ -1,10 +1,10 @@
 /**
- * Lists of streams in Firestore: each state is found by the single-field index of the time since when it lasts.
+ * Lists streams in Firestore. Each state has a time field with a single-field index.
  *
- * Values of an index that only ascend are written by one server, some 500 a second at most
- * (https://cloud.google.com/firestore/docs/best-practices#hotspots). `readyAt` and `waitingSince` change with much of
- * the traffic, so a number made from the stream's name precedes them, and a list asks each of these shards.
- * It is part of the value, not a field beside it: that would need a composite index.
+ * An index of increasing values supports only about 500 writes per second
+ * (https://cloud.google.com/firestore/docs/best-practices#hotspots). `readyAt` and `waitingSince` change often, so each
+ * value starts with a shard number derived from the stream's ID, and a list queries every shard. A separate shard field
+ * would need a composite index.
  */
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { refused } from '../../core/errors.ts';
@@ -17,22 +17,22 @@ import { sdkOf } from '../../firestore/copy.ts';
 type Found = Readonly<{
   documents: readonly QueryDocumentSnapshot[];
   next?: string;
-  /** The server's time; undefined where nothing was asked. */
+  /** The server's read time. */
   nowMs: number;
 }>;
 
 type TimedState = Exclude<ListedState, 'any'>;
-/** Where a page ended: the time and the document's name. */
+/** The end of a page: its last time and document ID. */
 type Place = readonly [time: string, id: string];
 
 const FIELD = { due: 'readyAt', waiting: 'waitingSince', blocked: 'blocked.at' } as const;
-/** A shard is asked for its share of a page, and for so many at least: the shares differ. */
+/** Each shard is asked for its share of a page, but at least this many, because shards are uneven. */
 const SMALLEST_SHARE = 4;
 
 /** The name of a shard has two digits. */
 export const MOST_SHARDS = 100;
 
-/** Of a stream whose document has this name. */
+/** Returns the shard prefix for a stream's document ID. */
 export const shardOf = (id: string, shards: number): string =>
   shardName(Buffer.from(id, 'base64url').readUInt32BE() % shards);
 
@@ -43,22 +43,25 @@ const firstFrom = (streams: CollectionReference, state: TimedState, shard: strin
     .limit(1)
     .get();
 
-/** All that there can be where a writer with more shards has left an entry: an operator's command has the default. */
+/**
+ * Returns the shards to query. If a writer with more shards has left an entry, that is every possible shard, so
+ * processes need not agree on the number.
+ */
 async function shardsOf(
   streams: CollectionReference,
   state: TimedState,
   shards: number,
 ): Promise<readonly string[]> {
-  // A stream is blocked so seldom that its time needs no shard.
+  // Streams are rarely blocked, so that time has no shard.
   if (state === 'blocked') return [''];
   const hasMore = shards < MOST_SHARDS && !(await firstFrom(streams, state, shardName(shards))).empty;
   return Array.from({ length: hasMore ? MOST_SHARDS : shards }, (_, index) => shardName(index));
 }
 
 /**
- * One page, exactly in the order of the times: what is beyond the last answer of a shard that may have more is left to
- * the next page. Firestore bills a read for each shard, also for an empty answer. Most of the time no stream is in the
- * state at all, and one read shows that.
+ * Returns one page in exact time order. If a shard may have more results, everything after its last result is left for
+ * the next page. Firestore bills one read per shard even for an empty result, so a single read first checks whether any
+ * stream is in the state.
  */
 export async function pageOf(
   streams: CollectionReference,
@@ -151,7 +154,7 @@ function placeOf(token: string): Place {
     if (Array.isArray(parts) && parts.length === 2 && /^[\w-]{1,100}$/.test(String(parts[1])))
       return [String(parts[0]), String(parts[1])];
   } catch {
-    // Not ours: below.
+    // An invalid token is rejected below.
   }
-  throw refused('pageToken', token, 'the nextPageToken of a list of the same state');
+  throw refused('pageToken', token, 'the nextPageToken from a list with the same state');
 }

@@ -1,4 +1,4 @@
-/** The streams that are blocked in Firestore, and the rows without order that failed for good. */
+/** Lists the Firestore outbox's blocked streams and failed unordered rows, and reopens failed rows. */
 import type { CollectionReference, Firestore } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
 import { selectFields } from '../../firestore/select.ts';

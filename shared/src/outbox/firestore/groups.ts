@@ -1,6 +1,6 @@
 /**
- * Rows without order in Firestore that failed or wait, and those of a group: the names of its rows sort together, so
- * they are found without an index.
+ * Reschedules, deletes and finds unordered rows in Firestore. The IDs of a group's rows sort together, so finding them
+ * needs no index.
  */
 import type { CollectionReference, Firestore } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
@@ -11,7 +11,7 @@ import { dataOf, getAtMost } from '../../firestore/values.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { sdkOf } from '../../firestore/copy.ts';
 
-/** Deletes in one commit; far below the 10 MiB of a request. */
+/** The number of deletes per commit, far below the 10 MiB request limit. */
 const REMOVALS = 500;
 
 export function firestoreGroups(

@@ -1,17 +1,18 @@
 /**
- * The outbox in Firestore.
+ * The Firestore store for the outbox. Its documents are:
  *
- *   <rows>/<hash>        a message, until its retention is over: state pending → sent | failed
- *   <rows>/stream.<hash> a stream in place of its rows, while it is blocked or backs off
- *   <streams>/<hash>     a stream: the last number that was published, its lease, why it is blocked
- *   <streams>/bound      below which nothing is pending
- *   <counters>/<hash>    the sequencer's counter of the key
+ * - `<rows>/<hash>`: a message, whose state is `pending`, `sent` or `failed`.
+ * - `<rows>/stream.<hash>`: stands in for a stream's rows while the stream is blocked or backing off.
+ * - `<streams>/<hash>`: a stream's last published number, lease and blocking error.
+ * - `<streams>/bound`: a time before which no row is pending.
+ * - `<counters>/<hash>`: the key's counter, shared with the sequencer.
  *
- * Queries are over one field each: rows by `pendingAt` and by `place`, rows by `failedAt`, streams by `blockedAt`. All
- * other fields should be exempt from indexing; rows want a TTL policy on `expiresAt`, which only what is done has.
- * `pendingAt` is a map with one field, named after a shard (`s000` …), whose subfields inherit the one index of it
- * (https://firebase.google.com/docs/firestore/query-data/index-overview): a time that grows has as many ranges as there
- * are shards, and each takes about 500 writes a second (https://cloud.google.com/firestore/docs/best-practices#hotspots).
+ * Each query uses one field: `pendingAt`, `place`, `failedAt` or `blockedAt`. All other fields should be exempt from
+ * indexing, and rows need a TTL policy on `expiresAt`.
+ *
+ * `pendingAt` is a map with one field, named after a shard. Map fields inherit the map's index
+ * (https://firebase.google.com/docs/firestore/query-data/index-overview), so each shard gets its own index range of
+ * about 500 writes per second (https://cloud.google.com/firestore/docs/best-practices#hotspots).
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
@@ -38,27 +39,25 @@ import { SHARDS, someShards } from '../../core/shards.ts';
 
 export type FirestoreOutboxOptions = Pick<CallOptions, 'callTimeout' | 'clock'> &
   Readonly<{
-    /** Default `pubsub-guarantees-outbox-rows`. */
+    /** The collection of the messages (default `pubsub-guarantees-outbox-rows`). */
     rows?: string;
-    /** Default `pubsub-guarantees-outbox-streams`. */
+    /** The collection of the streams' publishing state (default `pubsub-guarantees-outbox-streams`). */
     streams?: string;
     /**
-     * Collection of the counters, as for `firestoreCounters` (default `pubsub-guarantees-counters`): the two share
-     * the counters of the same options.
+     * The collection of the counters (default `pubsub-guarantees-counters`). A `firestoreCounters` store with the same
+     * collection and scope shares them.
      */
     counters?: string;
-    /** As for `firestoreCounters` (default: none). */
+    /** A namespace that gives the same key separate counters, as in `firestoreCounters` (default: none). */
     scope?: string;
     /**
-     * How long rows stay once they are sent (default `8d`, at least `1m`, at most `36500d`): what a gap can be
-     * repaired from, and how long the name of a call is known. Longer than a subscription keeps a message by default
-     * (7 days).
+     * How long published rows are kept (default `8d`, at least `1m`, at most `36500d`). Gap repair and the `id` check
+     * work only while the row exists. The default exceeds a subscription's default retention of 7 days.
      */
     retention?: Duration;
     /**
-     * How many ranges of the index hold pending rows (default 16, about 4,000 rows a second, two writes of the
-     * index each; 1 to 256). Each pass asks each of them. The same for all publishers and relays of the rows; a relay
-     * must not have fewer than a publisher.
+     * The number of index ranges for pending rows (default 16, 1 to 256). Each range supports about 250 rows per
+     * second, and each relay pass queries every range. A relay must have at least as many shards as its writers.
      */
     shards?: number;
   }>;
@@ -67,7 +66,8 @@ export type FirestoreOutboxOptions = Pick<CallOptions, 'callTimeout' | 'clock'> 
 const MAX_MESSAGE_BYTES = 1_040_000;
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for an invalid option.
+ * Creates the Firestore store for `outbox` and `relay`. You remain responsible for closing `firestore`. Throws
+ * ConfigError for an invalid option.
  *
  * @example
  * const store = firestoreOutbox(new Firestore(), { retention: '14d' });
@@ -90,7 +90,7 @@ export function firestoreOutbox(
   const sdk = sdkOf(firestore);
   const { rows = 'pubsub-guarantees-outbox-rows', streams = 'pubsub-guarantees-outbox-streams' } = options;
   const { retention = '8d', counters, scope, shards = SHARDS } = options;
-  if (rows === streams) throw refused('rows', rows, `another collection than streams ("${streams}")`);
+  if (rows === streams) throw refused('rows', rows, `a different collection from streams ("${streams}")`);
   const retentionMs = toMilliseconds(retention, 'retention');
   const rowsOf = firestore.collection(rows);
   const counterAt = counterDocuments(firestore, {

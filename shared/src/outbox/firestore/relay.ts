@@ -1,4 +1,4 @@
-/** What the relay reads and writes in Firestore. State is judged by server timestamps against read times. */
+/** The relay's reads and writes in Firestore. Leases and due times compare server timestamps with read times. */
 import type { CollectionReference, DocumentReference, Firestore, Timestamp } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
 import { at, isTimestamp, refusable, timestampAt, toTime, toVersion } from '../../firestore/timestamps.ts';
@@ -41,7 +41,7 @@ export type Places = Readonly<{
   shards: number;
 }>;
 
-/** So that what was committed a moment ago is among what is due, whatever the way of a reply took. */
+/** A margin that includes rows committed a moment ago, regardless of network latency. */
 const DUE_MARGIN_MS = 1_000;
 
 export function firestoreRelay(
@@ -54,9 +54,9 @@ export function firestoreRelay(
   const bound = streams.doc('bound');
   const sent = () => sentFields(sdk, clock.now(), retentionMs);
   const unlessRefused = refusable(calls);
-  // The server's clock minus this process's, from the latest read: it says until when rows are due. It counts
-  // from the sending of the read, so a slow reply makes a query ask for too much, which the pass leaves out. A query that
-  // asked for too little would let the bound pass rows that it never saw.
+  // The server's clock minus this process's, from the latest read. It sets the cutoff for due rows. It is measured from
+  // the start of the read, so a slow reply only makes a query too wide. A query that was too narrow would let the bound
+  // pass rows that it never saw.
   let skewMs = 0;
   const seen = (readTime: Timestamp, sentMs: number): number => {
     skewMs = readTime.toMillis() - sentMs;
@@ -162,7 +162,7 @@ export function firestoreRelay(
       if (isTaken || nextTryOf(data) > nowMs) return undefined;
       const row = rowOfFields(id, data);
       const precondition = { lastUpdateTime: updateTime };
-      // Refused may be one's own write, applied before: then no process has the row until the lease is over.
+      // A rejection may hide our own applied write. Nobody can then publish the row until the lease expires.
       const version = await unlessRefused('lease of a row', () =>
         rows.doc(id).update(leaseFields(sdk, { owner, leaseMs }), precondition),
       );

@@ -1,7 +1,4 @@
-/**
- * How rows and streams are stored in Firestore, and read back. Strict: what is not exactly ours is neither published
- * nor written.
- */
+/** Converts outbox rows and streams to and from Firestore documents. An invalid document is never published. */
 import type {
   DocumentData,
   DocumentSnapshot,
@@ -22,22 +19,19 @@ import { shardOf } from '../../core/shards.ts';
 import { describeVersion } from '../../core/unmigrated.ts';
 import type { FirestoreSdk } from '../../firestore/copy.ts';
 
-/**
- * Formats of the documents. Rows of 1 and 2 had one range of `pendingAt` for all of them and short names of topics: they
- * are not selected, and refused where they are met.
- */
+/** The document format versions. Rows of versions 1 and 2 are not found by passes, and reading one fails. */
 const ROW_VERSION = 3;
 const STREAM_VERSION = 2;
-/** Digits of the largest number, 2^53 - 1: so texts have the order of their numbers. */
+/** The digits of 2^53 - 1. Padding to this length makes strings sort in numeric order. */
 const DIGITS = 16;
 
-/** The name of a stream's document, and the beginning of its rows' places. */
+/** The ID of a stream's document, and the prefix of its rows' `place` values. */
 export const streamId = ({ key, epoch }: StreamRef): string => hashOf('stream', key, epoch);
 
-/** The document that is selected in place of a stream's rows, among them. */
+/** The ID of the document in the rows collection that stands in for a parked stream's rows. */
 export const watchId = (ref: StreamRef): string => `stream.${streamId(ref)}`;
 
-/** Where a number is in the index: rows of a stream together, streams spread out. */
+/** The `place` value of a row. It keeps a stream's rows together in the index and spreads the streams out. */
 export const placeOf = (ref: StreamRef, number: number): string =>
   `${streamId(ref)}.${String(number).padStart(DIGITS, '0')}`;
 
@@ -47,7 +41,7 @@ export const placesEnd = (ref: StreamRef): string => `${streamId(ref)}.~`;
 /** `pendingAt` is a map with one field, named after the shard: each has a range of the index of its own. */
 const SHARD_DIGITS = 3;
 const shardField = (shard: number): string => `s${String(shard).padStart(SHARD_DIGITS, '0')}`;
-/** Which every relay asks, whatever an operator's tool knows of the number of shards. */
+/** Every relay queries shard 0, so operator tools can use it without knowing the shard count. */
 const FIRST = shardField(0);
 export const shardPath = (sdk: FirestoreSdk, shard: number): FieldPath =>
   new sdk.FieldPath('pendingAt', shardField(shard));
@@ -55,16 +49,18 @@ const pendingIn = (name: string, shards: number, at: Timestamp | FieldValue): Do
   [shardField(shardOf(name, shards))]: at,
 });
 
-/** At once where it is 0: by the store's clock. */
+/** 0 means now, on the store's clock. */
 const timeOf = (sdk: FirestoreSdk, milliseconds: number): Timestamp | FieldValue =>
   milliseconds === 0 ? sdk.FieldValue.serverTimestamp() : timestampAt(sdk, milliseconds);
 
-/** Of a row that an operator puts back: at once. */
+/** Makes a reopened row due immediately. */
 export const reopenedFields = (sdk: FirestoreSdk): DocumentData => ({
   pendingAt: { [FIRST]: sdk.FieldValue.serverTimestamp() },
 });
 
-/** Of a row without order, or of one that cannot be used. Its writer may have had other shards; all are asked. */
+/**
+ * Sets the due time of an unordered or unreadable row. It may move to another shard, because relays query all shards.
+ */
 export const movedFields = (
   sdk: FirestoreSdk,
   id: string,
@@ -78,7 +74,7 @@ const groupOf = (id: string): string => (id.includes('.') ? id.slice(0, id.lastI
 
 type Lease = Readonly<{ owner: string; leaseMs: number }> | undefined;
 
-/** `pendingAt` is there exactly while the row is selected: it is what relays look for. */
+/** A row has `pendingAt` only while passes should find it. */
 export function newRowFields(
   sdk: FirestoreSdk,
   { id, topic, message, place, payload, group }: Row,
@@ -117,7 +113,7 @@ export const leaseFields = (sdk: FirestoreSdk, lease: Lease): DocumentData => ({
   leasedAt: sdk.FieldValue.serverTimestamp(),
 });
 
-/** `expiresAt` is by this process's clock and serves the TTL policy alone. */
+/** `expiresAt` uses this process's clock and serves only the TTL policy. */
 export const sentFields = (sdk: FirestoreSdk, nowMs: number, retentionMs: number): DocumentData => ({
   state: 'sent',
   pendingAt: sdk.FieldValue.delete(),
@@ -131,7 +127,7 @@ export function rowOfFields(id: string, data: DocumentData): Row {
   const isKnown = state === 'pending' || state === 'sent' || state === 'failed';
   const isGroup = group === undefined || (typeof group === 'string' && id.startsWith(`${group}.`));
   if (!isWhole || !isKnown || !isGroup)
-    throw unreadable(id, `topic, message, group or state ${String(state)}`);
+    throw unreadable(id, `its topic, message, group or state (${String(state)}) is invalid`);
   const place = placeOfFields(id, data);
   const payload = payloadOf(data);
   return {
@@ -150,7 +146,7 @@ function payloadOf(data: DocumentData): PayloadRef | undefined {
   return { id, bytes: Number(bytes), digest };
 }
 
-/** One that cannot be used says so, and does not hide the rows before it. */
+/** An unreadable row is returned with its `problem`, so that it does not hide the rows before it. */
 export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): StreamRow {
   const { id } = document;
   const rest = {
@@ -160,7 +156,7 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
   };
   try {
     const row = rowOfFields(id, dataOf(document));
-    if (row.place === undefined) throw unreadable(id, 'no place in a stream');
+    if (row.place === undefined) throw unreadable(id, 'it has no sequence key');
     return { ...row, place: row.place, ...rest };
   } catch (error) {
     if (!(error instanceof TransientError)) throw error;
@@ -170,13 +166,13 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
   }
 }
 
-/** The time of the commit; of a row that does not say so, now would be as good: it is measured with, nothing more. */
+/** The row's commit time, or the read time if the field is missing. */
 export function createdMsOf(document: DocumentSnapshot): number {
   const at: unknown = document.get('createdAt');
   return isTimestamp(at) ? at.toMillis() : document.readTime.toMillis();
 }
 
-/** What a pass needs to know: the message itself is not read. */
+/** The fields that a pass reads. They exclude the message. */
 export const PENDING_FIELDS = [
   'v',
   'state',
@@ -202,7 +198,7 @@ export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot,
     const { v, state, key, epoch } = data;
     const isStream = state === 'stream' && typeof key === 'string' && typeof epoch === 'string';
     const place = isStream ? undefined : placeOfFields(id, data);
-    // One with a place is judged in its stream, which waits at it.
+    // An ordered row is validated when its stream is drained.
     if (place !== undefined) return { ...base, place };
     if (v !== ROW_VERSION) throw unreadable(id, describeVersion(v, ROW_VERSION));
     return { ...base, ...(isStream && { stream: { key, epoch } }) };
@@ -216,11 +212,11 @@ function placeOfFields(id: string, { key, epoch, number, after }: DocumentData):
   if (key === undefined) return undefined;
   const isWhole = typeof key === 'string' && typeof epoch === 'string';
   if (!isWhole || !Number.isSafeInteger(number) || !Number.isSafeInteger(after))
-    throw unreadable(id, 'a field of its place is missing or of another type');
+    throw unreadable(id, 'its key, epoch, number or after field is missing or has the wrong type');
   return { key, epoch, number, after };
 }
 
-/** `blockedAt` is there exactly while the stream is blocked: it is what `listFailures` selects by. */
+/** `blockedAt` is set only while the stream is blocked. `listFailures` queries it. */
 export function streamFields(sdk: FirestoreSdk, { key, epoch }: StreamRef, state: StreamWrite): DocumentData {
   const { sent, owner, leaseMs, attempts, nextTryMs, blocked, parkedMs } = state;
   return {
@@ -237,7 +233,7 @@ export function streamFields(sdk: FirestoreSdk, { key, epoch }: StreamRef, state
   };
 }
 
-/** The stream in place of its rows; `blocked`: not selected, and there for when it is resumed. */
+/** The document that stands in for a parked stream's rows. Passes do not find it while the stream is blocked. */
 export function watchFields(
   sdk: FirestoreSdk,
   ref: StreamRef,
@@ -257,7 +253,7 @@ export function streamStateOf(id: string, data: DocumentData): StreamState {
   const { v, sent, attempts, blocked, parkedAt } = data;
   if (v !== STREAM_VERSION) throw unreadable(id, describeVersion(v, STREAM_VERSION));
   const isWhole = Number.isSafeInteger(sent) && Number.isSafeInteger(attempts);
-  if (!isWhole || blocked === undefined) throw unreadable(id, 'it is no stream');
+  if (!isWhole || blocked === undefined) throw unreadable(id, 'it is not a valid stream');
   const { owner, untilMs } = leaseOf(data);
   const parkedMs = isTimestamp(parkedAt) ? parkedAt.toMillis() : undefined;
   const rest = { nextTryMs: nextTryOf(data), blocked: blocked ?? undefined, parkedMs };
@@ -270,11 +266,11 @@ export function leaseOf({ owner, leasedAt, leaseMs }: DocumentData): Pick<Stream
   return { owner, untilMs: leasedAt.toMillis() + Number(leaseMs) };
 }
 
-/** The lease and the row have one time: the store's, of one commit. */
+/** True if the lease was written in the commit that created the row. */
 export const isWritersLease = ({ createdAt, leasedAt }: DocumentData): boolean =>
   isTimestamp(createdAt) && isTimestamp(leasedAt) && leasedAt.isEqual(createdAt);
 
-/** What `lookedOf` and `createdMsOf` need: the message itself is not read. */
+/** The fields that `lookedOf` and `createdMsOf` need. They exclude the message. */
 export const LOOKED_FIELDS = [
   'state',
   'pendingAt',
@@ -302,8 +298,8 @@ export function lookedOf(id: string, data: DocumentData, nowMs: number): Omit<Lo
 export const nextTryOf = ({ nextTryAt }: DocumentData): number =>
   isTimestamp(nextTryAt) ? nextTryAt.toMillis() : 0;
 
-/** From when on a row may be leased. */
+/** The earliest time at which the row may be leased. */
 export const freeMsOf = (data: DocumentData): number => Math.max(leaseOf(data).untilMs, nextTryOf(data));
 
 const unreadable = (id: string, text: string): TransientError =>
-  new TransientError('UNREADABLE_ROW', `document ${id} of the outbox cannot be used: ${text}`);
+  new TransientError('UNREADABLE_ROW', `Cannot read outbox document ${id}: ${text.replace(/\.$/, '')}.`);

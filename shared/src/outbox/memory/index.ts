@@ -1,7 +1,6 @@
 /**
- * The outbox in this process's memory: for tests, with the conflicts of a real store. A transaction that read what another
- * has changed since is not committed, and its function runs again with the same transaction object; reads come before
- * writes; writes under a version that has changed are refused. Nothing survives the process.
+ * An in-memory outbox store for tests. It has the conflicts of a real store: a transaction with outdated reads reruns
+ * with the same transaction object, reads must precede writes, and a write at an outdated version is rejected.
  */
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
 import { refused, storeUnavailable, TransientError } from '../../core/errors.ts';
@@ -11,36 +10,39 @@ import type { CounterHead, OutboxStore } from '../outbox-store.ts';
 import { anything, callable, checkOptions, clock as aClock, whole } from '../../core/options.ts';
 import { SHARDS, someShards } from '../../core/shards.ts';
 
-/** A transaction of `memoryOutbox`, with values by ID in place of your documents. */
+/** A transaction of `memoryOutbox`. It stores values by ID instead of documents. */
 export type MemoryOutboxTransaction = Readonly<{
-  /** Undefined when there is none. Throws after the first write. */
+  /** Returns the value, or undefined if there is none. Rejects if the transaction has already written. */
   get(id: string): Promise<unknown>;
-  /** Visible to others after the commit. */
+  /** Stores the value at the commit. */
   set(id: string, value: unknown): void;
 }>;
 
-/** An outbox's store in memory, with transactions, for tests. */
+/** An in-memory outbox store with transactions, which a test can inspect. */
 export type MemoryOutbox = OutboxStore<MemoryOutboxTransaction> &
   Readonly<{
-    /** As Firestore's `runTransaction`. Rejects with what `work` threw, or TRANSACTION_CONTENTION, or STORE_UNAVAILABLE. */
+    /**
+     * Works like Firestore's `runTransaction`. Rejects with the error from `work`, `TRANSACTION_CONTENTION` or
+     * `STORE_UNAVAILABLE`.
+     */
     transact<Result>(work: (transaction: MemoryOutboxTransaction) => Promise<Result>): Promise<Result>;
-    /** What is committed of the caller's own values. */
+    /** Returns the committed value for `id`. */
     peek(id: string): unknown;
     rows(): readonly MemoryRow[];
   }>;
 
 export type MemoryOutboxOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** Every request passes through it: where a test loses, delays or repeats one (default: nothing goes wrong). */
+  /** Intercepts store requests, so that a test can lose, delay or repeat them (default: no faults). */
   network?: Network;
-  /** How often a transaction is started at most, the first time included (default 5, at least 1). */
+  /** The maximum number of attempts per transaction (default 5, at least 1). */
   maxAttempts?: number;
-  /** The time that rows are stamped with (default: the store's, of the commit). */
+  /** Returns the creation time for new rows (default: the store's clock). */
   stamp?: () => number;
-  /** Shared by stores of several processes (default: a new one). */
+  /** The storage, which several stores can share to simulate several processes (default: a new table). */
   table?: Table;
-  /** How many ranges hold pending rows (default 16, 1 to 256). */
+  /** The number of shards for pending rows (default 16, 1 to 256). */
   shards?: number;
 }>;
 
@@ -48,13 +50,14 @@ type Internals = { reads: Map<string, number>; writes: Map<string, unknown> };
 
 /** Firestore's client pauses for about as long before it tries a transaction again. */
 const PAUSE_MS = 1_000;
-/** As Firestore's, so that a test finds what would not fit there. */
+/** The same limit as in Firestore, so that tests find oversized messages. */
 const MAX_MESSAGE_BYTES = 1_040_000;
-/** Of topics that are given by their ID. */
+/** The project of topics that are named by ID. */
 export const MEMORY_PROJECT = 'memory';
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates an in-memory store for `outbox` and `relay`, for tests. Throws ConfigError `INVALID_OPTION` for an invalid
+ * option.
  *
  * @example
  * const store = memoryOutbox({ clock: virtualClock() });
@@ -74,7 +77,7 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
   const internals = new WeakMap<MemoryOutboxTransaction, Internals>();
 
   const readIn = ({ reads, writes }: Internals, name: string): Promise<Document | undefined> => {
-    if (writes.size > 0) throw new Error('a transaction reads before it writes');
+    if (writes.size > 0) throw new Error('A transaction must do all its reads before its first write.');
     return network('get', async () => {
       const found = table.get(name);
       reads.set(name, found?.version ?? 0);
@@ -83,10 +86,11 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
   };
   const of = (transaction: MemoryOutboxTransaction): Internals => {
     const found = internals.get(transaction);
-    if (found === undefined) throw refused('transaction', transaction, 'that of `transact` of this store');
+    if (found === undefined)
+      throw refused('transaction', transaction, "a transaction from this store's transact()");
     return found;
   };
-  /** In one turn: nothing comes between the look and the writes. */
+  /** Synchronous, so nothing can run between the checks and the writes. */
   const commit = ({ reads, writes }: Internals): boolean => {
     for (const [name, version] of reads) if ((table.get(name)?.version ?? 0) !== version) return false;
     for (const [name, value] of writes) table.put(name, value);
@@ -130,14 +134,14 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
         internals.set(transaction, inner);
         let failure: unknown = new TransientError(
           'TRANSACTION_CONTENTION',
-          'others were in the way each time',
+          'The transaction conflicted with other writers on every attempt.',
         );
         const result = await work(transaction);
         try {
           const mine = inner;
           if (await network('commit', async () => commit(mine))) return result;
         } catch (error) {
-          failure = error instanceof TransientError ? error : storeUnavailable('the commit', error);
+          failure = error instanceof TransientError ? error : storeUnavailable('The commit failed.', error);
         }
         if (attempt >= maxAttempts) throw failure;
         await sleep(clock, PAUSE_MS);

@@ -1,6 +1,4 @@
-/**
- * What the relay reads and writes, over the documents in memory.
- */
+/** The relay's reads and writes for the in-memory outbox. */
 import type { Clock } from '../../core/clock.ts';
 import type { MemoryRow, MemoryWatch, Network, Table } from './table.ts';
 
@@ -59,7 +57,7 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       }),
     ...table.named(WATCH).flatMap(({ name, value }): PendingRow[] => {
       const { ref, ...times } = value as MemoryWatch;
-      // As in Firestore: the one that every relay asks.
+      // As in Firestore, parked streams are in shard 0, which every relay queries.
       if (shard !== 0) return [];
       return [{ id: name, version: versionOf(name) ?? '', ...times, freeMs: 0, stream: ref }];
     }),

@@ -1,22 +1,20 @@
-/**
- * The documents of the outbox in memory, each with a version that every write changes.
- */
+/** The storage of the in-memory outbox: documents with a version that changes on every write. */
 import type { Row, StreamRef } from '../rows.ts';
 
-/** Every request passes through it: where a test loses, delays or repeats one. */
+/** Intercepts store requests, so that a test can lose, delay or repeat them. */
 export type Network = <Value>(request: string, send: () => Promise<Value>) => Promise<Value>;
 
 export type MemoryRow = Readonly<{
   row: Row;
-  /** Rows of its slot. */
+  /** The number of rows in its slot. */
   count: number;
   state: 'pending' | 'sent' | 'failed';
   createdMs: number;
-  /** Its place in the selection; undefined: it is not selected. */
+  /** When the row is due. Undefined if passes should not find it. */
   dueMs: number | undefined;
   owner: string | undefined;
   untilMs: number;
-  /** The lease is the one that came with the commit. */
+  /** True if the writer got this lease with its commit. */
   isWriters: boolean;
   attempts: number;
   nextTryMs: number;
@@ -24,7 +22,7 @@ export type MemoryRow = Readonly<{
   failure?: Readonly<{ code: string; text: string }>;
 }>;
 
-/** A stream that is selected in place of its rows. */
+/** Stands in for the rows of a parked stream. */
 export type MemoryWatch = Readonly<{ ref: StreamRef; createdMs: number; dueMs: number }>;
 
 export type Document = Readonly<{ value: unknown; version: number }>;
@@ -55,7 +53,7 @@ export function memoryTable(): Table {
   };
 }
 
-/** Rows as a commit makes them. Of a group the first alone is selected. */
+/** Returns newly committed rows. In a group, only the first row is due. */
 export function freshRows(
   rows: readonly Row[],
   nowMs: number,

@@ -1,8 +1,8 @@
 /**
- * What the relay reads and writes, over the tables in Postgres: each method is one statement and one commit.
+ * The relay's reads and writes in Postgres. Each method is one statement and one commit.
  *
- * Postgres has no longest transaction, so no time below which everything was seen: a pass reads the index of what is
- * pending from its first entry each time, and only what is pending is in it. The bound is kept, and not asked.
+ * Postgres transactions have no maximum duration, so a row can appear with an arbitrarily old due time. Each pass
+ * therefore scans the partial index of pending rows from its start. The bound is stored, but queries ignore it.
  */
 import { SHARDS } from '../../core/shards.ts';
 import { jsonOf } from '../../postgres/connection.ts';
@@ -21,7 +21,7 @@ import type { Row, StreamRef } from '../rows.ts';
 
 export const NOW = `floor(extract(epoch from clock_timestamp()) * 1000)::bigint`;
 
-/** A row's columns, of its row `r`, as JSON. */
+/** The columns of the row with the alias `r`, as JSON. */
 const ROW = `json_build_object('id', r.id, 'topic', r.topic, 'message', encode(r.message, 'base64'), 'key', r.key,
   'epoch', r.epoch, 'number', r.number, 'after', r.after, 'payload', r.payload, 'group', r.slot_group)`;
 
@@ -47,7 +47,7 @@ const rowFrom = ({ id, topic, message, key, epoch, number, after, payload, group
   ...(group !== null && { group }),
 });
 
-/** Sent, and found by no pass any more. */
+/** Marks a row as sent, which hides it from passes. */
 const SENT = `state = 1, owner = null, due_ms = null, sent_ms = ${NOW}`;
 
 export function postgresRelay(s: string, { query, storable }: Schema, shards: number): RelayStore {
@@ -291,7 +291,7 @@ export function postgresRelay(s: string, { query, storable }: Schema, shards: nu
   };
 }
 
-/** Where a page ended. */
+/** Parses the cursor that ends a page. */
 function cursorOf(after: string | undefined): readonly [due: number, id: string] {
   const at = after?.indexOf('/') ?? -1;
   return after === undefined || at < 0 ? [-1, ''] : [Number(after.slice(0, at)), after.slice(at + 1)];

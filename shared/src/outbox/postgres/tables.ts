@@ -1,9 +1,8 @@
 /**
- * The tables of the outbox in Postgres. Times are milliseconds since the epoch, by the server's clock.
+ * The Postgres tables of the outbox. Times are epoch milliseconds on the server's clock.
  *
- * State of a row: 0 pending, 1 sent, 2 failed for good. `due_ms` is set for what a pass is to find, and is what the index of
- * each shard has; a row that is sent, parked or failed is in none. `owner` begins with `writer/` for as long as the lease
- * is the one that came with the commit.
+ * A row's `state` is 0 for pending, 1 for sent and 2 for failed. `due_ms` is null for rows that passes should not find:
+ * sent, parked and failed rows.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
@@ -12,7 +11,7 @@ import { SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
 /** Version 2 adds only the SQL writer, so the TypeScript store also runs on version 1. */
 export const OUTBOX_VERSION = 2;
 
-/** How the name of a lease begins that came with the commit. */
+/** The `owner` prefix of a lease that the writer got with its commit. */
 export const WRITERS = 'writer/';
 
 function outboxTables(name: string): readonly string[] {
