@@ -1,6 +1,6 @@
 /**
- * The pages of `docs/incidents`, to which the doctor's remedies link. They are the repository's own files, so their HTML is
- * not escaped again.
+ * Renders the pages in `docs/incidents`, which health checks link to. They are trusted files, so their HTML is not
+ * escaped.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { html, raw } from 'hono/html';
 import type { RendererObject } from 'marked';
 import type { Html } from './page.ts';
 
-/** Of the packed desk, and of the repository. */
+/** The root folder of the deployment package, then of the repository. */
 const ROOTS = ['..', '../..'];
 
 const renderer: RendererObject = {
@@ -17,7 +17,7 @@ const renderer: RendererObject = {
     const id = text.toLowerCase().replaceAll(/\W+/g, '-');
     return `<h${depth} id="${id}">${this.parser.parseInline(tokens)}</h${depth}>`;
   },
-  /** The desk has no other page of the docs, so a link to one becomes its text. */
+  /** Desk serves no other manual pages, so links to those pages become plain text. */
   link({ href, tokens }) {
     return href.startsWith('../') && this.parser.parseInline(tokens);
   },

@@ -1,12 +1,12 @@
 /**
- * How things are written on a page: times, lengths, sizes, and what a message or a document holds. All of it is text,
- * which the templates escape; characters that no reader sees, or that turn the direction of writing, are written out.
+ * Formats times, durations, sizes, message data and documents as plain text, which the templates escape. Invisible and
+ * bidirectional control characters are shown as escape sequences.
  */
 import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from 'pubsub-guarantees/internal/input';
 
 const UNSEEN = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
-/** Lines and tabs stay. */
+/** Keeps line breaks and tabs. */
 export const visible = (text: string): string =>
   text.replaceAll(UNSEEN, (character) =>
     character === '\n' || character === '\t'
@@ -34,7 +34,7 @@ export function lengthOf(ms: number): string {
   for (const [name, unit] of UNITS) {
     const count = Math.floor(left / unit);
     if (count > 0) parts.push(`${count} ${name}${count === 1 ? '' : 's'}`);
-    // Beside the largest unit only the next one: a day and three seconds is a day.
+    // Only the adjacent unit is added, so one day and three seconds is shown as one day.
     else if (parts.length > 0) break;
     if (parts.length === 2) break;
     left -= count * unit;
@@ -60,11 +60,11 @@ export const idOf = (name: string): string => name.slice(name.lastIndexOf('/') +
 
 export type Preview = Readonly<{ kind: 'empty' | 'JSON' | 'text' | 'bytes'; text: string; isCut: boolean }>;
 
-/** What is read of large data: more is for the download. */
+/** The preview limit. Users can download the rest. */
 const MOST_READ = 16_384;
 const HEX_BYTES = 256;
 
-/** Data as a person reads it: JSON set out, text, or the first bytes in hexadecimal. */
+/** Returns formatted JSON, text, or the first bytes in hexadecimal. */
 export function preview(data: Uint8Array, most = 2_000): Preview {
   if (data.length === 0) return { kind: 'empty', text: '', isCut: false };
   const text = textOf(data);
@@ -80,7 +80,7 @@ export function preview(data: Uint8Array, most = 2_000): Preview {
 
 function textOf(data: Uint8Array): string | undefined {
   try {
-    // `stream`: a character that the cut goes through is left out, and is no mistake.
+    // With `stream`, a character that is cut in half is dropped instead of causing an error.
     return new TextDecoder('utf-8', { fatal: true }).decode(data.subarray(0, MOST_READ), {
       stream: data.length > MOST_READ,
     });
@@ -89,7 +89,7 @@ function textOf(data: Uint8Array): string | undefined {
   }
 }
 
-/** As it came where setting it out would change it: a number beyond 2^53, a name that occurs twice. */
+/** Leaves the JSON unformatted if parsing would change it, as with a number above 2^53 or a duplicate key. */
 function setOut(text: string): string | undefined {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {
@@ -120,7 +120,7 @@ function worded(value: unknown): unknown {
   return value;
 }
 
-/** Text with a prefix of a stored format in front is still read more easily as text. */
+/** Text with a binary format prefix is still easier to read as text. */
 const bytesInWords = (bytes: Uint8Array): string =>
   Buffer.from(bytes.subarray(0, 400))
     .toString('latin1')

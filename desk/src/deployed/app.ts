@@ -15,7 +15,7 @@ import { site } from '../site.ts';
 import type { Config } from './config.ts';
 import { identify } from './identity.ts';
 
-/** Above a message of 10 MB in base64. */
+/** Leaves room for a 10 MB message in base64. */
 const MAX_BODY_BYTES = 16 * 1_048_576;
 /** Per person and instance. It stops a looping script. A bulk plan counts as one change. */
 const CHANGES_A_MINUTE = 30;
@@ -31,12 +31,14 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
   app.use(async ({ req: { raw: request } }, next) => {
     const { hostname } = new URL(request.url);
     if (!PLATFORM_HOST.test(hostname) && !config.hosts.includes(hostname)) {
-      throw new HTTPException(403, { message: `the host ${hostname} is not in DESK_HOSTS` });
+      throw new HTTPException(403, { message: `The host ${hostname} is not in DESK_HOSTS.` });
     }
     const actor = await actorOf(request);
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       if (!isOwn(request))
-        throw new HTTPException(403, { message: 'the request may come from another site' });
+        throw new HTTPException(403, {
+          message: 'Desk rejected the request because it may come from another site.',
+        });
       countChange(actor);
     }
     await next();
@@ -55,8 +57,9 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
 }
 
 /**
- * A browser sends the cookie of Identity-Aware Proxy with the requests of any site, so an identity does not show that the
- * person meant a change. A program sends neither header; no other site can send JSON without a preflight, which fails.
+ * Browsers send the Identity-Aware Proxy cookie with requests from any site, so an identity does not prove that the
+ * user intended a change. Programs send neither header, so they must send JSON. Another site cannot send JSON without a
+ * preflight request, which fails.
  */
 function isOwn({ headers, url }: Request): boolean {
   const [from, origin] = [headers.get('sec-fetch-site'), headers.get('origin')];
@@ -81,12 +84,12 @@ function changeLimit(clock: Clock): (actor: Actor) => void {
 
 function answerError({ log }: Desk, error: Error, context: Context): Response {
   if (!(error instanceof HTTPException)) {
-    log.error('a request to the desk failed', { error: error.stack ?? error.message });
+    log.error('A request to Desk failed.', { error: error.stack ?? error.message });
     return context.json({ code: 'INTERNAL', text: 'Desk failed. See its log for the cause.' }, 500);
   }
   const { status } = error;
   const text =
     status === 413 ? `The request body is larger than the limit of ${MAX_BODY_BYTES} bytes.` : error.message;
-  log.warn('the desk refused a request', { status, reason: text, path: context.req.path });
+  log.warn('Desk rejected a request.', { status, reason: text, path: context.req.path });
   return context.json({ code: 'DESK_REFUSED', text }, status);
 }

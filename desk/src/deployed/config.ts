@@ -1,4 +1,4 @@
-/** The environment of a deployed desk, read once. No setting turns the check of identities off. */
+/** Reads the environment of a deployed Desk. No setting can disable authentication. */
 import { type Description, parseDescription, type Role, ROLES } from 'pubsub-guarantees/desk';
 import { bad, choice, type Environment, optional, required } from 'pubsub-guarantees/internal/environment';
 
@@ -10,7 +10,7 @@ export type Config = Readonly<{
   /** By e-mail address or by domain, in lower case. */
   roles: ReadonlyMap<string, Role>;
   hidesData: boolean;
-  /** Host names beside those that the platform gives. */
+  /** Host names in addition to the platform's own. */
   hosts: readonly string[];
 }>;
 
@@ -25,7 +25,7 @@ export function readConfig(environment: Environment): Config {
   const audience = required(environment, 'IAP_AUDIENCE', AUDIENCES);
   if (!AUDIENCE.test(audience)) throw bad('IAP_AUDIENCE', audience, AUDIENCES);
   const port = optional(environment, 'PORT') ?? '8080';
-  if (!/^\d+$/.test(port) || Number(port) > 65_535) throw bad('PORT', port, 'a port, up to 65535');
+  if (!/^\d+$/.test(port) || Number(port) > 65_535) throw bad('PORT', port, 'a port number up to 65535');
   const hosts = listIn(environment, 'DESK_HOSTS');
   const wrong = hosts.find((host) => !DOMAIN.test(host));
   if (wrong !== undefined) throw bad('DESK_HOSTS', wrong, 'host names such as desk.example.com');

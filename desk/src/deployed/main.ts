@@ -12,7 +12,7 @@ try {
   const config = readConfig(process.env);
   const log = jsonLog(console.log, { projectId: config.description.project, labels: { consumer: 'desk' } });
   const desk = openDesk(config.description, { environment: process.env, log });
-  // A dynamic import becomes a file in the package's folder `chunks`, from where `../assets` is what it is from `src`.
+  // A dynamic import is bundled into the `chunks` folder, so `../assets` resolves as it does from `src`.
   const { deployedApp } = await import('./app.ts');
   const { fetch } = deployedApp(desk, config, iapKeys());
   const server = serve({ fetch, port: config.port, overrideGlobalObjects: false }, ({ port }) =>

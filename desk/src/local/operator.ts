@@ -90,7 +90,7 @@ function startSweeping(desk: Desk): () => Promise<void> {
   const running = new Set<Promise<unknown>>();
   const timer = setInterval(() => {
     const sweep = sweepPlans(desk, { deadline: Infinity, signal: stop.signal })
-      .catch((error: unknown) => desk.log.warn('the sweep of plans failed', { error: describeError(error) }))
+      .catch((error: unknown) => desk.log.warn('The plan sweep failed.', { error: describeError(error) }))
       .finally(() => running.delete(sweep));
     running.add(sweep);
   }, SWEEP_EVERY_MS);

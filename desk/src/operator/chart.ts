@@ -1,4 +1,4 @@
-/** A series as an SVG that the server draws: it needs no script, and its caption says in words what it shows. */
+/** Draws a time series as an SVG on the server. It needs no script, and its caption summarizes the values. */
 import { html } from 'hono/html';
 import type { Block } from 'pubsub-guarantees/desk';
 import type { Html } from '../page.ts';

@@ -1,4 +1,4 @@
-/** Addresses and forms of actions, derived from their parameters, and the input that a browser sends back. */
+/** Derives each action's URL and form from its parameters, and reads submitted forms. */
 import { html } from 'hono/html';
 import {
   type Action,
@@ -12,14 +12,14 @@ import { labelOf } from 'pubsub-guarantees/internal/labels';
 import { type Html, pathOf } from '../page.ts';
 import { visible } from '../show.ts';
 
-/** What a page knows of the person who reads it. It offers only the calls that they may make. */
+/** The current user. A page offers only the actions that this user may perform. */
 export type Reader = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;
 
 export const actionOf = (name: string): Action | undefined => ACTIONS.find((one) => one.name === name);
 
 /**
- * A form cannot carry a control character: a page writes it out, and a line break would make two keys of one. Such a value
- * travels as a JSON string, and so does a value that begins with a quote.
+ * A form cannot carry control characters: pages escape them, and a line break would split one key into two. Such values
+ * are sent as JSON strings, and so are values that start with a quote.
  */
 export const fieldText = (value: string): string => (needsQuotes(value) ? JSON.stringify(value) : value);
 
@@ -114,7 +114,7 @@ export function valuesOf(fields: URLSearchParams): Values {
   );
 }
 
-/** What was typed into a form, as the API takes it. A browser sends every line break as CR LF. */
+/** Converts form fields to API input. Browsers send every line break as CR LF. */
 export const inputOf = ({ parameters }: Action, typed: Values): Values =>
   Object.fromEntries(
     Object.entries(typed).map(([name, value]) => {

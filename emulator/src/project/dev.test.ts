@@ -115,7 +115,7 @@ test('runs the functions of a config file', async (t) => {
 
   await t.test('stores a dead letter in Desk, whose doctor accepts the function', async () => {
     await publish('reminders', 'never', { delay: 'soon' });
-    await logged(/stored a dead letter.*deadLetterConsumer=reminders/);
+    await logged(/Stored a dead letter.*deadLetterConsumer=reminders/);
     assert.match(await request('desk/dead-letters/groups'), /reminders/);
     assert.match(await request('desk/documents'), /shop-dead-letters/);
     const doctor = await request('desk/doctor?consumer=reminders');

@@ -91,7 +91,7 @@ test('orders rejects a key that exists in several sources, unless SOURCE_SUBSCRI
   for (const source of [first, second]) await deliver('three', source, 3);
   await assert.rejects(
     orders('skip k 2 --consumer three'),
-    /several sources: .*first, .*second; use `streams`/,
+    /several sources: .*first, .*second\. Use `streams`/,
   );
   await orders('skip k 2 --consumer three', { SOURCE_SUBSCRIPTION: 'second' });
   const lastOf = async (source: string) =>
@@ -101,7 +101,10 @@ test('orders rejects a key that exists in several sources, unless SOURCE_SUBSCRI
 
 test('each command name accepts only its own state names', async () => {
   await assert.rejects(orders('list --state blocked --consumer c'), /Expected: any, waiting, halted, ready/);
-  assert.throws(() => readCommandLine(['streams', 'list', '--state', 'halted'], env), /Expected: any, due/);
+  assert.throws(
+    () => readCommandLine(['streams', 'list', '--state', 'halted'], env),
+    /Expected: one of any, due/,
+  );
 });
 
 test('outbox troubled lists blocked streams, and warns on standard error', async () => {
@@ -113,6 +116,6 @@ test('outbox troubled lists blocked streams, and warns on standard error', async
   await relay(store, publisher, { log: silent }).sweep({ signal });
   const { stdout, stderr } = await runProcess('outbox troubled --json');
   const blocked = { ...(await store.streamOf('k')), sent: 0, number: 1, code: 'BAD', text: 'never' };
-  assert.deepEqual(JSON.parse(stdout), { streams: [blocked], rows: [] });
+  assert.deepEqual(JSON.parse(stdout), { streams: [blocked], rows: [], retrying: [] });
   assert.equal(stderr, 'warning: `outbox troubled` is deprecated; use `outbox list`\n');
 });

@@ -84,7 +84,7 @@ suite('erase', () => {
       assert.equal(await deliver(attributes, id), first, 'the dry run erased');
       const erased = await run(...option, '--json');
       assert.deepEqual([erased.code, JSON.parse(erased.out).erased], [0, true], erased.err);
-      assert.match((await run(...option)).out, /^there is no record/);
+      assert.match((await run(...option)).out, /^There is no record/);
       assert.equal(await deliver(attributes, id), first + 1);
     });
   }
@@ -120,7 +120,7 @@ suite('erase', () => {
     });
     const { code, err } = await run('--dedup-id', 'busy');
     assert.equal(code, 1);
-    assert.match(err, /is claimed; accepted: done.*\(IN_PROGRESS\)/);
+    assert.match(err, /is claimed, so a handler may still be running.*\(IN_PROGRESS\)/);
   });
 
   test('a line that names no identity is refused', () => {

@@ -74,7 +74,7 @@ suite('outbox commands', () => {
     const printed = async (command: OutboxCommand): Promise<string> =>
       (await runOutbox(store, command)).lines.join('\n');
     const look = { kind: 'list', limit: 5 } as const;
-    assert.equal(await printed(look), 'no stream is blocked, and no row has failed');
+    assert.equal(await printed(look), 'No blocked streams or failed rows.');
     await pass({ signal });
     const listed = await run('list');
     assert.match(
@@ -89,7 +89,7 @@ suite('outbox commands', () => {
     assert.deepEqual(rows, [{ id: rows[0].id, code: 'BAD', text: 'never\u001b[2J' }]);
 
     const resume = { kind: 'resume', key: 'k' } as const;
-    assert.equal(await printed(resume), 'resumed: the next pass of a relay goes on with it');
+    assert.equal(await printed(resume), 'resumed: the relay will retry the row on its next pass');
     await pass({ signal });
     const wrong = await run('skip', 'k', '2');
     assert.deepEqual([wrong.code, wrong.out], [1, '']);
@@ -103,11 +103,14 @@ suite('outbox commands', () => {
       await printed({ kind: 'skip', key: 'k', number: 1 }),
       /^nothing to do: the stream has passed 1/,
     );
-    assert.match((await run('reopen', rows[0].id)).out, /^put back: .*\n$/);
-    assert.match(await printed({ kind: 'reopen', row: rows[0].id }), /^nothing to do: no row of this name/);
+    assert.match((await run('reopen', rows[0].id)).out, /^reopened: .*\n$/);
+    assert.match(
+      await printed({ kind: 'reopen', row: rows[0].id }),
+      /^nothing to do: there is no failed row/,
+    );
     await pass({ signal });
     assert.deepEqual(published, ['2']);
-    assert.match(await printed(resume), /^nothing to do: it is not blocked$/);
+    assert.match(await printed(resume), /^nothing to do: the stream is not blocked$/);
     const unknown = await run('resume', 'unknown');
     assert.deepEqual([unknown.code, unknown.out], [1, '']);
     assert.match(unknown.err, /^error: .*\(STREAM_UNKNOWN\)\n$/);

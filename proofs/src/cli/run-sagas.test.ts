@@ -120,7 +120,7 @@ suite('sagas on the local stack', () => {
     assert.deepEqual(await run('inspect', 'trip', 'none'), {
       code: 1,
       out: '',
-      err: 'error: this consumer has no instance none of trip; accepted: one that sagas list shows (SAGA_INSTANCE_UNKNOWN)\n',
+      err: 'error: This consumer has no instance none of trip. Use an instance from "sagas list". (SAGA_INSTANCE_UNKNOWN)\n',
     });
   });
 
@@ -128,7 +128,7 @@ suite('sagas on the local stack', () => {
     await start('t2');
     await seen('t2', 'hotel', 'doing');
     const first = await run('cancel', 'trip', 't2', '--call', 'c1');
-    assert.match(first.out, /^cancelling: it will be compensated, for certain \(--call c1\)\n$/);
+    assert.match(first.out, /^cancelling: the completed steps will be undone \(--call c1\)\n$/);
     assert.deepEqual(await run('cancel', 'trip', 't2', '--call', 'c1'), first);
     await seen('t2', 'hotel', 'undoing');
     assert.equal((await run('cancel', 'trip', 'none', '--call', 'c2', '--wait', '1s')).code, 1);
@@ -155,7 +155,7 @@ suite('sagas on the local stack', () => {
     await reply('t3', 'hotel', 'done');
     await seen('t3', 'flight', 'doing');
     const asked = await run('cancel', 'trip', 't3');
-    assert.match(asked.out, /^asked: the pivot is in doubt/);
+    assert.match(asked.out, /^asked: the pivot step is in progress/);
     await reply('t3', 'flight', 'done');
     await seen('t3', 'letter', 'doing');
     await reply('t3', 'letter', 'refused', { sagaCode: 'NO_STAMP' });
@@ -171,7 +171,10 @@ suite('sagas on the local stack', () => {
     assert.match(settled.out, /^settled: /);
     assert.deepEqual(await settle('s2'), settled);
     assert.match((await run('list', '--state', 'completed')).out, /\ntrip +t3 +1 +completed/);
-    assert.match((await run('cancel', 'trip', 't3')).out, /^tooLate: it will be completed/);
+    assert.match(
+      (await run('cancel', 'trip', 't3')).out,
+      /^tooLate: the saga can no longer be cancelled and will complete/,
+    );
   });
 });
 

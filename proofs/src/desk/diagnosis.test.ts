@@ -29,29 +29,33 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['subscription.push', /^fail .*audience/, (w) => (w.subscription.pushConfig.oidcToken.audience = 'x')],
   [
     'subscription.push',
-    /^fail .*bare data/,
+    /^fail .*unwrapped data/,
     (w) => Object.assign(w.subscription.pushConfig, { noWrapper: {} }),
   ],
   ['subscription.exists', /^fail .*no longer/, (w) => Object.assign(w.subscription, { detached: true })],
   ['subscription.settings', /^warn .*120s instead of 90s/, (w) => (w.subscription.ackDeadlineSeconds = 120)],
   ['topic.subscribed', /^fail .*out does not exist/, (w) => (w.refusal = [/out\/subscriptions/, 404])],
   ['topic.subscribed', /^fail .*dead has no subscription/, (w) => (w.refusal = [/dead\/subscriptions/, 200])],
-  ['topic.ordering', /^warn .*loses the order/, (w) => (w.subscriber.enableMessageOrdering = false)],
+  [
+    'topic.ordering',
+    /^warn .*does not preserve the order/,
+    (w) => (w.subscriber.enableMessageOrdering = false),
+  ],
   ['function.serving', /^fail .*not ready/, (w) => (w.service.terminalCondition.state = 'CONDITION_FAILED')],
   [
     'function.serving',
     /^fail .*0 instances/,
     (w) => Object.assign(w.service, { scaling: { scalingMode: 'MANUAL', manualInstanceCount: 0 } }),
   ],
-  ['function.serving', /^warn .*100 % .*orders-2/, (w) => (w.service.latestReadyRevision += '0')],
+  ['function.serving', /^warn .*100% .*orders-2/, (w) => (w.service.latestReadyRevision += '0')],
   ['function.variables', /^fail .*in DEDUP_RETENTION/, set({ DEDUP_RETENTION: '9d' })],
   ['queue.running', /^fail .*paused/, (w) => (w.queue.state = 'PAUSED')],
-  ['queue.running', /^fail .*no answer/, (w) => (w.refusal = [/queues\/delay$/, 503])],
-  ['queue.running', /^fail .*no answer/, (w) => (w.refusal = [/cloudtasks/, 403, 'BILLING_DISABLED'])],
+  ['queue.running', /^fail .*Could not read/, (w) => (w.refusal = [/queues\/delay$/, 503])],
+  ['queue.running', /^fail .*Could not read/, (w) => (w.refusal = [/cloudtasks/, 403, 'BILLING_DISABLED'])],
   ['queue.retries', /^fail /, (w) => Object.assign(w.queue.retryConfig, { maxRetryDuration: '60s' })],
   ['queue.retries', /^fail .*limits/, (w) => (w.queue.retryConfig.maxAttempts = 100)],
   ['republisher.serving', /^fail .*disabled/, (w) => (w.application.servingStatus = 'USER_DISABLED')],
-  ['republisher.answers', /^warn .*delay fail/, (w) => (w.metrics['task_attempt_count'] = [0.5])],
+  ['republisher.answers', /^warn .*delay are failing/, (w) => (w.metrics['task_attempt_count'] = [0.5])],
   ['republisher.accepts', /^fail .*ALLOWED_TOPICS/, (w) => (w.republisher.ALLOWED_TOPICS = 'out')],
   ['republisher.accepts', /^fail .*DELAY_QUEUES/, (w) => (w.republisher.DELAY_QUEUES += '-2')],
   ['republisher.accepts', /^fail .*OIDC_AUDIENCE/, set({ REPUBLISHER_URL: 'https://example.com' })],
@@ -77,7 +81,7 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ],
   ['streams.readable', /^fail .*format/, (w) => (w.stream = { ref: w.ref, error: new Error('format 4') })],
   ['streams.readable', /^warn .*orders-sub-old/, (w) => (w.ref.source += '-old')],
-  ['streams.counters', /^fail .*hands out 7 next/, (w) => (w.counter.next = 7)],
+  ['streams.counters', /^fail .*will issue 7 next/, (w) => (w.counter.next = 7)],
   ['streams.counters', /^fail .*replaced/, (w) => (w.counter.epoch = 'other')],
   ['redis.memory', /^warn /, (w) => (w.redis.info.used_memory = '91')],
   ['redis.durable', /^warn /, (w) => (w.redis.info.connected_slaves = '0')],
@@ -97,12 +101,12 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['iam.store', /^fail .*Firestore/, (w) => (w.grants.project.role = 'roles/datastore.viewer')],
   ['iam.store', /^fail .*Firestore in other/, set({ FIRESTORE_DATABASE: 'other' })],
   ['iam.store', /^fail .*republisher@/, (w) => w.grants.project.members.pop()],
-  ['iam.enqueue', /^fail .*run@.*enqueue/, (w) => w.grants.queue.members.shift()],
+  ['iam.enqueue', /^fail .*run@.*create tasks/, (w) => w.grants.queue.members.shift()],
   ['iam.enqueue', /^fail .*in wake/, set({ WAKE_QUEUE: 'projects/shop/locations/us-west1/queues/wake' })],
-  ['iam.enqueue', /^fail .*republisher@.*enqueue/, (w) => w.grants.queue.members.pop()],
+  ['iam.enqueue', /^fail .*republisher@.*create tasks/, (w) => w.grants.queue.members.pop()],
   ['iam.enqueue', /^fail .*act as/, (w) => w.grants.account.members.pop()],
   ['iam.dead-lettering', /^fail .*acknowledge/, (w) => w.grants.subscription.members.pop()],
-  ['iam.callers', /^fail .*not check/, (w) => Object.assign(w.service, { invokerIamDisabled: true })],
+  ['iam.callers', /^fail .*not authenticate/, (w) => Object.assign(w.service, { invokerIamDisabled: true })],
   ['iam.callers', /^fail allUsers/, (w) => w.grants.service.members.push('allUsers')],
   [
     'iam.callers',
@@ -116,7 +120,7 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
     /^fail /,
     (w) => w.fields.map(({ indexConfig }) => indexConfig.indexes?.[0]?.fields.fill({ order: 'DESCENDING' })),
   ],
-  ['windows', /^fail .*no answer/, (w) => (w.refusal = [/snapshots/, 503])],
+  ['windows', /^fail .*Could not read/, (w) => (w.refusal = [/snapshots/, 503])],
   ['iam.publishers', /^fail .*allUsers/, (w) => w.grants.source.members.push('allUsers')],
   ['windows', /^fail .*RECORDS_EVICTED/, (w) => (w.redis.info.maxmemory_policy = 'allkeys-lru')],
 ];
@@ -188,12 +192,12 @@ test('without the permission for an API its checks are skipped, and the others g
         (w.refusal = [new RegExp(`//${host}`), 403]),
   );
   denials.push(
-    (w) => (w.claim = () => Promise.reject(storeUnavailable('may not read a claim', { code: 7 }))),
+    (w) => (w.claim = () => Promise.reject(storeUnavailable('No permission to read a claim', { code: 7 }))),
   );
   for (const denial of denials) {
     const { findings } = await diagnose(deploymentAfter(denial));
     assert.deepEqual([...new Set(findings.map(({ status }) => status))], ['skipped', 'ok']);
-    assert.match(findings[0]?.text ?? '', /may not read/);
+    assert.match(findings[0]?.text ?? '', /No permission to read/);
     assert.equal(new Set(findings.map(({ check }) => check)).size, Object.keys(CHECKS).length);
   }
 });

@@ -108,11 +108,14 @@ test('a counter that is behind its consumer is found and advanced, and never mov
   await comesToShow('lookup?sequenceKey=restored&number=2', /fifo: done/);
   await comesToShow(
     'doctor?consumer=fifo',
-    /restored hands out 2 next, but fifo is done up to 2.*counters\/advance\?key=restored/s,
+    /restored will issue 2 next, but fifo has already processed number 2.*counters\/advance\?key=restored/s,
   );
   const advance = (to: number, { force = false, status = 200 } = {}) =>
     post('/desk/api/v1/counters/advance', { key: 'restored', to, force, reason: 'a restore' }, status);
-  assert.match(await advance(4, { status: 409 }), /no function has seen number 3.*done up to 2/);
+  assert.match(
+    await advance(4, { status: 409 }),
+    /No consumer has received number 3.*highest processed number is 2/,
+  );
   assert.match(await advance(3), /moved from 2 to 3/);
   assert.match(await advance(2), /Nothing was changed/);
   await comesToShow('doctor?all=true&consumer=fifo', /counters are ahead of fifo/);

@@ -181,7 +181,7 @@ async function mendStream(door: Door, key: string): Promise<void> {
     number: 1,
     data: btoa('x'),
   });
-  assert.match(forged.text, /the outbox has the true number 1/);
+  assert.match(forged.text, /the outbox has the original message 1/);
   await door('fill', key, { number: '2', data: '2' });
   await door('repair', key);
   await shows(stream, /"poison":\{"number":4.*"preview":"4"/);

@@ -50,6 +50,21 @@ export const COST_COMMAND: Command = command({
   run: async (question) => answerCost(question),
 });
 
+/** `what` identifies a line in the JSON output, so its values never change. The table prints these labels. */
+const LABELS: Readonly<Record<string, string>> = {
+  'Pub/Sub, in and out of the function': 'Pub/Sub, into and out of the function',
+  'once, in Firestore': 'Deduplication in Firestore',
+  'once, duplicates': 'Deduplication, dropped duplicates',
+  'once, in Redis: memory for 8 days': 'Deduplication in Redis, memory for 8 days',
+  'in order, in its turn': 'Ordering, messages that arrive in order',
+  'later, tasks and their calls': 'Delayed delivery, Cloud Tasks',
+  'later, published when due': 'Delayed delivery, second publish',
+  'later, large messages': 'Delayed delivery, large messages',
+  'later, the schedule ledger': 'Delayed delivery, schedule records',
+  'request logs of the functions and the republisher': 'Request logs of the functions and the republisher',
+  'requests, and the time of their instances': 'Requests and instance time',
+};
+
 export function answerCost(question: CostQuestion): Printed {
   const lines = costs(question);
   const total = lines.reduce((sum, { dollars = 0 }) => sum + dollars, 0);
@@ -60,13 +75,13 @@ export function answerCost(question: CostQuestion): Printed {
     lines: [
       ...columns([
         ...lines.map(({ what, amount, dollars }) => [
-          what,
+          LABELS[what] ?? what,
           amount,
-          dollars === undefined ? 'at your price' : money(dollars),
+          dollars === undefined ? 'not priced' : money(dollars),
         ]),
-        ['together, without what has your price', '', money(total)],
+        ['Total, excluding items that are not priced', '', money(total)],
       ]),
-      `${money(million)} for a million messages`,
+      `${money(million)} per million messages`,
     ],
   };
 }

@@ -50,7 +50,7 @@ test('a delayed message of a pipeline passes twice, and its log lines are counte
 
 test('what has no list price is an amount and no sum', () => {
   const { lines, object } = answerCost({ ...MILLION, once: 'redis' });
-  assert.match(lines.join('\n'), /once, in Redis: memory for 8 days +0\.0 GiB +at your price/);
+  assert.match(lines.join('\n'), /Deduplication in Redis, memory for 8 days +0\.0 GiB +not priced/);
   assert.ok(Number(Reflect.get(object, 'total')) < 1);
 });
 

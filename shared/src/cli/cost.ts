@@ -1,17 +1,17 @@
 /**
- * What a month costs, at list prices, from the operations that the tests count (docs/costs.md). Pure.
- * What has no price here is printed as an amount: a price that could not be checked is not printed.
+ * Estimates a month's cost at list prices, from the operation counts that the tests verify (docs/costs.md). An item
+ * without a verified price is reported only as an amount.
  */
 
 export type CostQuestion = Readonly<{
-  /** Messages a second, on the average of a month. */
+  /** Average messages per second. */
   rate: number;
-  /** Data and attributes of one, in bytes. */
+  /** The size of one message in bytes, including its attributes. */
   bytes: number;
   once: 'off' | 'firestore' | 'redis';
   later: 'off' | 'queue' | 'ledger';
   order: boolean;
-  /** Deliveries of a message that was processed already, for each message: 0 to 10. */
+  /** Duplicate deliveries per message, from 0 to 10. */
   duplicates: number;
   region: 'us-west1' | 'nam5';
 }>;
@@ -19,13 +19,13 @@ export type CostQuestion = Readonly<{
 export type CostLine = Readonly<{
   what: string;
   amount: string;
-  /** In US dollars a month; absent: no list price is known here. */
+  /** US dollars per month. Absent if the item has no list price here. */
   dollars?: number;
 }>;
 
 /**
- * Copies of the lists, read on 30 November 2026 (that of logs: as Google names it, not looked up again); the copies are
- * older. Free quotas are left out.
+ * List prices without free quotas. They were read on 30 November 2026 from older copies of Google's price lists. The
+ * log price was not checked against a price list.
  */
 export const PRICES = {
   /** A document read, write and delete. https://cloud.google.com/firestore/pricing */
@@ -33,18 +33,18 @@ export const PRICES = {
     'us-west1': { read: 0.3e-6, write: 0.9e-6, remove: 0.1e-6 },
     nam5: { read: 0.6e-6, write: 1.8e-6, remove: 0.2e-6 },
   },
-  /** A byte, in or out. https://cloud.google.com/pubsub/pricing */
+  /** Per byte published or delivered. https://cloud.google.com/pubsub/pricing */
   pubsubByte: 40 / 2 ** 40,
-  /** An operation: a call or a delivery of up to 32 KB. https://cloud.google.com/tasks/pricing */
+  /** Per API call or delivery attempt of up to 32 KB. https://cloud.google.com/tasks/pricing */
   task: 0.4e-6,
-  /** A byte of a log that is kept for 30 days. https://cloud.google.com/stackdriver/pricing */
+  /** Per byte of logs, kept for 30 days. https://cloud.google.com/stackdriver/pricing */
   logByte: 0.5 / 2 ** 30,
 } as const;
 
 const SECONDS = 30 * 86_400;
-/** Pub/Sub charges at least so many bytes for a message. */
+/** The minimum size that Pub/Sub bills for a message. */
 const LEAST_BYTES = 1_000;
-/** A request's line in Cloud Run's log, as those that were seen; your own may be longer. */
+/** A typical size of a Cloud Run request log entry. */
 const LOG_LINE_BYTES = 1_200;
 const TASK_BYTES = 100_000;
 const TASK_OPERATION_BYTES = 32_768;
@@ -56,7 +56,7 @@ export function costs(question: CostQuestion): readonly CostLine[] {
   const { rate, bytes, once, later, order, duplicates, region } = question;
   const messages = rate * SECONDS;
   const deliveries = messages * (1 + duplicates);
-  // A delayed message comes back through its source where something else is done with it.
+  // A delayed message passes through the source topic twice if it is also deduplicated or ordered.
   const passes = later !== 'off' && (once !== 'off' || order) ? 2 : 1;
   const charged = Math.max(bytes, LEAST_BYTES);
   const pubsub = deliveries * charged * passes + messages * charged * passes;
@@ -110,7 +110,7 @@ export function costs(question: CostQuestion): readonly CostLine[] {
   return lines;
 }
 
-/** As counted for one chunk and for twelve; the first eight of several are written twice. */
+/** Matches the counts measured for one chunk and for twelve. With several chunks, the first eight are written twice. */
 function payload(bytes: number): Documents {
   const chunks = Math.ceil(bytes / CHUNK_BYTES);
   const twice = chunks === 1 ? 0 : Math.min(8, chunks);

@@ -15,7 +15,7 @@ export const ERASE_COMMAND: Command = command({
   parameters: {
     dedupId: p.string("the publisher's dedupId"),
     messageId: p.string('the Pub/Sub message ID, if the message has no dedupId'),
-    latestKey: p.string('a key of newest wins, which then accepts any version'),
+    latestKey: p.string('a newest-wins key; once it is erased, any version can run'),
     consumer: required(p.string("the function's consumer name", 'CONSUMER')),
     subscription: p.string("the function's subscription, except with --latest-key", 'SOURCE_SUBSCRIPTION'),
     dryRun: flag('show the record without deleting it'),

@@ -1,6 +1,6 @@
 /**
- * `pubsub-guarantees desk` over Google's clients. The command needs no server: it uses the caller's own credentials, so IAM
- * decides what it may do, and the audit has the name that the caller's machine gives.
+ * Runs `desk` commands with Google's clients and the caller's own credentials. IAM decides what a command may do. The
+ * audit log records the local user and host name, which only Cloud Audit Logs can confirm.
  */
 import { existsSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
@@ -27,8 +27,8 @@ const DEFAULT_FILE = 'guarantees.json';
 export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFirestore);
 
 /**
- * Returns the exit code, and the caller ends the process. The clients stay open: an action may answer while Firestore's
- * client still repeats a call, and if it is closed then, it throws where nothing can catch it.
+ * Returns the exit code, and the caller exits the process. The clients stay open, because closing the Firestore client
+ * during a retry throws an error that cannot be caught.
  */
 async function runInFirestore(line: DeskLine): Promise<number> {
   const { stdout } = process;
@@ -93,7 +93,7 @@ async function readDescription(file: string | undefined, environment: Environmen
     if (error instanceof InputError && error.line !== undefined) throw new CommandLineError(error.message);
     const cause = error instanceof InputError ? error.problem : textOf(error);
     throw new CommandLineError(
-      `${place} cannot be read (${cause}); accepted: --config FILE, a running "dev", or the variables that the local stack prints`,
+      `${place} cannot be read (${cause}). Pass --config FILE, start "dev", or export the variables that the local stack prints.`,
     );
   }
   try {

@@ -16,7 +16,7 @@ export type EraseLine = Readonly<{
   command: Readonly<{ key: string; isDry: boolean }>;
 }>;
 
-/** Rejects with PermanentError `IN_PROGRESS` for a record that a handler may be at work under. */
+/** Rejects with PermanentError `IN_PROGRESS` if a handler may still be running under the record. */
 export async function runErase({ project, database, collection, command }: EraseLine): Promise<Printed> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const record = firestore.collection(collection).doc(command.key);
@@ -25,7 +25,7 @@ export async function runErase({ project, database, collection, command }: Erase
   const name = `${collection}/${command.key}`;
   if (!found.exists || found.updateTime === undefined) {
     await firestore.terminate();
-    return { object: { record: name, found: false, erased: false }, lines: [`there is no record ${name}`] };
+    return { object: { record: name, found: false, erased: false }, lines: [`There is no record ${name}.`] };
   }
   const { state, writtenAt, doneAt = writtenAt } = dataOf(found) ?? {};
   // Only a newest-wins record can be `failed`. No handler holds its lease.
@@ -33,7 +33,7 @@ export async function runErase({ project, database, collection, command }: Erase
     await firestore.terminate();
     throw new PermanentError(
       'IN_PROGRESS',
-      `${name} is ${String(state)}; accepted: done. Without it the message would be processed twice at once: try again after the lease`,
+      `The record ${name} is ${String(state)}, so a handler may still be running. Erasing it could run the message twice at once. Try again when the message is done.`,
     );
   }
   const since = doneAt instanceof Timestamp ? doneAt.toDate().toISOString() : 'an unknown time';

@@ -27,7 +27,7 @@ export async function runInFirestore(line: StreamsLine): Promise<Printed> {
   const firestore = new Firestore({ projectId: line.project, databaseId: line.database });
   const store = firestoreStreams(firestore, { collection: line.collection });
   const { deadLetterTopic, command, scope: streamScope } = line;
-  // Only one command publishes, and only then is the client worth its start.
+  // Only one command publishes, so the others do not pay for loading the Pub/Sub client.
   if (command.kind !== 'skip' || deadLetterTopic === undefined) {
     return closeAfter(runStreams(orderedDelivery(store, { streamScope }), line, command), () =>
       firestore.terminate(),

@@ -131,7 +131,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
   forDeadJobs('discard', 'Delete dead jobs permanently.'),
   command({
     name: 'jobs health',
-    summary: 'Check the backlog, pick-up time and snapshot age. Exits with 1 on a problem.',
+    summary: 'Check the backlog, pick-up time and snapshot age. Exits with code 1 on a problem.',
     example: '--backlog 500 --pick-up-p95 10s',
     parameters: {
       backlog: p.integer('the largest healthy backlog (default: 100)', 0),

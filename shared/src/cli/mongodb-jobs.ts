@@ -1,6 +1,4 @@
-/**
- * The jobs that a command line names by a URL of MongoDB. The first call loads the driver.
- */
+/** Opens the MongoDB job store for a command. The first call loads the driver. */
 import type { Db } from 'mongodb';
 import { ConfigError } from '../core/errors.ts';
 import { migrateMongodbJobs } from '../jobs/mongodb/index.ts';
@@ -19,8 +17,7 @@ export async function openJobs({
 /** Rejects with ConfigError. */
 export async function openMongodb(url: string): Promise<Db> {
   const { MongoClient } = await import('mongodb').catch((cause: unknown) => {
-    const text =
-      'commands for MongoDB need the package mongodb; accepted: it is installed beside this one (npm install mongodb)';
+    const text = 'MongoDB commands need the package mongodb. Run "npm install mongodb".';
     throw new ConfigError('CLIENT_MISSING', text, { cause });
   });
   return connect(MongoClient, '--url', url);

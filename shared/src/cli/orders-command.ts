@@ -42,6 +42,6 @@ export async function findSource(streams: StreamOperations, consumer: string, ke
     .join(', ');
   throw new PermanentError(
     'STREAM_UNKNOWN',
-    `the key ${shown(key)} has a stream in several sources: ${found}; use \`streams\` with --source or --scope`,
+    `The key ${shown(key)} has a stream in several sources: ${found}. Use \`streams\` with --source or --scope.`,
   );
 }

@@ -1,6 +1,4 @@
-/**
- * The jobs that a command line names, over `pg`, which is loaded here and nowhere else. `close` ends what was opened.
- */
+/** Opens a Postgres pool and job store for a command. `pg` is loaded on first use. */
 import type pg from 'pg';
 import { migrateInbox } from '../dedup/postgres-inbox/index.ts';
 import { ConfigError } from '../core/errors.ts';
@@ -15,19 +13,19 @@ import type { AlsoMigrated, JobsPorts } from './run-jobs.ts';
 
 type Connection = Readonly<{
   pool: PostgresPool;
-  /** A connection that is not the pool's. */
+  /** Opens a dedicated connection outside the pool. */
   listenAt(url: string): ListeningClient;
   close(): Promise<void>;
 }>;
 
-/** `connections`: at most so many at once. Rejects with ConfigError `CLIENT_MISSING`. */
+/** `connections` is the pool size. Rejects with ConfigError `CLIENT_MISSING` if `pg` is not installed. */
 export async function openDatabase({ url }: Database, connections: number): Promise<Connection> {
   const { Client, Pool } = await loaded();
   const name = 'pubsub-guarantees';
   const of = (connectionString: string | undefined) =>
     connectionString === undefined ? {} : { connectionString };
   const pool = new Pool({ application_name: name, max: connections, ...of(url) });
-  // An idle connection that breaks is made anew with the next statement; without a listener Node ends the process.
+  // The pool replaces a broken idle connection. Without this listener, the error would crash the process.
   pool.on('error', () => {});
   return {
     pool,
@@ -60,8 +58,7 @@ async function loaded(): Promise<typeof pg> {
   try {
     return (await import('pg')).default;
   } catch (error) {
-    const text =
-      'commands for Postgres need the package pg; accepted: it is installed beside this one (npm install pg)';
+    const text = 'Postgres commands need the package pg. Run "npm install pg".';
     throw new ConfigError('CLIENT_MISSING', text, { cause: error });
   }
 }

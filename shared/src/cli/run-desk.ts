@@ -1,4 +1,4 @@
-/** Runs a command of the desk and draws its view for a terminal. No text reaches the terminal with its control characters. */
+/** Runs a Desk command and prints its view. Control characters are escaped before they reach the terminal. */
 import { sleep } from '../core/clock.ts';
 import type { Actor } from '../desk/core/action.ts';
 import type { Desk } from '../desk/core/desk.ts';
@@ -16,7 +16,7 @@ export type Output = Readonly<{
   progress(line: string): void;
 }>;
 
-/** Answers the exit code. */
+/** Returns the exit code. */
 export async function runDesk(desk: Desk, actor: Actor, line: DeskLine, output: Output): Promise<number> {
   const print = (lines: readonly string[]): void => output.write(`${lines.map(shown).join('\n')}\n`);
   const { result, view, download, exitCode } = await performLine(desk, actor, line, output);
@@ -44,8 +44,8 @@ async function performLine(
 const DRIVE_MS = 10_000;
 
 /**
- * Drives the plan whenever no other process does, so that the command needs no deployed desk. Answers whether the plan is
- * done without a failure. Ending the command does not stop the plan: the sweep goes on with it.
+ * Runs the plan unless another process is running it, so the command needs no deployed Desk. Returns true if the plan
+ * finishes without a failure. If the command is interrupted, the sweep continues the plan.
  */
 async function follow(desk: Desk, id: string, { progress }: Output): Promise<boolean> {
   const { clock, records } = desk;

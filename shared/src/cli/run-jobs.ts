@@ -1,6 +1,4 @@
-/**
- * What each command of `jobs` does but `work`, and what it prints. Nothing is printed before the store has answered.
- */
+/** Runs the `jobs` commands, except `jobs work`, and formats their output. */
 import { PermanentError } from '../core/errors.ts';
 import type { Health, HealthOptions } from '../jobs/health.ts';
 import {
@@ -37,7 +35,7 @@ export type JobsPorts = Readonly<{
 
 type OneShot = Exclude<JobsCommand, Readonly<{ kind: 'work' }>>;
 
-/** Rejects with `JOB_UNKNOWN` where a job is asked for that is not there. */
+/** Rejects with `JOB_UNKNOWN` if `show` names a job that does not exist. */
 export async function runJobs({ queue, views, migrate }: JobsPorts, command: OneShot): Promise<Printed> {
   switch (command.kind) {
     case 'list': {
@@ -47,7 +45,7 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
     case 'show': {
       const job = await views.show(command.id);
       if (job === undefined) {
-        const text = `there is no job ${command.id}, or it ended more than 14 days ago; accepted: one that jobs list or jobs dead shows`;
+        const text = `There is no job ${command.id}, or it ended more than 14 days ago. Use an ID from "jobs list" or "jobs dead".`;
         throw new PermanentError('JOB_UNKNOWN', text);
       }
       const details = job.payload === undefined ? job : { ...job, payload: displayablePayload(job.payload) };
@@ -82,7 +80,7 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
       const { kind, ids } = command;
       const count = await queue[kind](ids);
       const done = kind === 'relaunch' ? 'relaunched' : 'discarded';
-      const others = count === ids.length ? '' : `; the rest is not dead, or not there`;
+      const others = count === ids.length ? '' : '; the other jobs are not dead or do not exist';
       return { object: { ids, [done]: count }, lines: [`${done} ${count} of ${ids.length}${others}`] };
     }
     case 'health': {
@@ -91,19 +89,19 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
     }
     case 'tidy': {
       const tidied = await queue.tidy();
-      const line = `deleted keys: ${tidied.keys}, rows of the log: ${tidied.logged}`;
+      const line = `Deleted keys: ${tidied.keys}. Deleted log rows: ${tidied.logged}.`;
       return { object: tidied, lines: [line] };
     }
     case 'migrate':
       await migrate(command.grants, command.also);
-      return { object: { migrated: true }, lines: ['the tables are those of this version'] };
+      return { object: { migrated: true }, lines: ['The database is up to date.'] };
   }
 }
 
 const MEANS = {
-  cancelled: 'it had not started, and never will',
-  requested: 'it runs, and is told within a third of its lease; jobs show has the end',
-  tooLate: 'nothing was done: it has ended, or never was',
+  cancelled: 'the job was not running and will not run',
+  requested: 'the job is running, so its handler will be asked to stop. Use "jobs show" to see the result.',
+  tooLate: 'the job has already finished or does not exist',
 } as const;
 
 const more = (token: string | undefined): readonly string[] =>
@@ -159,7 +157,7 @@ function detailLines(job: JobDetails): readonly string[] {
   const ends = job.ends.map(({ outcome, finishedAt, pickedUpMs, ranMs }) => [
     finishedAt.toISOString(),
     outcome,
-    pickedUpMs === undefined ? '' : `began after ${pickedUpMs} ms, ran ${ranMs ?? 0} ms`,
+    pickedUpMs === undefined ? '' : `started after ${pickedUpMs} ms, ran ${ranMs ?? 0} ms`,
   ]);
   return [
     ...fields.flatMap(([name, value]) => (value === undefined ? [] : [`${name.padEnd(10)}${value}`])),
@@ -173,11 +171,11 @@ function healthLines({ problems, vitals }: Health): readonly string[] {
   const rows: readonly (readonly [string, string])[] = [
     [
       'backlog',
-      `${backlog} now, ${meanBacklog === undefined ? 'no samples yet' : `${meanBacklog.toFixed(1)} on average of ${minutes} minutes`}`,
+      `${backlog} now, ${meanBacklog === undefined ? 'no samples yet' : `${meanBacklog.toFixed(1)} on average over ${minutes} minutes`}`,
     ],
     [
       'pick-up',
-      pickUpP95Ms === undefined ? 'no run began' : `95 % of the runs began within ${pickUpP95Ms} ms`,
+      pickUpP95Ms === undefined ? 'no jobs have started' : `95% of runs started within ${pickUpP95Ms} ms`,
     ],
     ['dead', String(dead)],
     [

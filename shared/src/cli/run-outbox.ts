@@ -1,6 +1,4 @@
-/**
- * What each command of `outbox` does, and what it prints. Nothing is printed before the store has answered.
- */
+/** Runs the `outbox` commands and formats their output. */
 import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
 import type { RelayStore, OutboxFailures, RetryingStream } from '../outbox/outbox-store.ts';
@@ -22,15 +20,15 @@ export async function runOutbox(store: RelayStore, command: OutboxCommand): Prom
       const lines = [...failureLines(failures), ...retryingLines(retrying ?? [])];
       return {
         object: { streams, rows: failures.rows, ...(retrying && { retrying }) },
-        lines: lines.length > 0 ? lines : ['no stream is blocked, and no row has failed'],
+        lines: lines.length > 0 ? lines : ['No blocked streams or failed rows.'],
       };
     }
     case 'resume': {
       const ref = await streamOf(store, command);
       const resumed = await resume(store, ref);
       const line = resumed
-        ? 'resumed: the next pass of a relay goes on with it'
-        : 'nothing to do: it is not blocked';
+        ? 'resumed: the relay will retry the row on its next pass'
+        : 'nothing to do: the stream is not blocked';
       return { object: { ...ref, resumed }, lines: [line] };
     }
     case 'skip': {
@@ -38,16 +36,16 @@ export async function runOutbox(store: RelayStore, command: OutboxCommand): Prom
       const ref = await streamOf(store, command);
       const skipped = (await skip(store, ref, number)) !== undefined;
       const line = skipped
-        ? `skipped ${number}: the next pass of a relay goes on behind it`
-        : `nothing to do: the stream has passed ${number}, or nothing of it was ever relayed`;
+        ? `skipped ${number}: the relay will continue with the following row on its next pass`
+        : `nothing to do: the stream has passed ${number}, or the relay has not reached this stream yet`;
       return { object: { ...ref, number, skipped }, lines: [line] };
     }
     case 'reopen': {
       const { row } = command;
       const reopened = await store.reopen(row);
       const line = reopened
-        ? 'put back: the next pass of a relay publishes it'
-        : 'nothing to do: no row of this name has failed for good';
+        ? 'reopened: the relay will retry the row on its next pass'
+        : 'nothing to do: there is no failed row with this ID';
       return { object: { row, reopened }, lines: [line] };
     }
   }
@@ -62,7 +60,7 @@ async function streamOf(
   if (ref !== undefined) return ref;
   throw new PermanentError(
     'STREAM_UNKNOWN',
-    `no publisher took a number for ${shown(key)}; --epoch names a stream`,
+    `The key ${shown(key)} has no counter. Check the key, or select its stream with --epoch.`,
   );
 }
 

@@ -1,6 +1,4 @@
-/**
- * What each command of `sagas` does, and what it prints. Nothing is printed before the store has answered.
- */
+/** Runs the `sagas` commands and formats their output. */
 import { PermanentError } from '../core/errors.ts';
 import type { SettledOutcome } from '../sagas/operations.ts';
 import type { CallAnswer, SagaListOptions, Sagas } from '../sagas/sagas.ts';
@@ -16,7 +14,7 @@ export type SagasCommand =
   | (Call &
       Readonly<{ kind: 'settle'; step: string; outcome: SettledOutcome; reason: string; reply?: unknown }>);
 
-/** Rejects with `SAGA_INSTANCE_UNKNOWN` where there is no such instance. */
+/** Rejects with `SAGA_INSTANCE_UNKNOWN` if the instance does not exist. */
 export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<Printed> {
   switch (command.kind) {
     case 'list': {
@@ -43,16 +41,16 @@ export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<Pri
 }
 
 const MEANS: Readonly<Record<CallAnswer['answer'], string>> = {
-  cancelling: 'it will be compensated, for certain',
-  asked: 'the pivot is in doubt, and decides; inspect shows the end',
-  tooLate: 'it will be completed, for certain',
+  cancelling: 'the completed steps will be undone',
+  asked: 'the pivot step is in progress, and its outcome decides. Use "sagas inspect" to see the result.',
+  tooLate: 'the saga can no longer be cancelled and will complete',
   retried: 'every open command was sent again',
-  settled: 'the outcome stands, and the saga goes on',
-  notParked: 'nothing was done: its own participants decide',
-  notOpen: 'nothing was done: the step waits for no such outcome',
-  failed: 'a function of the definition threw: the instance is parked with its text',
-  ended: 'nothing was done: it had ended before',
-  unknown: 'nothing was done: there is no such instance',
+  settled: 'the outcome was recorded, and the saga continues',
+  notParked: 'nothing changed, because the instance is not parked',
+  notOpen: 'nothing changed, because the step is not waiting for this outcome',
+  failed: 'a callback in the saga definition threw an error, so the instance is parked',
+  ended: 'nothing changed, because the instance had already finished',
+  unknown: 'nothing changed, because the instance does not exist',
 };
 
 function answered(saga: string, id: string, { answer, call }: CallAnswer): Printed {
@@ -63,7 +61,7 @@ function answered(saga: string, id: string, { answer, call }: CallAnswer): Print
 const unknown = (saga: string, id: string): PermanentError =>
   new PermanentError(
     'SAGA_INSTANCE_UNKNOWN',
-    `this consumer has no instance ${shown(id)} of ${shown(saga)}; accepted: one that sagas list shows`,
+    `This consumer has no instance ${shown(id)} of ${shown(saga)}. Use an instance from "sagas list".`,
   );
 
 function table(sagas: readonly SagaView[]): readonly string[] {

@@ -1,6 +1,4 @@
-/**
- * What each command of `streams` does, and what it prints. Nothing is printed before the store has answered.
- */
+/** Runs the `streams` commands and formats their output. */
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { StreamDetails, StreamOperations, StreamView } from '../order/admin.ts';
 import type { ListedState } from '../order/stream-store.ts';
@@ -48,7 +46,7 @@ export async function runStreams(
       if (stream === undefined) {
         throw new PermanentError(
           'STREAM_UNKNOWN',
-          `no message of ${shown(command.key)} has come to this consumer${source === '' ? '' : ` through ${shown(source)}`}`,
+          `This consumer has received no message with the key ${shown(command.key)}${source === '' ? '' : ` through ${shown(source)}`}.`,
         );
       }
       return {
@@ -58,14 +56,16 @@ export async function runStreams(
     }
     case 'resume': {
       const resumed = await streams.resume({ consumer, source, key: command.key });
-      const line = resumed ? 'resumed: the next sweep goes on with it' : 'nothing to do: it is not blocked';
+      const line = resumed
+        ? 'resumed: the next sweep will retry the message'
+        : 'nothing to do: the stream is not blocked';
       return { object: { key: command.key, resumed }, lines: [line] };
     }
     case 'skip': {
       const { key, number } = command;
       const skipped = await streams.skip({ consumer, source, key }, number);
       const line = skipped
-        ? `skipped up to ${number}: the next sweep goes on behind it`
+        ? `skipped up to ${number}: the stream will continue at the next sweep`
         : `nothing to do: the stream has passed ${number}`;
       return { object: { key, number, skipped }, lines: [line] };
     }
@@ -98,7 +98,7 @@ function table(streams: readonly StreamView[], isOrders = false): readonly strin
 
 function noteOf({ poison, waitingSince, next }: StreamView): string {
   if (poison !== undefined) return `poison ${poison.number}: ${poison.code} since ${poison.at.toISOString()}`;
-  return waitingSince === undefined ? '' : `waits for ${next} since ${waitingSince.toISOString()}`;
+  return waitingSince === undefined ? '' : `waiting for ${next} since ${waitingSince.toISOString()}`;
 }
 
 function detailLines(stream: StreamDetails, state: string): readonly string[] {
@@ -110,7 +110,12 @@ function detailLines(stream: StreamDetails, state: string): readonly string[] {
     ['last', String(stream.last)],
     ['next', String(stream.next)],
     ['held', `${stream.held}${stream.firstHeld === undefined ? '' : `, the first is ${stream.firstHeld}`}`],
-    ['counted', stream.counted === undefined ? undefined : `${stream.counted}: other than it should hold`],
+    [
+      'counted',
+      stream.counted === undefined
+        ? undefined
+        : `${stream.counted}, which differs from the number of held messages`,
+    ],
     ['gap', gap && `${gap.from} to ${gap.to}`],
     ['waiting since', waitingSince?.toISOString()],
     [

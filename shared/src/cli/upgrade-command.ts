@@ -13,7 +13,7 @@ export const UPGRADE_COMMAND: Command = command({
   details:
     'Converts schedules, the outbox, the inbox and ordered streams. Stop all functions, subscribers, publishers, ' +
     'relays and the republisher first, unless you pass --dry-run. You can interrupt the command and run it again, ' +
-    'but you cannot undo it. Progress goes to standard error. Exits with 1 if a document was not converted.',
+    'but you cannot undo it. Progress goes to standard error. Exits with code 1 if a document was not converted.',
   example: 'orders-fifo=orders-fifo-push --project shop --dry-run',
   parameters: {
     pair: p.repeated(

@@ -6,7 +6,7 @@ export class CommandError extends Error {
   override name = 'CommandError';
 }
 
-/** One line, and exit code 2. */
+/** A usage error. It is printed as one line, with exit code 2. */
 export class CommandLineError extends Error {
   constructor(message: string) {
     super(message);
@@ -14,7 +14,7 @@ export class CommandLineError extends Error {
   }
 }
 
-/** A key and an error's text may come from any publisher: what would move a terminal's cursor is escaped. */
+/** Escapes terminal control characters, because keys and error messages can come from any publisher. */
 export const shown = escapeControls;
 
 /** Columns as wide as their widest cell. */

@@ -1,6 +1,7 @@
 /**
- * `jobs work`: a worker of the handlers that a module exports, until SIGTERM or Ctrl-C. What it holds then has the time of
- * `closeTimeout`; a second signal ends that. Killed, it leaves its jobs to other workers, after their leases.
+ * Runs `jobs work`: a worker for the handlers that a module exports. After SIGTERM or Ctrl-C, running jobs have
+ * `closeTimeout` to finish, and a second signal ends that wait. If the process is killed, other workers take over its
+ * jobs when their leases expire.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -16,22 +17,22 @@ import { openDatabase } from './postgres-jobs.ts';
 import type { JobsCommand } from './run-jobs.ts';
 import type { Printed } from './usage.ts';
 
-/** What the module exports: the two arguments of `worker`, and for handlers that publish an outbox. */
+/** The module's exports: the arguments of `worker`, and an outbox if the handlers publish. */
 type WorkModule = Readonly<{
-  /** Or a function of the database that returns them: a session of MongoDB works only with the client that made it. */
+  /** Can be a function of the database, because a MongoDB session works only with the client that created it. */
   roles?: Roles | ((database: unknown) => Roles | Promise<Roles>);
   options?: WorkerOptions;
-  /** Gets the pool of Postgres, or the database of MongoDB. */
+  /** Receives the Postgres pool or the MongoDB database. */
   outbox?: (database: unknown) => JobOutboxOf<unknown>;
 }>;
 
 type Work = Extract<JobsCommand, Readonly<{ kind: 'work' }>>;
 
-const ACCEPTED = 'a file that exports roles, as worker(store, roles) takes them';
-/** Beside one for each handler: for the exchange, for the passes over due jobs, and for what a handler enqueues itself. */
+const ACCEPTED = 'a file that exports "roles" in the format of worker(store, roles)';
+/** In addition to one per handler: for claiming jobs, for maintenance, and for jobs that handlers enqueue. */
 const OTHER_CONNECTIONS = 3;
 
-/** Resolves when all that it held has ended. Rejects with ConfigError, before a claim. */
+/** Resolves when the worker has stopped. Rejects with ConfigError before it claims any job. */
 export async function workJobs(line: Database, command: Work): Promise<Printed> {
   const { roles: exported, options = {}, outbox } = await moduleAt(command.module);
   const { concurrency = options.concurrency ?? 1, directUrl } = command;
@@ -40,17 +41,19 @@ export async function workJobs(line: Database, command: Work): Promise<Printed> 
     database: unknown,
     close: () => Promise<void>,
   ): Promise<Printed> => {
-    // A database that is not there, or not migrated, is said at once and not in a log.
+    // Fail at startup if the database is unreachable or not migrated.
     await store.look();
     const roles = typeof exported === 'function' ? await exported(database) : exported;
     const running = worker(store, roles, { ...options, concurrency });
     const names = Object.keys(roles);
-    process.stderr.write(`works ${names.join(', ')}, ${concurrency} at once; SIGTERM or Ctrl-C ends it\n`);
+    process.stderr.write(
+      `Running ${names.join(', ')} with concurrency ${concurrency}. Stop with Ctrl-C or SIGTERM.\n`,
+    );
     await asked(() => running.stop());
     await close();
     return {
       object: { roles: names, stopped: true },
-      lines: ['stopped: what it held has ended, or was given back'],
+      lines: ['The worker has stopped. Its jobs have finished or were returned to the queue.'],
     };
   };
   if (isMongodb(line.url)) {
@@ -67,7 +70,7 @@ export async function workJobs(line: Database, command: Work): Promise<Printed> 
   return work(store, pool, close);
 }
 
-/** The worker hears SIGTERM itself, a second one too: so does Ctrl-C come to it. */
+/** The worker handles SIGTERM itself, including a second one, so Ctrl-C is forwarded as SIGTERM. */
 function asked(stop: () => Promise<void>): Promise<void> {
   return new Promise((resolved) => {
     const again = (): void => void process.kill(process.pid, 'SIGTERM');
@@ -83,7 +86,7 @@ function asked(stop: () => Promise<void>): Promise<void> {
 
 type Roles = Readonly<Record<string, RoleOptions<unknown>>>;
 
-/** A relative path is one from the folder in which the command runs. */
+/** Resolves a relative path against the current directory. */
 async function moduleAt(module: string): Promise<WorkModule & Required<Pick<WorkModule, 'roles'>>> {
   let loaded: WorkModule;
   try {

@@ -1,4 +1,7 @@
-/** The database of `DATABASE_URL`, where programs keep jobs, sagas and an outbox. The first call loads its client and connects. */
+/**
+ * Opens the database at `DATABASE_URL`, which stores jobs, sagas or an outbox. The first call loads the client and
+ * connects.
+ */
 import { loadOnce } from '../async/load-once.ts';
 import { type Environment, optional } from '../environment/index.ts';
 import { ConfigError, refusedAs } from '../core/errors.ts';
@@ -23,7 +26,7 @@ export function lazyDatabase(environment: Environment): Database {
     const kind = url.startsWith('mongodb') ? 'mongodb' : 'postgres';
     const { name, load } = CLIENTS[kind];
     const client = await load().catch((cause: unknown) => {
-      const text = `DATABASE_URL needs the package ${name}; accepted: npm install ${name}, or a package of npm run package -- --${kind}`;
+      const text = `DATABASE_URL needs the package ${name}. Run "npm install ${name}", or build the deployment packages with --${kind}.`;
       throw new ConfigError('CLIENT_MISSING', text, { cause });
     });
     const opened = client.open(url, jobsSchema);
@@ -33,7 +36,7 @@ export function lazyDatabase(environment: Environment): Database {
   const openPostgres = async () => {
     const opened = await open();
     if ('sagasIn' in opened) return opened;
-    throw refusedAs('DATABASE_URL', 'a URL of MongoDB', POSTGRES_URL);
+    throw refusedAs('DATABASE_URL', 'a MongoDB URL', POSTGRES_URL);
   };
   if (outboxSchema !== undefined) checkIdentifier('OUTBOX_SCHEMA', outboxSchema);
   return {
@@ -53,4 +56,4 @@ export function lazyDatabase(environment: Environment): Database {
   };
 }
 
-const POSTGRES_URL = 'the URL of the Postgres that has these sagas or this outbox';
+const POSTGRES_URL = 'the URL of the Postgres database that stores these sagas or this outbox';

@@ -1,8 +1,7 @@
 /**
- * The desk's records in Firestore: the collections `<prefix>-dead-letters`, `<prefix>-plans` and `<prefix>-audit`.
- *
- * Queries read `byTime`, `byGroup` and `byKey` in both directions. All other fields should be exempt from indexing, and
- * `expiresAt` wants a TTL policy. A document's update time is its version.
+ * Stores Desk's records in the Firestore collections `<prefix>-dead-letters`, `<prefix>-plans` and `<prefix>-audit`.
+ * Queries need ascending and descending indexes on `byTime`, `byGroup` and `byKey`. Exempt all other fields from
+ * indexing, and set a TTL policy on `expiresAt`. A document's update time is its version.
  */
 import type { DocumentSnapshot, Firestore } from '@google-cloud/firestore';
 import type { Clock } from '../core/clock.ts';
@@ -69,7 +68,7 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
         else batch.update(document, fieldsOf(sdk, write), at(sdk, write.over));
       }
       try {
-        await call('write of the desk', () => batch.commit());
+        await call('write of Desk records', () => batch.commit());
         return true;
       } catch (error) {
         if (isWriteRefused(error)) return false;
@@ -91,7 +90,7 @@ function storedOf<Value>(snapshot: DocumentSnapshot): Stored<Value> {
   const { id, updateTime } = snapshot;
   const json: unknown = snapshot.get('json');
   if (fieldOf(snapshot, 'v') !== FORMAT || typeof json !== 'string' || updateTime === undefined) {
-    const text = `${snapshot.ref.path} is no record of the desk; accepted: format ${FORMAT}`;
+    const text = `The document ${snapshot.ref.path} is not a Desk record in format ${FORMAT}. Check that Desk is up to date and that no other program writes to this collection.`;
     throw new TransientError('UNREADABLE_STATE', text);
   }
   return { id, version: toVersion(updateTime), value: JSON.parse(json) as Value };

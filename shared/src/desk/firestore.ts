@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/desk/firestore`: the ports of the desk over Google's clients. No client connects before its first call. */
+/**
+ * `pubsub-guarantees/desk/firestore`: connects Desk, the operator console, to Google Cloud. Each client connects on
+ * first use.
+ */
 import { Firestore } from '@google-cloud/firestore';
 import { inTime, unlessAborted } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -24,23 +27,24 @@ import { pubsubRetained } from './pubsub-retained.ts';
 
 export type DeskOptions = Readonly<{
   /**
-   * The desk's own variables (default: none). `FIRESTORE_DATABASE` and `COLLECTION_PREFIX` say where it keeps its records,
-   * by default where the first described function keeps its own. `REDIS_URL` and `POSTGRES_URL` lead to claims there,
-   * `DATABASE_URL` to jobs in Postgres or MongoDB, under `JOBS_SCHEMA` (default `jobs`, or `none`), and to sagas in Postgres.
-   * `OUTBOX_SCHEMA` names an outbox in that Postgres database.
+   * Desk's environment variables (default: none). `FIRESTORE_DATABASE` and `COLLECTION_PREFIX` locate Desk's own
+   * records, and default to those of the first function in the description. Set `REDIS_URL` or `POSTGRES_URL` if you
+   * deduplicate in those stores. `DATABASE_URL` locates jobs in Postgres or MongoDB, and sagas in Postgres.
+   * `JOBS_SCHEMA` names the job schema or collection (default `jobs`, or `none` to disable it). `OUTBOX_SCHEMA` names
+   * an outbox in the same Postgres database.
    */
   environment?: Environment;
-  /** Default: the machine's. */
+  /** Defaults to the system clock. */
   clock?: Clock;
-  /** Default: warnings and errors as JSON lines on standard error. */
+  /** By default, warnings and errors go to standard error as JSON lines. */
   log?: Log;
 }>;
 
-/** A desk with clients of its own, which the caller closes. */
+/** A Desk that owns its clients. Call `close` when you are done. */
 export type OpenedDesk = Desk & Readonly<{ close(): Promise<void> }>;
 
 /**
- * Throws ConfigError for an option or a variable that is not accepted.
+ * Creates a Desk for the described deployment. Throws ConfigError if an option or environment variable is invalid.
  *
  * @example
  * const desk = openDesk(parseDescription(await readFile('guarantees.json', 'utf8')), { environment: process.env });
@@ -64,7 +68,7 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   if (hosts.pubsub !== undefined) Object.assign(pubsub.options, NO_METADATA);
   const publisher = pubsubPublisher(pubsub);
   const claims = claimReaders(environment, clock);
-  // The client of Pub/Sub has the caller's credentials, with the scope that every API of Google Cloud takes.
+  // Reuses the Pub/Sub client's credentials, whose scope works for every Google Cloud API.
   const send: Send = async (url, request) => {
     const headers = new Headers(
       await unlessAborted(request.signal, () => pubsub.auth.getRequestHeaders(url)),
@@ -105,7 +109,10 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
 /** Google's clients wait for their open calls when they close, for minutes if the server is silent. */
 const CLOSE_MS = 10_000;
 
-/** A client of an emulator that is not told its universe asks a metadata server, which a laptop does not have. */
+/**
+ * Without an explicit universe domain, an emulator client queries the metadata server, which exists only on Google
+ * Cloud.
+ */
 const NO_METADATA = { clientOptions: { universeDomain: 'googleapis.com' } };
 
 const localTo = (host: string | undefined) =>

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/desk`: what an operator can see and change, over ports. `/desk/firestore` connects the ports. */
+/**
+ * `pubsub-guarantees/desk`: the actions of Desk, the operator console. Use `openDesk` from `/desk/firestore` to connect
+ * them.
+ */
 export { type Action, type Actor, type Role, ROLES } from './core/action.ts';
 export { keepDeadLetters } from './dead-letters/keep.ts';
 export { type DescribedFunction, type Description, parseDescription } from './core/description.ts';

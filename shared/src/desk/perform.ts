@@ -1,4 +1,4 @@
-/** Every action of the desk, and the one function through which a page, the HTTP API and a command reach one. */
+/** Lists Desk's actions. Pages, the HTTP API and commands all run them through `perform`. */
 import { PermanentError } from '../core/errors.ts';
 import * as is from '../core/options.ts';
 import { type Action, type Actor, type Download, hasRole, ROLES, seesData } from './core/action.ts';
@@ -19,7 +19,7 @@ import { SCHEDULE_LISTS } from './actions/schedules.ts';
 import { STREAM_LISTS } from './actions/streams.ts';
 import type { Block, Call } from './core/view.ts';
 
-/** In the order of the navigation. */
+/** Every Desk action, in menu order. */
 export const ACTIONS: readonly Action[] = [
   overview,
   ...DEAD_LETTER_LISTS,
@@ -49,9 +49,9 @@ export type Performed = Readonly<{
 }>;
 
 /**
- * Checks the input and the actor's role, runs the action, and records it in the audit if it changes anything. Rejects with
- * ConfigError `INVALID_OPTION` for wrong input, with PermanentError `DESK_FORBIDDEN` or `DESK_NOT_FOUND`, and as the
- * stores do.
+ * Validates the input, checks the actor's role and runs the named action. Changes are recorded in the audit log.
+ * Rejects with ConfigError `INVALID_OPTION` for invalid input, with PermanentError `DESK_FORBIDDEN`, `DESK_NOT_FOUND`
+ * or `DESK_NOT_POSSIBLE`, or with a store's error.
  *
  * @example
  * const actor = { name: 'nightly report', how: 'script', role: 'viewer' } as const;
@@ -67,7 +67,8 @@ export async function perform(desk: Desk, actor: Actor, name: string, given: unk
   const run = () => (refusal === undefined ? action.run(desk, input, actor) : Promise.reject(refusal));
   const asked = { actor, action: name, target: targetOf(input[action.operand ?? '']), input };
   const running = action.outcome === undefined ? run() : audited(desk, asked, run, action.outcome);
-  // A read-only desk cannot write the audit. The operator is to read why the action is refused, and the log has its line.
+  // A read-only Desk cannot write the audit record. Report the role error instead, because the log still records the
+  // request.
   const result = await running.catch((error: unknown) => Promise.reject(refusal ?? error));
   return {
     result,
@@ -80,11 +81,14 @@ export async function perform(desk: Desk, actor: Actor, name: string, given: unk
 
 function refusalOf({ name, role }: Action, actor: Actor): PermanentError | undefined {
   if (!hasRole(actor, role))
-    return new PermanentError('DESK_FORBIDDEN', `${name} needs the role ${role}; yours is ${actor.role}`);
+    return new PermanentError(
+      'DESK_FORBIDDEN',
+      `The action "${name}" needs the role ${role}, but your role is ${actor.role}.`,
+    );
   if (role === 'reader' && !seesData(actor))
     return new PermanentError(
       'DESK_FORBIDDEN',
-      `${name} shows the content of messages, which this desk hides`,
+      `The action "${name}" shows message content, which this Desk is configured to hide.`,
     );
   return undefined;
 }

@@ -6,7 +6,7 @@ import { postgresJobViews } from '../jobs/postgres/views.ts';
 import { postgresOutboxAdmin } from '../outbox/postgres/admin.ts';
 import { postgresSagas } from '../sagas/postgres/index.ts';
 
-/** By default `pg` waits without end for a host that does not answer, and `close` with it. */
+/** By default, `pg` waits forever for an unresponsive host, which also blocks `close`. */
 const CONNECT_MS = 30_000;
 
 export function open(connectionString: string, jobsSchema: string) {

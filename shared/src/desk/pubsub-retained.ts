@@ -1,6 +1,6 @@
 /**
- * Reads what a topic retains, through a subscription that only this reader has. No delivery of any other subscription is
- * touched. The reader deletes its subscription at the end; after a crash Pub/Sub does so a day later.
+ * Reads a topic's retained messages through a temporary subscription, so other subscriptions are not affected. The
+ * subscription is deleted at the end. After a crash, it expires in one day.
  */
 import type { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Clock, sleep } from '../core/clock.ts';
@@ -14,8 +14,8 @@ const CALL = { timeout: 30_000 };
 const EMPTY_PAUSE_MS = 250;
 
 /**
- * Pub/Sub delivers in no order and never says that a period is complete. The reader ends when it has pulled for `quietMs`
- * without a message of the period; for the first one it waits twice as long, because the seek takes time as well.
+ * Pub/Sub delivers in any order and never signals the end of a period. The reader stops after `quietMs` without a
+ * message from the period. It waits twice as long for the first message, because the seek also takes time.
  */
 export function pubsubRetained(pubsub: PubSub, clock: Clock, quietMs: number): Desk['retained'] {
   return async function* ({ sourceTopic: topic, source }, id, { fromMs, toMs }) {
@@ -32,8 +32,8 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, quietMs: number): D
       const keptSeconds = Number(messageRetentionDuration?.seconds ?? 0);
       const neededSeconds = Math.ceil((clock.now() - fromMs) / 1_000);
       if (keptSeconds < neededSeconds) {
-        const needs = `a replay from then needs a message_retention_duration of ${neededSeconds} s, set before the publish`;
-        throw notPossible(`${topic} retains messages for ${keptSeconds} s; ${needs}`);
+        const needs = `This replay needs a message_retention_duration of ${neededSeconds} s, set before the messages were published.`;
+        throw notPossible(`The topic ${topic} retains messages for ${keptSeconds} s. ${needs}`);
       }
       const expiry = { expirationPolicy: { ttl: ONE_DAY }, messageRetentionDuration: ONE_DAY };
       created = client;
@@ -55,7 +55,7 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, quietMs: number): D
       if (error instanceof PermanentError) throw error;
       throw new TransientError(
         'PUBSUB_UNAVAILABLE',
-        `the retention of ${topic} was not read: ${textOf(error)}`,
+        `Could not read the retained messages of ${topic}: ${textOf(error)}`,
         { cause: error },
       );
     } finally {
@@ -64,7 +64,7 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, quietMs: number): D
   };
 }
 
-/** Acknowledges at once: a dry run that fails begins again with another subscription. */
+/** Acknowledges immediately, because a failed dry run starts over with a new subscription. */
 async function pull(client: v1.SubscriberClient, subscription: string): Promise<readonly Message[]> {
   // A pull that waits could be cancelled by its deadline while it holds messages.
   const [{ receivedMessages }] = await client.pull(

@@ -164,7 +164,7 @@ const fix = action({
     const after = { ...(own ? applyEdit(before, own) : before), data: data ?? before.data };
     const hasNewData = !after.data.equals(before.data);
     if (own === undefined && !hasNewData)
-      throw refusedAs('the edit', 'empty', 'a change to the attributes or the data');
+      throw refusedAs('The edit', 'empty', 'a change to the attributes or the data');
 
     // Nothing is stored unless the edited message would be sent.
     const delay = given.delay ?? (own?.set[ATTRIBUTE.delay] === undefined ? 'original' : 'restart');

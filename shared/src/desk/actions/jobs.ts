@@ -51,7 +51,7 @@ async function* candidates({
 }: Run<parameter.InputOf<typeof SELECTION>>): AsyncGenerator<Candidate> {
   const { ids, role, error } = input;
   if ((ids.length === 0) === ((role ?? error) === undefined))
-    throw refusedAs('the selection', 'unclear', 'either ids, or a role or an error');
+    throw refusedAs('The selection', 'missing or ambiguous', 'either ids, or a role or an error');
   const candidateOf = (id: string, job: DeadJob | undefined): Candidate =>
     job === undefined
       ? { id, version: '', class: 'not-dead', isIncluded: false }
@@ -113,7 +113,7 @@ export const JOB_KINDS: readonly Kind[] = [
       (await take(desk, item, 'relaunch')) ? { status: 'sent', receipt: undefined } : GONE,
     async confirm({ desk }, { id }) {
       const job = await (await openJobs(desk)).views.show(id);
-      if (job?.state === 'dead') return failed(`it died again: ${job.error?.code}: ${job.error?.text}`);
+      if (job?.state === 'dead') return failed(`it failed again: ${job.error?.code}: ${job.error?.text}`);
       if (job?.state === 'cancelled') return changed('it was cancelled');
       return job?.state === 'done' ? DONE : undefined;
     },

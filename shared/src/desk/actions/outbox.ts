@@ -238,7 +238,7 @@ const advanceCounter = action({
   async run(desk, input): Promise<Changed> {
     const { counters } = storesFor(desk, input.consumer);
     const counter = await counters.read(input.key);
-    if (counter === undefined) throw notFound('counter of this key');
+    if (counter === undefined) throw notFound('counter for this key');
     const count = input.to - counter.next;
     if (count <= 0)
       return { isChanged: false, text: `Nothing was changed: the counter is at ${counter.next}.` };
@@ -263,7 +263,7 @@ async function refuseGap({ description, storesOf }: Desk, sequenceKey: string, t
   }
   if (to > last + 1)
     throw notPossible(
-      `no function has seen number ${to - 1}, and the furthest is done up to ${last}; a counter cannot move back, so ${to} needs "force"`,
+      `No consumer has received number ${to - 1}, and the highest processed number is ${last}. A counter cannot move back, so advancing to ${to} needs "force".`,
     );
 }
 

@@ -62,7 +62,7 @@ test('a canary without a verdict stops the plan, and its dead letter is open aga
   const world = await afterIncident(3);
   world.subscribers.delete(topicOf('shop-return'));
   const plan = await world.run('dead-letters relaunch', ALL);
-  assert.match(plan.items[0]!.note!, /no verdict within 3m/);
+  assert.match(plan.items[0]!.note!, /no result within 3m/);
   await world.clock.advance(400 * 86_400_000);
   assert.deepEqual([world.returned().length, (await world.list()).length], [1, 3]);
 });
@@ -91,7 +91,7 @@ test('leaves alone what arrived, was settled or was done after the dry run, and 
     items.map(({ status, note }) => [status, note]),
     [
       ['changed', 'it has changed since the dry run, and is settled'],
-      ['changed', 'its class is now duplicate'],
+      ['changed', 'its case is now duplicate'],
       ['done', undefined],
     ],
   );

@@ -1,4 +1,4 @@
-/** Every kind of plan, and the sweep that drives the plans which have work. */
+/** Lists every kind of plan, and sweeps the plans that have unfinished work. */
 import { textOf } from '../../core/errors.ts';
 import * as is from '../../core/options.ts';
 import type { Swept } from '../../core/sweep.ts';
@@ -28,16 +28,16 @@ export const KINDS: readonly Kind[] = [
 
 export function kindOf({ action }: Pick<Plan, 'action'>): Kind {
   const found = KINDS.find(({ name }) => name === action);
-  if (found === undefined) throw notFound(`action ${action} in this version of the desk`);
+  if (found === undefined) throw notFound(`action ${action} in this version of Desk`);
   return found;
 }
 
-/** More than may be applied at once, because two operators can pass that limit together. */
+/** Higher than the limit on running plans, because concurrent requests can exceed that limit. */
 const MOST_SWEPT = 20;
 
 /**
- * Drives every plan that has work until it ends or `until.deadline` comes, a time of the monotonic clock. Without such a
- * plan it makes one query. Rejects with TransientError `STORE_UNAVAILABLE` where that query fails.
+ * Runs every unfinished plan until it ends or the monotonic clock reaches `until.deadline`. If there is no such plan,
+ * the sweep costs one query. Rejects with TransientError `STORE_UNAVAILABLE` if that query fails.
  *
  * @example
  * await sweepPlans(desk, contextFor(desk.clock, { consumer: 'desk' }));
@@ -55,7 +55,7 @@ export async function sweepPlans(desk: Desk, until: Until): Promise<Swept> {
   };
 }
 
-/** Undefined where the driver failed. The plan stays as it was last stored, and a later sweep goes on with it. */
+/** Returns undefined on failure. The plan keeps its last stored state, and a later sweep continues it. */
 export async function tryToDrive(
   desk: Desk,
   plan: Pick<Plan, 'id' | 'action'>,
@@ -64,7 +64,7 @@ export async function tryToDrive(
   try {
     return await drive(desk, kindOf(plan), plan.id, until);
   } catch (error) {
-    desk.log.warn('a plan was interrupted; the sweep goes on with it', {
+    desk.log.warn('A plan was interrupted. The next sweep will continue it.', {
       plan: plan.id,
       error: textOf(error),
     });

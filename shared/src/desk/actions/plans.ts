@@ -117,18 +117,22 @@ async function transition(
   const { plan } = await changePlan(records, id, (before) => {
     if (before.state === to.state) return { plan: before };
     if (!from.includes(before.state))
-      throw notPossible(`plan ${id} is ${before.state}; accepted: ${from.join(', ')}`);
+      throw notPossible(
+        `Plan ${id} is ${before.state}, but this action needs the state ${from.join(' or ')}.`,
+      );
     if (isStart && !hasRole(actor, before.role))
       throw new PermanentError(
         'DESK_FORBIDDEN',
-        `plan ${id} needs the role ${before.role}; yours is ${actor.role}`,
+        `Plan ${id} needs the role ${before.role}, but your role is ${actor.role}.`,
       );
     if (summaryOf(before, clock.now()).state === 'void')
       throw notPossible(
-        `the dry run of plan ${id} is older than ${DRAFT_MS / 60_000} minutes; draft it again`,
+        `The dry run of plan ${id} is older than ${DRAFT_MS / 60_000} minutes. Draft the plan again.`,
       );
     if (isFull && !isActive(before))
-      throw notPossible(`${MOST_ACTIVE} plans are running; wait for one, or pause it`);
+      throw notPossible(
+        `${MOST_ACTIVE} plans are running, which is the limit. Wait for one to finish, or pause one.`,
+      );
     const after = { ...before, note: undefined, ...to };
     return { plan: after, writes: finalRecord(before, after, clock.now()) };
   });
@@ -136,7 +140,7 @@ async function transition(
   return reportOf(desk, (isStart && (await tryToDrive(desk, plan, until))) || plan, actor);
 }
 
-/** Applies a draft of one item. Such a plan is no load, so the limit on running plans does not hold it back. */
+/** Applies a draft with one item. It adds almost no load, so the limit on running plans does not apply. */
 export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string): Promise<Report> =>
   transition(
     desk,

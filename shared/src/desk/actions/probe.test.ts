@@ -34,12 +34,12 @@ test('a probe is answered, is not forwarded, and leaves neither a dead letter no
 test('a probe fails where the function is down or not as described, and where dead letters are not stored', async () => {
   const world = deskWorld();
   world.subscribers.delete(topicOf('shop-return'));
-  assert.match(await probe(world, 'shop'), /^1 fail .*did not answer the probe within 30 s/);
+  assert.match(await probe(world, 'shop'), /^1 fail .*did not handle the probe within 30 s/);
   serveWithoutLedger(world, 'shop');
   assert.match(await probe(world, 'shop'), /^1 fail .*SCHEDULE_KEY_UNSUPPORTED/);
   serveWithoutLedger(world, 'plain');
   world.subscribers.delete(topicOf('dead'));
-  assert.match(await probe(world, 'plain'), /^1 fail .*did not answer/);
+  assert.match(await probe(world, 'plain'), /^1 fail .*did not handle/);
 });
 
 test('a function without a return topic is sent nothing, and does not pass', async () => {

@@ -1,6 +1,7 @@
 /**
- * Sends one message to each function through its return topic, and waits until a store shows that the function has
- * handled it. The checks only infer from settings that a delivery would work.
+ * Sends one message to each function through its return topic, and waits until a store shows that the function handled
+ * it. The probe does not test the source subscription, streams, queues, the republisher, the target topic, or the claim
+ * store of `pipeline` and `saga`.
  */
 import { sleep } from '../../core/clock.ts';
 import { entryId } from '../../schedules/entry.ts';
@@ -58,7 +59,7 @@ async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: n
   if (returnTopic === undefined)
     return skipped(`${consumer} has no returnTopic, and its source topic may have other subscribers.`);
   const ledger = delays && delays.ledger !== 'off' ? desk.storesOf(described).ledger : undefined;
-  const remedy = `Run the checks (desk doctor), and read the log of ${consumer}${ledger ? '' : ' and of the function dead-letters'}.`;
+  const remedy = `Run the checks (desk doctor), and read the log of ${consumer}${ledger ? '' : ' and of the dead-letters function'}.`;
   const { key, message } = newProbe(returnTopic);
   const beganAt = clock.monotonic();
   const seconds = (): number => rounded((clock.monotonic() - beganAt) / 1_000);
@@ -73,7 +74,7 @@ async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: n
       ? ok(`${consumer} returned the probe through its dead-letter topic within ${seconds()} s.`)
       : fail(`The probe of ${consumer} ended with ${reason}.`, remedy);
   } while (seconds() < waitSeconds);
-  return fail(`${consumer} did not answer the probe within ${waitSeconds} s.`, remedy);
+  return fail(`${consumer} did not handle the probe within ${waitSeconds} s.`, remedy);
 }
 
 /** With `STRICT_ATTRIBUTES`, `fifo` rejects a message without a sequence number, which gives the second reason. */

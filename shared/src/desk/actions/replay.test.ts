@@ -110,6 +110,6 @@ test('an invalid message does not replace the schedule before it in its batch', 
 test('a dry run that finds nothing to send does not speak of what its plan does', async () => {
   const remarksOf = async (isDelivered: boolean) =>
     (await (await afterBatch([{}], isDelivered)).dryRun()).remarks.join();
-  assert.match(await remarksOf(false), /repeat the dry run.*It publishes/);
-  assert.doesNotMatch(await remarksOf(true), /repeat the dry run|It publishes/);
+  assert.match(await remarksOf(false), /Repeat the dry run.*It publishes/);
+  assert.doesNotMatch(await remarksOf(true), /Repeat the dry run|It publishes/);
 });

@@ -1,8 +1,7 @@
 /**
- * Gives one function the messages of a period again, as far as it has no record of them.
- *
- * The dry run reads the topic's retention through a subscription of its own and copies the missing messages into the
- * plan. So the plan publishes exactly what the dry run has shown, and the subscription lives only as long as the dry run.
+ * Resends the messages of a period that one consumer has no record of. The dry run reads the topic's retained messages
+ * through a temporary subscription and copies the missing ones into the plan. The plan therefore publishes exactly the
+ * messages that the dry run showed.
  */
 import { withSelected } from '../dead-letters/policies.ts';
 import { forEachAtMost } from '../../async/pool.ts';
@@ -30,10 +29,10 @@ import {
 import { create, readMessage, storeParts } from '../core/stored-messages.ts';
 
 const PARAMETERS = {
-  consumer: parameter.required(parameter.text('the function that is to get the messages')),
+  consumer: parameter.required(parameter.text('the function or subscriber that missed the messages')),
   from: parameter.required(parameter.time('published at or after this time')),
   to: parameter.required(parameter.time('published before this time')),
-  unverified: parameter.flag('also send the messages of which no store can tell whether they have run'),
+  unverified: parameter.flag('also send messages that may already have run'),
 } as const;
 type Replay = Run<parameter.InputOf<typeof PARAMETERS>>;
 
@@ -41,13 +40,13 @@ const CLASSES = {
   ...FORECASTS,
   unknown: 'The function keeps no record of such a message, so it may run twice. "unverified" sends it.',
   'beyond-records': `${FORECASTS['beyond-records']} "unverified" sends it.`,
-  'dead-letter': 'It is among the dead letters: relaunch it there.',
+  'dead-letter': 'It is a dead letter. Retry it from the Dead letters page.',
 } as const;
 
-/** A plan that is paused for longer has lost its messages. */
+/** A plan that is paused for longer than this loses its copies of the messages. */
 const COPIES_KEPT_MS = 7 * 86_400_000;
 
-/** A copy never changes, so the version of its item is free to say that no list of parts need be read. */
+/** Copies never change, so the item's version instead marks a message that has no further parts to read. */
 const IN_ONE_RECORD = 'whole';
 
 const copyId = (plan: string, messageId: string): string => `${plan}-${hashOf(messageId)}`;
@@ -55,11 +54,14 @@ const copyId = (plan: string, messageId: string): string => `${plan}-${hashOf(me
 function routeOf({ desk, input }: Replay) {
   const receiver = functionOf(desk.description.functions, input.consumer);
   const { returnTopic: topic, consumer } = receiver;
-  if (topic === undefined) throw notPossible(`the description has no returnTopic for ${consumer}`);
+  if (topic === undefined)
+    throw notPossible(
+      `The description has no returnTopic for ${consumer}, so Desk cannot send messages to only that consumer.`,
+    );
   return { topic, consumer, receiver };
 }
 
-/** `standsFor`: whether a dead letter that was found by its content stands for this message, and not for an equal one. */
+/** `standsFor` returns whether a dead letter found by content is this message, and not an identical one. */
 async function judge(
   { desk, input }: Replay,
   receiver: DescribedFunction,
@@ -79,7 +81,7 @@ async function judge(
     if (dead === undefined) continue;
     if (named === message || standsFor(dead.id))
       return judged('dead-letter', `${dead.id}, ${dead.value.state}`);
-    if (expected.class === 'runs') return judged('unknown', `an equal message is dead letter ${dead.id}`);
+    if (expected.class === 'runs') return judged('unknown', `an identical message is dead letter ${dead.id}`);
   }
   return judged(expected.class, expected.note);
 }
@@ -87,8 +89,7 @@ async function judge(
 export const replay = kind<typeof PARAMETERS, Receipt>({
   name: 'replay',
   title: 'Replay a period',
-  summary:
-    'Plans to give one function the messages of a period that it has missed, from the retention of its topic.',
+  summary: 'Drafts a plan that resends the messages that one consumer missed. The topic must retain them.',
   role: 'operator',
   parameters: PARAMETERS,
   classes: CLASSES,
@@ -135,9 +136,13 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
       });
       yield* candidates;
     }
-    remark(`The dry run read ${seen.size} messages that pass the filter of the subscription.`);
+    remark(
+      `The dry run read ${seen.size} message${seen.size === 1 ? '' : 's'} matching the subscription’s filter.`,
+    );
     if (isEmpty) return;
-    remark('Pub/Sub does not say that a period is complete: repeat the dry run when this plan is done.');
+    remark(
+      'Pub/Sub does not signal that it has delivered the whole period. Repeat the dry run when this plan is done.',
+    );
     remark(
       `It publishes up to ${bytes} bytes to ${topic}. No other subscription of ${receiver.sourceTopic} gets anything.`,
     );
@@ -151,7 +156,7 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
       item.version === IN_ONE_RECORD ? undefined : await desk.records.get<readonly string[]>('plans', id);
     const message = await readMessage(desk.records, 'plans', [id, ...(parts?.value ?? [])]);
     const now = await judge(run, route.receiver, message, () => item.class === 'runs');
-    return now.isIncluded ? send(desk, route, message, 0) : changed(`its class is now ${now.class}`);
+    return now.isIncluded ? send(desk, route, message, 0) : changed(`its case is now ${now.class}`);
   },
 
   confirm: ({ desk }, _, sent) => verdictOn(desk, sent),

@@ -76,7 +76,7 @@ async function* candidates(
 ): AsyncGenerator<Candidate> {
   const { instances, saga } = run.input;
   if ((instances.length === 0) === (saga === undefined))
-    throw refusedAs('the selection', 'unclear', 'either instances or a saga');
+    throw refusedAs('The selection', 'missing or ambiguous', 'either instances or a saga');
   const client = clientOf(run);
   const candidateOf = (id: string, found: SagaView | undefined): Candidate => {
     if (!found?.isParked) {

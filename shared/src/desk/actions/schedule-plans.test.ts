@@ -137,7 +137,7 @@ test('a second move by a length warns, and shifts what the first has moved only 
 
 test('refuses a move without a selection or without one new time', async () => {
   const { ask } = deskWorld();
-  await assert.rejects(ask('schedules move', { by: '1d' }), /the selection is unclear/);
+  await assert.rejects(ask('schedules move', { by: '1d' }), /The selection is missing or ambiguous/);
   await assert.rejects(ask('schedules move', { prefix: 'a', by: '1d', earlierBy: '1d' }), /exactly one of/);
   await assert.rejects(ask('schedules move', { prefix: 'a', by: '9999d' }), /within ten years/);
 });

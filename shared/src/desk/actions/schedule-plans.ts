@@ -1,8 +1,7 @@
 /**
- * The plans that move, deliver or cancel schedules.
- *
- * The version of an item is its generation, and the ledger compares it in the transaction that changes the entry. So a
- * schedule that fires meanwhile is delivered at its old time or at its new one, and never at both.
+ * The plans that move, deliver or cancel schedules. An item's version is the schedule's generation, which the ledger
+ * checks in the transaction that changes the entry. A schedule that becomes due meanwhile is delivered at its old time
+ * or its new time, never both. A move keeps the publisher's version, so a cancel that is still in the backlog applies.
  */
 import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../../core/attributes.ts';
 import { toMilliseconds } from '../../core/duration.ts';
@@ -59,7 +58,11 @@ async function* candidatesOf(
 ): AsyncGenerator<Candidate> {
   const { keys, prefix, from, before } = input;
   if ((keys.length === 0) === ((prefix ?? from ?? before) === undefined))
-    throw refusedAs('the selection', 'unclear', 'either keys, or some of prefix, from and before');
+    throw refusedAs(
+      'The selection',
+      'missing or ambiguous',
+      'either keys, or at least one of prefix, from and before',
+    );
   const candidateOf = (id: string, entry: Entry | undefined): Candidate => {
     if (entry?.delayed === undefined || entry.state === 'firing')
       return { id, version: '', class: 'not-pending', isIncluded: false, note: entry?.state };
@@ -86,7 +89,7 @@ async function* candidatesOf(
 const OUTCOMES = {
   moved: DONE,
   cancelled: DONE,
-  tooLate: changed('too late: it fired at its old time'),
+  tooLate: changed('too late: it was delivered at its old time'),
   superseded: changed('it was replaced or cancelled since the dry run'),
 } as const;
 
@@ -139,11 +142,11 @@ const TARGET = {
 function targetOf({ desk, input }: Run<parameter.InputOf<typeof TARGET>>): (dueMs: number) => number {
   const { by, earlierBy, to } = input;
   if ([by, earlierBy, to].filter((one) => one !== undefined).length !== 1)
-    throw refusedAs('the new time', 'unclear', 'exactly one of by, earlierBy and to');
+    throw refusedAs('The new time', 'missing or ambiguous', 'exactly one of by, earlierBy and to');
   const shiftMs = toMilliseconds(by ?? '0s') - toMilliseconds(earlierBy ?? '0s');
   const distanceMs = to === undefined ? shiftMs : Date.parse(to) - desk.clock.now();
   if (Math.abs(distanceMs) > LONGEST_DELAY_SECONDS * 1_000)
-    throw refused('the new time', by ?? earlierBy ?? to, 'within ten years');
+    throw refused('The new time', by ?? earlierBy ?? to, 'a time within ten years');
   return (dueMs) => (to === undefined ? Math.max(dueMs + shiftMs, 0) : Date.parse(to));
 }
 

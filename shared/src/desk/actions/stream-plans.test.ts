@@ -117,7 +117,7 @@ test('the dry run of a repair names a row that an operator has skipped', async (
 test('a number that was skipped in the outbox can be filled in, and no other that it has', async () => {
   const { run, effects } = await afterLoss(4, 2);
   const fill = (number: number) => run('streams fill', { key: 'k', number, data: btoa('x') });
-  await assert.rejects(fill(1), /the outbox has the true number 1/);
+  await assert.rejects(fill(1), /the outbox has the original message 1/);
   await run('streams repair', { keys: 'k' });
   assert.equal(progressOf(await fill(2)), '1 done');
   assert.equal(effects.join(''), '1x34');
@@ -157,7 +157,7 @@ test('a repair fails at a row that blocks the outbox, which no repeat would publ
 test('a repair waits for a row that the outbox tries again', async () => {
   const { run, finish, mend, effects } = await beforeUnsentRow(new TransientError('PUBLISH_TIMEOUT', 'down'));
   const { id, state, note } = await run('streams repair', { keys: 'k' });
-  assert.match(`${state} ${note}`, /^running it tries again after OUTBOX_PENDING/);
+  assert.match(`${state} ${note}`, /^running retrying after an error: OUTBOX_PENDING/);
   mend();
   assert.deepEqual([progressOf(await finish(id)), effects.join('')], ['1 done', '123']);
 });

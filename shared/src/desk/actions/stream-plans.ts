@@ -62,7 +62,7 @@ async function* keysOf({
 }: Run<parameter.InputOf<typeof SELECTION>>): AsyncGenerator<readonly string[], void> {
   const { keys, state } = input;
   if ((keys.length === 0) === (state === undefined))
-    throw refusedAs('the selection', 'unclear', 'either keys or a state');
+    throw refusedAs('The selection', 'missing or ambiguous', 'either keys or a state');
   if (state === undefined) return yield keys;
   const described = ORDERED.named(desk, input);
   const { source } = streamRefOf(described, '');
@@ -250,15 +250,16 @@ const FILL = {
 /** The message to fill in, or why the stream must not get it. */
 async function filling(run: Run<parameter.InputOf<typeof FILL>>) {
   const { key, number, data = Buffer.alloc(0), set } = run.input;
-  if (data.length + set.length === 0) throw refusedAs('the message', 'empty', 'data, set or both');
+  if (data.length + set.length === 0) throw refusedAs('The message', 'empty', 'data, set or both');
   const { described: receiver, inspect } = open(run, key);
   const { returnTopic: topic, consumer } = receiver;
   if (topic === undefined) return `the description has no return topic for ${consumer}`;
   const gap = (await inspect())?.gap;
   if (gap === undefined || number < gap.from || number > gap.to)
-    return `the stream does not wait for number ${number}`;
+    return `the stream is not waiting for number ${number}`;
   const { hasFirst, skipped } = await lookInOutbox(run, key, { from: number, to: number });
-  if (hasFirst && skipped.length === 0) return `the outbox has the true number ${number}: use streams repair`;
+  if (hasFirst && skipped.length === 0)
+    return `the outbox has the original message ${number}: use streams repair`;
   const place = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
   const attributes = { ...parameter.parseAttributes('set', set), ...place };
   const made: Message = { id: run.plan, data, attributes, publishTime: new Date(run.desk.clock.now()) };

@@ -1,12 +1,12 @@
 /**
- * An action is everything that an operator can ask of the desk, a look or a change. It is declared once; the pages, the
- * HTTP API and the command line are derived from the declaration and all reach it through `perform`.
+ * An action is a query or a change that an operator can request. It is declared once. The page, the HTTP route and the
+ * command are derived from the declaration, and all three call `perform`.
  */
 import type { Desk } from './desk.ts';
 import type { InputOf, Parameters } from './parameters.ts';
 import type { Call, Link, View } from './view.ts';
 
-/** Each role may do what those before it may. A viewer sees no message's data or attributes. */
+/** Each role includes the roles before it. A viewer cannot see message data or attributes. */
 export const ROLES = ['viewer', 'reader', 'operator', 'editor'] as const;
 /** Decides which actions an actor may perform. */
 export type Role = (typeof ROLES)[number];
@@ -14,10 +14,10 @@ export type Role = (typeof ROLES)[number];
 /** The person or program that performs an action. */
 export type Actor = Readonly<{
   name: string;
-  /** How the name is known, for the audit: `iap`, `local stack`, `command line`. */
+  /** How the actor was identified, for the audit log. Examples are `iap`, `local stack` and `command line`. */
   how: string;
   role: Role;
-  /** Keeps the content of messages out of every answer, whatever the role. */
+  /** Hides message content from every result, regardless of the role. */
   hidesData?: boolean;
 }>;
 
@@ -26,10 +26,10 @@ export const hasRole = ({ role }: Actor, needed: Role): boolean =>
 
 export const seesData = (actor: Actor): boolean => hasRole(actor, 'reader') && actor.hidesData !== true;
 
-/** An answer that is a file: an attachment over HTTP, standard output on the command line. */
+/** A result that is a file. It becomes an HTTP attachment, or standard output on the command line. */
 export type Download = Readonly<{ name: string; bytes: Uint8Array }>;
 
-/** One thing that an operator can do, as a command, a page and a call of the API. */
+/** An operation that is available as a command, a page and an API route. */
 export type Action<Declared extends Parameters = Parameters, Result extends object = object> = Readonly<{
   /** `plans show` is the command `desk plans show`, the page `/desk/plans/show` and `/desk/api/v1/plans/show`. */
   name: string;
@@ -37,26 +37,29 @@ export type Action<Declared extends Parameters = Parameters, Result extends obje
   title: string;
   /** One sentence, for the page and for `--help`. */
   summary: string;
-  /** The least role. An action for `reader` shows the content of messages, and `hidesData` refuses it. */
+  /** The minimum role. A `reader` action shows message content, so it is rejected if the actor has `hidesData`. */
   role: Role;
-  /** Whether the navigation lists its page. */
+  /** Whether the menu links to the action's page. */
   isInMenu?: true;
-  /** Whether its page renews itself while it is visible: every 2 s, or `slowly`, every 30 s, where a look is costly. */
+  /** Refreshes the visible page every 2 s, or every 30 s with `slowly`. */
   isLive?: true | 'slowly';
   parameters: Declared;
-  /** The parameter that the command line takes without a name, and that the audit files a change under. */
+  /** The positional parameter of the command. Its value is also the target in the audit log. */
   operand?: string;
-  /** Whether it answers the draft of a plan, which the command line can apply at once. */
+  /** Whether the action returns a draft plan, which `--yes` applies immediately. */
   isDraft?: true;
-  /** The result is the answer of the API and of `--json`. */
+  /** The API and `--json` return this result. */
   run(desk: Desk, input: InputOf<Declared>, actor: Actor): Promise<Result>;
   view(result: Result, input: InputOf<Declared>): View;
-  /** Present on every action that changes anything, which makes it a POST: its outcome in a line of the audit. */
+  /**
+   * Summarizes the result for the audit log. Every action that makes a change must define this, which also makes its
+   * route a POST.
+   */
   outcome?(result: Result): string;
-  /** Where a browser goes after the change, so that a reload repeats nothing. */
+  /** The page to redirect to after the change, so that a reload does not repeat it. */
   next?(result: Result): Call;
   download?(result: Result): Download | undefined;
-  /** Default 0. */
+  /** The command's exit code. Defaults to 0. */
   exitCode?(result: Result): number;
 }>;
 

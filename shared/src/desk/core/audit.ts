@@ -54,14 +54,14 @@ export async function audited<Result>(
   const record = { id, atMs: clock.now(), ...who, ...asked, input: inputText(input), outcome: 'started' };
   // The line has no input and no target, because keys and attributes may be personal data.
   const fields = { event: 'desk_action', action: asked.action, ...who, record: id };
-  log.info('an operator asked for a change', fields);
+  log.info('An operator requested a change.', fields);
   if (!(await records.commit([auditWrite(record, 'absent')])))
-    throw storeUnavailable('could not write the audit record, so nothing was changed');
+    throw storeUnavailable('Could not write the audit record, so nothing was changed. Try again.');
   const conclude = (outcome: string) =>
     records
       .commit([auditWrite({ ...record, outcome: cutText(outcome, TEXT_BYTES) }, 'present')])
       .catch((error: unknown) =>
-        log.warn('could not add the outcome to the audit record', { ...fields, error: textOf(error) }),
+        log.warn('Could not add the outcome to the audit record.', { ...fields, error: textOf(error) }),
       );
   try {
     const result = await change();

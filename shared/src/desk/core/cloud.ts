@@ -1,6 +1,6 @@
 /**
- * The port to Google's admin APIs and to Cloud Monitoring. Resources keep the form of the REST APIs, as far as the desk
- * reads them: a field at its default value is absent, and a duration is a text such as `600s`.
+ * The port to Google's admin APIs and Cloud Monitoring. Resources have the shape of the REST APIs: a field with its
+ * default value is absent, and a duration is a string such as `600s`.
  */
 
 type Subscription = Readonly<{
@@ -31,7 +31,7 @@ type Field = Readonly<{
 
 export type Resources = Readonly<{
   subscription: Subscription;
-  /** By the name of a topic, as `snapshots`. */
+  /** Read by topic name, like `snapshots`. */
   subscriptions: { subscriptions?: readonly string[] };
   snapshots: { snapshots?: readonly string[] };
   queue: {
@@ -40,11 +40,11 @@ export type Resources = Readonly<{
     /** Only the local stack reports this. Version 2 of the Cloud Tasks API has no statistics. */
     stats?: { tasksCount: number };
   };
-  /** Of Cloud Scheduler. */
+  /** A Cloud Scheduler job. */
   job: { state?: string; lastAttemptTime?: string; status?: { code?: number } };
-  /** Of App Engine: `apps/P`, or `apps/P/services/S`, which has no status. */
+  /** An App Engine application (`apps/P`), or one of its services (`apps/P/services/S`), which has no status. */
   application: { servingStatus?: string };
-  /** Of Cloud Run. */
+  /** A Cloud Run service. */
   service: {
     createTime?: string;
     invokerIamDisabled?: boolean;
@@ -55,9 +55,9 @@ export type Resources = Readonly<{
     template?: { containers?: readonly { env?: readonly { name: string; value?: string }[] }[] };
   };
   database: { type?: string; locationId?: string; databaseEdition?: string; concurrencyMode?: string };
-  /** By the name of a database: the fields that have an index setting or a TTL policy of their own. */
+  /** Read by database name. Lists the fields that have their own index setting or TTL policy. */
   fields: { fields?: readonly Field[] };
-  /** By `projects/P`. */
+  /** Read by `projects/P`. */
   alerts: {
     alertPolicies?: readonly {
       enabled?: boolean;
@@ -66,7 +66,7 @@ export type Resources = Readonly<{
       conditions?: unknown;
     }[];
   };
-  /** By the name of a project, topic, subscription, queue, service or service account. */
+  /** Read by the name of a project, topic, subscription, queue, service or service account. */
   policy: {
     bindings?: readonly { role: string; members?: readonly string[]; condition?: { expression?: string } }[];
   };
@@ -83,11 +83,14 @@ export type SeriesName =
 export type Point = readonly [atMs: number, value: number];
 export type Period = Readonly<{ fromMs: number; toMs: number; stepMs: number }>;
 
-/** Each call settles within seconds. It rejects with `NOT_READABLE` where the caller may not ask. */
+/** Every call has a timeout. A call rejects with `NOT_READABLE` if the caller lacks permission. */
 export type Cloud = Readonly<{
-  /** Undefined where the resource does not exist. */
+  /** Returns undefined if the resource does not exist. */
   read<Kind extends keyof Resources>(kind: Kind, name: string): Promise<Resources[Kind] | undefined>;
-  /** Of a subscription, `lateness` and `failedTasks` of a queue; the oldest point first. Times are in seconds, rates per second. */
+  /**
+   * Returns the points, oldest first. `name` is a queue for `lateness` and `failedTasks`, and otherwise a subscription.
+   * Times are in seconds, and rates are per second.
+   */
   series(series: SeriesName, name: string, period: Period): Promise<readonly Point[]>;
   /** The bodies of up to 1,000 tasks of a queue. Only the local stack has this, because Desk's roles cannot read tasks. */
   taskBodies?(queue: string): Promise<readonly Uint8Array[]>;
@@ -95,7 +98,7 @@ export type Cloud = Readonly<{
 
 export const millisecondsOf = (duration: string): number => Math.round(Number.parseFloat(duration) * 1_000);
 
-/** Asks for each thing once, so that the checks of one report share their calls and agree with each other. */
+/** Caches each read, so that the checks of one report share their calls and see the same data. */
 export function askingOnce(cloud: Cloud): Cloud {
   const answers = new Map<string, Promise<unknown>>();
   const once = <Answer>(key: string, ask: () => Promise<Answer>): Promise<Answer> => {

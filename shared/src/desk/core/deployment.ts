@@ -1,6 +1,6 @@
 /**
- * What look-up, windows, doctor and traffic may see of a deployment. No method here writes, takes a lease or
- * pulls a message, so an account with viewer roles can use all of them.
+ * The read-only view of a deployment, for Look up, health checks and traffic. No method writes, takes a lease or pulls
+ * a message, so viewer roles are enough.
  */
 import type { Clock } from '../../core/clock.ts';
 import type { Duration } from '../../core/duration.ts';
@@ -23,7 +23,7 @@ export type Deployment = Readonly<{
   storesOf(described: DescribedFunction): ReadStores;
 }>;
 
-/** The stores of one function. Each call settles within seconds, and rejects where its store does not answer. */
+/** The stores of one consumer. Every call has a timeout, and rejects if its store does not respond. */
 export type ReadStores = Readonly<{
   claim: ReadClaim;
   streams: Pick<StreamStore, 'read' | 'held'> & Pick<StreamAdmin, 'list'>;
@@ -37,17 +37,20 @@ export type ReadStores = Readonly<{
   redis(): Promise<RedisState>;
 }>;
 
-/** The record under a key of `identify`; undefined where there is none. Rejects for one that is not this library's. */
+/**
+ * Reads the claim under a key from `identify`. Returns undefined if there is none, and rejects if its format is
+ * unknown.
+ */
 type ReadClaim = (key: string) => Promise<SeenClaim | undefined>;
 
-/** A field is absent where the store does not keep it. */
+/** A field is absent if the store does not keep it. */
 export type SeenClaim = Readonly<{
   state: 'claimed' | 'done';
-  /** How long the lease or the record still counts, by the store's clock; not above 0 once it has ended. */
+  /** The time until the lease or record expires, by the store's clock. Zero or negative once it has expired. */
   leftMs: number;
   /** Milliseconds since the epoch. */
   doneAtMs?: number;
-  /** Of the data. Redis keeps only its beginning. */
+  /** The hash of the data. Redis keeps only a prefix. */
   fingerprint?: string;
   messageId?: string;
   owner?: string;
@@ -57,21 +60,21 @@ export type SeenClaim = Readonly<{
 export type RedisState = Readonly<{
   /** The fields of https://redis.io/docs/latest/commands/info/. For a cluster, the worst values among its primaries. */
   info: Readonly<Record<string, string>>;
-  /** When a function first connected to this data, milliseconds since the epoch. */
+  /** When a function first connected to this Redis data set, in milliseconds since the epoch. */
   markedAtMs: number | undefined;
 }>;
 
-/** The desk lacks a permission or an address: this says nothing about the deployment. */
+/** Desk lacks a permission or an address. This does not mean that the deployment is broken. */
 export const notReadable = (text: string): PermanentError => new PermanentError('NOT_READABLE', text);
 
 const PERMISSION_DENIED = 7;
-/** Of Postgres. STORE_DENIED also covers a refused password, and the functions may have the same one. */
+/** A Postgres error code. STORE_DENIED is too broad: it covers a wrong password, which the functions may share. */
 const INSUFFICIENT_PRIVILEGE = '42501';
 
 export const isNotReadable = (error: unknown): boolean =>
   codeOf(error) === 'NOT_READABLE' ||
   propertyOf(error, 'code') === INSUFFICIENT_PRIVILEGE ||
-  // The first word of an error of Redis is its code.
+  // A Redis error message starts with its code.
   (error instanceof Error && error.message.startsWith('NOPERM ')) ||
   // In MongoDB, 7 is HostNotFound.
   (propertyOf(error, 'code') === PERMISSION_DENIED && !isMongoError(error)) ||
@@ -80,13 +83,13 @@ export const isNotReadable = (error: unknown): boolean =>
 /** The last part of a resource's name. */
 export const idOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 
-/** The bound on one read of a claim, as the stores of claims have it by default. */
+/** The timeout for reading one claim. It matches the default of the claim stores. */
 export const CALL_MS = 5_000;
 
 export const unrecognised = (what: string): PermanentError =>
-  notReadable(`the record is not one that this version wrote: ${what}`);
+  notReadable(`This version cannot read the record: ${what}.`);
 
-/** The function of that consumer, or all of them. Throws ConfigError for a consumer that is not described. */
+/** Returns the named consumer, or all consumers. Throws ConfigError if the name is not in the description. */
 export function functionsOf({ functions }: Description, consumer?: string): readonly DescribedFunction[] {
   if (consumer === undefined) return functions;
   if (functions.length === 0)
@@ -98,7 +101,7 @@ export function functionsOf({ functions }: Description, consumer?: string): read
 export const usesLatest = ({ environment }: DescribedFunction): boolean =>
   optional(environment, 'LATEST_KEY') !== undefined;
 
-/** The defaults of the functions, as docs/reference.md lists them. */
+/** The functions' defaults, as listed in docs/variables.md. */
 const DEFAULTS = {
   HANDLER_TIMEOUT: '60s',
   DEDUP_LEASE: '30s',

@@ -42,13 +42,13 @@ test('reads comments and a byte order mark, and rejects a duplicate key with its
 });
 
 test('refuses a wrong file and names the field', () => {
-  assert.throws(() => parseDescription('{'), /description is no JSON/);
+  assert.throws(() => parseDescription('{'), /description is not valid JSON/);
   assert.throws(
     () => parse({ retrunTopic: 'x' }),
     /functions\[0\]\.retrunTopic"\. Did you mean "returnTopic"/,
   );
   assert.throws(() => parse({ environment: {} }), /functions\[0\]: SOURCE_SUBSCRIPTION is not set/);
-  assert.throws(() => parse({}, {}), /another name for each function/);
+  assert.throws(() => parse({}, {}), /a different name for each function/);
 });
 
 test('an orchestrator of a program has one store, and a topic with its full name', () => {

@@ -1,9 +1,7 @@
 /**
- * `guarantees.json`: which functions a deployment has, and what each is connected to. No store and no service of Google's
- * can list that, so the deployment writes it: Terraform, `gcloud.sh` or the local stack.
- *
- * The file repeats each function's variables as they are deployed and adds only what they do not say. A writer therefore
- * translates nothing, and the doctor can compare the file with the live service variable by variable. It has no secrets.
+ * Parses `guarantees.json`, which lists a deployment's functions and their resources. No Google API has that list, so
+ * Terraform, `gcloud.sh` or the local stack writes it. The file repeats each function's environment variables as
+ * deployed, so that Desk can compare them with the live service. It contains no secrets.
  */
 import type { Duration } from '../../core/duration.ts';
 import * as variable from '../../environment/index.ts';
@@ -16,7 +14,7 @@ import { type AppEntry, checkApp, describeSubscribers } from './subscribers.ts';
 const KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
 type Variables = Readonly<Record<string, string>>;
 
-/** What the subscription is to be set to, so that the windows can be judged before it exists. */
+/** The intended subscription settings, so that timeouts can be checked before the subscription exists. */
 type PlannedSubscription = Readonly<{
   ackDeadline?: Duration;
   retention?: Duration;
@@ -27,13 +25,13 @@ type PlannedSubscription = Readonly<{
   filter?: string;
 }>;
 
-/** A process on Cloud Run or App Engine, or of the local stack. */
+/** A service on Cloud Run, App Engine or the local stack. */
 type Service = Readonly<{
   environment: Variables;
   url?: string;
   /** `projects/P/locations/L/services/S` on Cloud Run, `apps/P/services/S` on App Engine. */
   service?: string;
-  /** The e-mail address of the account that it runs as. */
+  /** The email address of the service account that the service runs as. */
   account?: string;
 }>;
 
@@ -41,19 +39,19 @@ type FunctionEntry = Service &
   Readonly<{
     kind: (typeof KINDS)[number];
     sourceTopic: string;
-    /** A message that is published here reaches this function alone. */
+    /** A topic that only this function subscribes to. Desk publishes retries to it. */
     returnTopic?: string;
     deadLetterSubscription?: string;
-    /** The e-mail address of the account that Pub/Sub calls it as. */
+    /** The email address of the service account that Pub/Sub pushes as. */
     pushAccount?: string;
     subscription?: PlannedSubscription;
-    /** `job`: `projects/P/locations/L/jobs/J` of Cloud Scheduler. */
+    /** `job` is the Cloud Scheduler job, as `projects/P/locations/L/jobs/J`. */
     sweep?: Readonly<{ every: Duration; job?: string; account?: string }>;
   }>;
 
 /**
- * An orchestrator of sagas in a program of yours, and the topic that it receives from. Its instances are in a `schema` of
- * the Postgres at `DATABASE_URL`, or in a `collection` of the desk's own database in Firestore.
+ * A saga orchestrator in your own program, and the topic that it receives from. Its instances are in a `schema` of the
+ * Postgres database at `DATABASE_URL`, or in a `collection` of Desk's Firestore database.
  */
 export type Orchestrator = Readonly<
   { consumer: string; topic: string } & ({ schema: string } | { collection: string })
@@ -67,13 +65,13 @@ type DescriptionFile = Readonly<{
   app?: AppEntry;
   orchestrators?: readonly Orchestrator[];
   republisher?: Service;
-  /** The control address of the local stack, which then answers in place of Google's admin APIs. */
+  /** The control URL of the local stack. If it is set, Desk calls it instead of Google's admin APIs. */
   localStack?: string;
-  /** When traffic counts as too much: the mean backlog of an hour (100), and the p95 of the wait (`5s`). */
+  /** Traffic warning thresholds for the last hour: the mean backlog (default 100) and the p95 wait (default `5s`). */
   thresholds?: Readonly<{ backlog?: number; wait?: Duration }>;
 }>;
 
-/** A function with what its variables say, or a subscriber. Topics, subscriptions and queues have their full names. */
+/** A function or subscriber with its parsed settings. Topics, subscriptions and queues have their full names. */
 export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
   Readonly<{
     kind: FunctionEntry['kind'] | 'subscriber';
@@ -83,7 +81,7 @@ export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
     targetTopic: string | undefined;
     deadLetterTopic: string;
     firestore: Readonly<{ database: string; collectionPrefix: string }>;
-    /** Undefined, as the two below, where the function has no such stage. */
+    /** `claims`, `streams` and `delays` are undefined if the consumer does not use that feature. */
     claims: Readonly<{ store: 'firestore' | 'redis' | 'postgres' }> | undefined;
     streams: Readonly<{ scope: 'source' | 'consumer' }> | undefined;
     /** `topic`: where a delayed message is published when it is due. */
@@ -93,13 +91,13 @@ export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
     hasOutbox: boolean;
   }>;
 
-/** What is deployed, as `parseDescription` reads it from `guarantees.json`. `functions` includes the subscribers. */
+/** A deployment, as parsed from `guarantees.json` by `parseDescription`. `functions` includes the subscribers. */
 export type Description = Omit<DescriptionFile, 'functions' | 'app' | 'orchestrators'> &
   Readonly<{ functions: readonly DescribedFunction[]; orchestrators: readonly Orchestrator[] }>;
 
 /**
- * Reads the text of `guarantees.json`. A field that is `null` counts as absent, which is how Terraform writes one. Throws
- * ConfigError `INVALID_OPTION` with the path of the first field that is not accepted.
+ * Parses the contents of `guarantees.json`. A `null` field counts as absent. Throws ConfigError `INVALID_OPTION` with
+ * the path of the first invalid field.
  *
  * @example
  * const { functions } = parseDescription(await readFile('guarantees.json', 'utf8'));
@@ -129,7 +127,7 @@ export function parseDescription(text: string): Description {
   }));
   const consumers = [...functions, ...orchestrators].map(({ consumer }) => consumer);
   const repeated = consumers.find((consumer, index) => consumers.indexOf(consumer) !== index);
-  if (repeated !== undefined) throw refused('CONSUMER', repeated, 'another name for each function');
+  if (repeated !== undefined) throw refused('CONSUMER', repeated, 'a different name for each function');
   return { ...file, functions, orchestrators };
 }
 
@@ -138,7 +136,7 @@ function parseJson(text: string): unknown {
     return withoutNulls(parseJsonDocument(text, 'description').value);
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
-    const problem = `no JSON that can be read (line ${error.line}: ${error.problem})`;
+    const problem = `not valid JSON (line ${error.line}: ${error.problem})`;
     throw refusedAs('description', problem, 'the text of guarantees.json');
   }
 }
@@ -190,7 +188,7 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
   };
 }
 
-/** They may hold a password. The desk and the commands read them from their own environment. */
+/** These variables may contain a password, so Desk reads them from its own environment. */
 const SECRETS = ['REDIS_URL', 'POSTGRES_URL'];
 
 const variables: is.Check = (path, value) => {
@@ -201,7 +199,7 @@ const variables: is.Check = (path, value) => {
   }
 };
 
-/** The name becomes the path of a call to Google, so it has nothing that a URL would read otherwise. */
+/** The name becomes part of a Google API URL, so it must not contain URL syntax. */
 const resource =
   (form: RegExp, accepted: string): is.Check =>
   (path, value) => {
@@ -246,17 +244,13 @@ const orchestrator: is.Check = (path, value) => {
   is.checkOptions(value, { ...named, schema: checkIdentifier, collection: is.text }, path);
   const places = ['schema', 'collection'].filter((field) => field in (value as object));
   if (places.length !== 1)
-    throw refusedAs(
-      path,
-      `in ${places.length} stores`,
-      'either a schema of Postgres or a collection of Firestore',
-    );
+    throw refusedAs(path, `in ${places.length} stores`, 'either a Postgres schema or a Firestore collection');
 };
 
 const FILE: is.Shape<Required<DescriptionFile>> = {
   version: is.required(is.whole(1, 1)),
   project: is.required(resource(/^[\w:.-]+$/, 'the project ID')),
-  projectNumber: resource(/^\d+$/, 'the project number, as a text'),
+  projectNumber: resource(/^\d+$/, 'the project number as a string'),
   functions: is.required(is.listOf(is.objectOf<FunctionEntry>(FUNCTION))),
   app: checkApp,
   orchestrators: is.listOf(orchestrator),

@@ -1,6 +1,5 @@
 /**
- * The ports of the desk. It runs no handler and creates no task: it changes state that the protocols already have, and
- * the functions go on from there.
+ * Desk's ports. Desk never runs a handler or creates a task. It only changes stored state, and the consumers act on it.
  */
 import type { Clock } from '../../core/clock.ts';
 import { PermanentError, refused } from '../../core/errors.ts';
@@ -20,7 +19,7 @@ import type { Cloud } from './cloud.ts';
 import type { ReadStores } from './deployment.ts';
 import type { Records } from './records.ts';
 
-/** The stores under a function's database and prefix. Its description says which of them it uses. */
+/** The stores under a consumer's database and prefix. The description says which of them the consumer uses. */
 export type Stores = Readonly<{
   claim: ReadStores['claim'];
   redis: ReadStores['redis'];
@@ -45,7 +44,7 @@ export type Desk = Readonly<{
   sagasOf(orchestrator: Orchestrator): Stores['sagas'];
   /** Opens the Postgres outbox. Absent unless `OUTBOX_SCHEMA` is set. */
   postgresOutbox?: (() => Promise<RelayStore>) | undefined;
-  /** Undefined where the desk knows no database of jobs. */
+  /** Undefined if Desk has no job database. */
   jobs:
     | (() => Promise<
         Readonly<{
@@ -55,8 +54,8 @@ export type Desk = Readonly<{
       >)
     | undefined;
   /**
-   * The messages of a period that the function's topic retains and its filter lets pass, in any order and some of them
-   * twice. `id` names the reader. Rejects with `DESK_NOT_POSSIBLE` where the retention does not reach back so far.
+   * Yields the period's retained messages that match the consumer's filter, in any order and possibly twice. `id` names
+   * the temporary subscription. Rejects with `DESK_NOT_POSSIBLE` if the topic's retention is too short.
    */
   retained(
     described: DescribedFunction,
@@ -71,7 +70,7 @@ export const streamRefOf = ({ consumer, source, streams }: DescribedFunction, ke
   key,
 });
 
-/** The function of that consumer. Where `among` has one function only, the caller need not name it. */
+/** Returns the named consumer. The name is optional if `among` has only one entry. */
 export function functionOf<Described extends Pick<DescribedFunction, 'consumer'>>(
   among: readonly Described[],
   consumer: string | undefined,
@@ -83,6 +82,6 @@ export function functionOf<Described extends Pick<DescribedFunction, 'consumer'>
 }
 
 export const notFound = (what: string): PermanentError =>
-  new PermanentError('DESK_NOT_FOUND', `there is no ${what}`);
+  new PermanentError('DESK_NOT_FOUND', `There is no ${what}.`);
 
 export const notPossible = (why: string): PermanentError => new PermanentError('DESK_NOT_POSSIBLE', why);

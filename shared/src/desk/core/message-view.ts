@@ -1,4 +1,4 @@
-/** The content of a message for a person: its attributes, and the beginning of its data in the form that reads best. */
+/** Previews a message: its attributes, and the start of its data in a readable form. */
 import { constants, gunzipSync } from 'node:zlib';
 import type { Attributes, Message } from '../../core/message.ts';
 import type { View } from './view.ts';
@@ -7,7 +7,7 @@ export type Content = Readonly<{
   attributes: Attributes;
   orderingKey: string | undefined;
   bytes: number;
-  /** `text` or `hexadecimal`, after `gzip, ` where the data is compressed. */
+  /** `text` or `hexadecimal`, prefixed with `gzip, ` if the data is compressed. */
   form: string;
   preview: string;
   isCut: boolean;
@@ -23,7 +23,7 @@ export function contentOf({ attributes, orderingKey, data }: Message): Content {
   return { attributes, orderingKey, bytes: data.length, ...shown, isCut: isCut || data.length > MOST_BYTES };
 }
 
-/** Reads only the beginning, which bounds what a zip bomb becomes: deflate expands at most 1,032 times. */
+/** Reads only the start, which limits the damage of a zip bomb. Deflate expands data at most 1,032 times. */
 function gunzipStart(data: Buffer): Buffer | undefined {
   if (data[0] !== 0x1f || data[1] !== 0x8b) return undefined;
   try {
@@ -33,7 +33,7 @@ function gunzipStart(data: Buffer): Buffer | undefined {
   }
 }
 
-/** JSON is shown as it is: setting it out anew would change large numbers and drop repeated names. */
+/** JSON is not reformatted, because that would change large numbers and drop duplicate keys. */
 function previewOf(data: Buffer): Pick<Content, 'form' | 'preview' | 'isCut'> {
   const isCut = data.length > MOST_BYTES;
   try {
@@ -58,7 +58,7 @@ export function contentView(content: Content | undefined): View {
     },
     bytes > 0 && {
       kind: 'data',
-      title: `Data: ${bytes} bytes, ${form}${isCut ? ', cut here' : ''}`,
+      title: `Data: ${bytes} bytes, ${form}${isCut ? ', truncated' : ''}`,
       text: preview,
     },
   ];

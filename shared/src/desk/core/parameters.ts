@@ -1,6 +1,6 @@
 /**
- * The parameters of actions. A form, a query and a command line deliver texts, and JSON delivers values of any type; one
- * parser reads both, so that the page, the API and the command accept and refuse the same input.
+ * Declares and parses action parameters. Forms, queries and command lines supply strings, and JSON supplies any type.
+ * One parser reads both, so pages, the API and commands accept the same input.
  */
 import { parseDuration } from '../../core/duration.ts';
 import { ConfigError } from '../../core/errors.ts';
@@ -16,11 +16,11 @@ export type Parameter<Value = unknown> = Readonly<{
   help: string;
   choices?: readonly string[];
   isRequired?: true;
-  /** A form folds the field away while it has its default value. */
+  /** A form hides the field under "Advanced options" while it has its default value. */
   isAdvanced?: true;
-  /** Stands for the value in a printed command, where the parameter is optional and yet needed as a rule. */
+  /** Shown in printed commands for an optional parameter that is usually needed. */
   placeholder?: string;
-  /** `given` is undefined where the caller left it out. Throws ConfigError `INVALID_OPTION`. */
+  /** `given` is undefined if the caller omitted the parameter. Throws ConfigError `INVALID_OPTION`. */
   parse(name: string, given: unknown): Value;
 }>;
 
@@ -29,7 +29,7 @@ export type InputOf<Declared extends Parameters> = {
   readonly [Name in keyof Declared]: ReturnType<Declared[Name]['parse']>;
 };
 
-/** An empty text counts as left out, because a form sends one for each field that stays empty. */
+/** An empty string counts as omitted, because a form sends one for each blank field. */
 export function parseInput(parameters: Parameters, given: unknown): InputOf<Parameters> {
   const declared = Object.entries(parameters);
   is.checkOptions(given, Object.fromEntries(declared.map(([name]) => [name, is.anything])));
@@ -108,17 +108,17 @@ export const whole = (help: string, from: number, to?: number): Parameter<number
     const value = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= from && value <= (to ?? value))
       return value;
-    throw invalid(name, value, `a whole number from ${from}${to === undefined ? '' : ` to ${to}`}`);
+    throw invalid(name, value, `an integer from ${from}${to === undefined ? '' : ` to ${to}`}`);
   });
 
-/** The value stays a text, so that a link can pass it on; `toMilliseconds` reads it. */
+/** The value stays a string, so that a link can include it. Parse it with `toMilliseconds`. */
 export const duration = (help: string): Parameter<string | undefined> =>
   optional(help, (name, given) => {
     if (parseDuration(given) === undefined) throw invalid(name, given, 'a duration such as 30s, 5m or 2h');
     return given as string;
   });
 
-/** The value is the time as `toISOString` writes it; `Date.parse` reads it. */
+/** The value is an ISO 8601 string in UTC. */
 export const time = (help: string): Parameter<string | undefined> =>
   optional(`${help}, such as 2030-01-31T08:00:00Z`, (name, given) => {
     // An operator may paste a time as the pages print it.
@@ -139,7 +139,7 @@ export const flag = (help: string): Parameter<boolean> => ({
 
 const LARGEST_PAGE = 200;
 
-/** At most as many texts as a page has rows. A text that is given twice counts once. */
+/** A list of at most one page of strings. Duplicates are removed. */
 export const list = (help: string): Parameter<readonly string[]> => ({
   kind: 'list',
   help,
@@ -170,7 +170,7 @@ export const parseAttributes = (name: string, pairs: readonly string[]): Readonl
   Object.fromEntries(
     pairs.map((pair) => {
       const at = pair.indexOf('=');
-      // The error goes into the audit, whose readers may not see attributes.
+      // The error must not quote the entry, because it goes into the audit log, which viewers can read.
       if (at < 1)
         throw new ConfigError(
           'INVALID_OPTION',

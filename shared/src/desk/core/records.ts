@@ -1,8 +1,6 @@
 /**
- * The port under everything that the desk stores: dead letters, plans and the audit. A store only reads, compares
- * versions and writes; it decides nothing.
- *
- * A record is found again by up to three sorted texts, so that no query needs an index of several fields.
+ * The storage port for dead letters, plans and the audit log. A store only reads, compares versions and writes. Each
+ * record has up to three sort keys, so no query needs a composite index.
  */
 import { LAST, sortedMs } from '../../core/shards.ts';
 
@@ -20,11 +18,13 @@ export type Write = Readonly<{
   over: string;
   /** Stored as JSON. Together with `bytes` at most 1,000,000 bytes. */
   value: object;
-  /** Absent: the record keeps the bytes that it has. */
+  /** If this is absent, the record keeps its current bytes. */
   bytes?: Uint8Array;
-  /** Each text is unique in its collection. An index that is not named here does not list the record. */
+  /** Each sort key must be unique in its collection. The record is left out of any index that has no key here. */
   keys?: Readonly<Partial<Record<Index, string | undefined>>>;
-  /** When the store may delete the record, milliseconds since the epoch. Absent: never. */
+  /**
+   * When the store may delete the record, in milliseconds since the epoch. If this is absent, the record never expires.
+   */
   expiresAtMs?: number | undefined;
 }>;
 
@@ -33,14 +33,17 @@ export type Range = Readonly<{ index: Index; from: string; to: string }>;
 export type Query = Range & Readonly<{ limit: number; after?: string | undefined; isDescending?: boolean }>;
 
 /**
- * Every read is strongly consistent. Every method settles within a bounded time, and rejects with TransientError
- * `STORE_UNAVAILABLE` where the outcome is not known, or `UNREADABLE_STATE` for a record of another format.
+ * Every read is strongly consistent, and every method has a timeout. Methods reject with TransientError
+ * `STORE_UNAVAILABLE` if the outcome is unknown, or with `UNREADABLE_STATE` for a record in another format.
  */
 export type Records = Readonly<{
   /** Does not transfer the record's bytes. */
   get<Value>(collection: Collection, id: string): Promise<Stored<Value> | undefined>;
   bytes(collection: Collection, id: string): Promise<Uint8Array | undefined>;
-  /** In the order of the index. `next` is `after` of the next page, and absent where this one is not full. */
+  /**
+   * Lists records in index order. Pass `next` as `after` to get the next page. `next` is absent if this page is not
+   * full.
+   */
   list<Value>(
     collection: Collection,
     query: Query,
@@ -48,19 +51,19 @@ export type Records = Readonly<{
   /** Stops counting at `most`. */
   count(collection: Collection, range: Range, most: number): Promise<number>;
   /**
-   * Applies all writes or none. False where a record is not as `over` says. A client may repeat a request by itself, so
-   * false may also mean that this very commit was applied: the caller reads again.
+   * Applies all writes or none. Returns false if a record does not match its `over` condition. A client may retry a
+   * request internally, so false can also mean that this commit was applied. The caller must read again.
    */
   commit(writes: readonly Write[]): Promise<boolean>;
 }>;
 
-/** Whether a caller's text can name a record at all. Firestore keeps IDs that begin with two underscores for itself. */
+/** Whether a string is a valid record ID. Firestore reserves IDs that start with two underscores. */
 export const isRecordId = (id: string): boolean => /^[A-Za-z0-9][\w-]{0,99}$/.test(id);
 
-/** The place of a record among those under `prefix`, which is empty or ends with a slash. */
+/** Builds a record's sort key under `prefix`, which is empty or ends with a slash. */
 export const keyAt = (prefix: string, atMs: number, id: string): string => `${prefix}${sortedMs(atMs)}/${id}`;
 
-/** The records under `prefix`; of those that `keyAt` placed, the ones between two ISO times. */
+/** The range of records under `prefix`. For keys from `keyAt`, it can be limited to the period between two ISO times. */
 export const rangeOf = (
   index: Index,
   prefix: string,

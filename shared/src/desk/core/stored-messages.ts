@@ -1,6 +1,6 @@
 /**
- * Messages in the desk's records. The record that owns a message holds its first 512 KiB, and further records hold the
- * rest. They are written first and with an expiry, so a crash before the owner's commit leaves nothing for ever.
+ * Stores messages in Desk's records. The owning record holds the first 512 KiB, and part records hold the rest. Parts
+ * are written first and with an expiry, so a crash before the owner's commit leaves no permanent garbage.
  */
 import { storeUnavailable } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -11,7 +11,10 @@ import type { Collection, Records, Write } from './records.ts';
 
 const PART_BYTES = 524_288;
 
-/** Stores all but the first part. Answers that part's `bytes` for the owner's record, and the IDs of the others. */
+/**
+ * Stores all parts but the first. Returns the first part's `bytes` for the owning record, and the IDs of the other
+ * parts.
+ */
 export async function storeParts(
   records: Records,
   owner: Pick<Write, 'collection' | 'id' | 'expiresAtMs'>,
@@ -21,7 +24,7 @@ export async function storeParts(
   const parts: string[] = [];
   for (let from = PART_BYTES; from < whole.length; from += PART_BYTES) {
     const bytes = whole.subarray(from, from + PART_BYTES);
-    // Named by its content, so that a part which exists already is the right one.
+    // The ID depends on the content, so an existing part with this ID is already correct.
     const id = `part-${hashOf(owner.id, String(from), bytes)}`;
     await create(records, { ...owner, id, value: {}, bytes });
     parts.push(id);
@@ -33,7 +36,7 @@ export async function storeParts(
 export async function create(records: Records, write: Omit<Write, 'over'>): Promise<void> {
   if (await records.commit([{ ...write, over: 'absent' }])) return;
   if ((await records.get(write.collection, write.id)) === undefined)
-    throw storeUnavailable(`the store did not take record ${write.id}`);
+    throw storeUnavailable(`Could not write the record ${write.id}. Try again.`);
 }
 
 export const partWrites = (
@@ -49,6 +52,6 @@ export async function readMessage(
   ids: readonly string[],
 ): Promise<Message> {
   const parts = await Promise.all(ids.map((id) => records.bytes(collection, id)));
-  if (!parts.every((part) => part !== undefined)) throw notFound(`message of ${ids[0]} any more`);
+  if (!parts.every((part) => part !== undefined)) throw notFound(`stored message for ${ids[0]}`);
   return decodeMessage(Buffer.concat(parts));
 }

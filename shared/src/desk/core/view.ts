@@ -1,26 +1,26 @@
 /**
- * What an action shows, in a form that both a page and a terminal can draw. A view holds plain text and never markup, so
- * each renderer escapes in one place, and a link names an action and never an address.
+ * Views describe an action's result for both a page and a terminal. They contain plain text and never markup, so each
+ * renderer escapes in one place. Links name actions instead of URLs.
  */
 
 /** The input of an action, by parameter. */
 export type Values = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
-/** A call of an action. A page draws an address; a terminal prints a command line. */
+/** An action with its input. A page renders it as a URL, and a terminal prints it as a command. */
 export type Call = Readonly<{ action: string; input: Values }>;
-/** A text that leads to another action. */
+/** A labeled link to another action. */
 export type Link = Call & Readonly<{ text: string }>;
 
-/** A tone only adds colour: the text must say the same. */
+/** Text with a color. The text must be clear without the color. */
 type Toned = Readonly<{ text: string; tone: 'good' | 'warning' | 'error' }>;
 /** A command for the operator to copy. */
 type Command = Readonly<{ text: string; isCommand: true }>;
-/** The path of a page in `docs/incidents`, which the desk serves. */
+/** The path of a page in `docs/incidents`, which Desk serves. */
 type Incident = Readonly<{ text: string; isIncident: true }>;
 /** One value in a view. */
 export type Cell = string | number | Date | Link | Toned | (Link & Toned) | Command | Incident | undefined;
 
-/** Rows of a view. */
+/** A table in a view. */
 export type Table = Readonly<{
   kind: 'table';
   title: string;
@@ -72,7 +72,7 @@ export type Block =
   /** A call whose parameters `ask` the operator fills in. */
   | (Readonly<{ kind: 'form'; call: Link; ask: readonly string[] }> & Foldable);
 
-/** `false` and `undefined` are left out, so that a block can follow on `&&`. */
+/** A list of blocks. `false` and `undefined` are ignored, so you can write `condition && block`. */
 export type View = readonly (Block | false | undefined)[];
 
 export const link = (text: string, action: string, input: Values = {}): Link => ({ text, action, input });
@@ -85,6 +85,6 @@ export const links = (...all: readonly (Link | false | undefined)[]): Block | un
 export const nextPage = (action: string, input: Values, pageToken: string | undefined): Block | undefined =>
   links(pageToken !== undefined && link('Next page', action, { ...input, pageToken }));
 
-/** For the text of an empty list, which says nothing of the pages before and after it. */
+/** Qualifies an empty-list message, because other pages may still have rows. */
 export const onThisPage = (pageToken: string | undefined, nextPageToken: string | undefined): string =>
   (pageToken ?? nextPageToken) === undefined ? '' : ' on this page';

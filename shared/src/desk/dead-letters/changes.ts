@@ -27,7 +27,7 @@ export const OF_DEAD_LETTERS = {
   page: (_: unknown, { id }: Item) => ({ action: 'dead-letters show', input: { id } }),
 } as const;
 
-/** Rejects where the record has changed since it was read: the engine then calls the kind again. */
+/** Rejects if the record has changed since it was read. The plan engine then retries the item. */
 export async function update(
   { records, clock }: Desk,
   stored: Stored<DeadLetter>,
@@ -35,7 +35,7 @@ export async function update(
 ): Promise<void> {
   if (await records.commit(deadLetterWrites({ ...stored.value, ...fields }, stored.version, clock.now())))
     return;
-  throw storeUnavailable(`another process changed dead letter ${stored.id}`);
+  throw storeUnavailable(`Another process changed dead letter ${stored.id}. Try again.`);
 }
 
 export const changedSince = (stored: Stored<DeadLetter> | undefined): Outcome =>
@@ -97,14 +97,16 @@ export const edit = kind({
   parameters: {
     set: { ...parameter.list('attributes to set, as NAME=VALUE'), placeholder: 'NAME=VALUE' },
     unset: parameter.list('names of attributes to remove'),
-    newDedupIds: parameter.flag('give a dedupId of its own to each whose dedupId is done with other data'),
+    newDedupIds: parameter.flag(
+      'give a new dedupId to each message whose dedupId was already processed with different data',
+    ),
     ...SELECTION,
   },
   classes: {
     edited: 'The edited message is valid. The next retry sends it.',
     invalid: 'The edited message would be rejected. The note gives the reason.',
     unchanged: 'It has these attributes already.',
-    'no-conflict': 'Its dedupId is not done with other data, so under a new one it might run twice.',
+    'no-conflict': 'Its dedupId has no conflict, so a new dedupId could make it run twice.',
     ...LEFT_OUT,
   },
   candidates({ desk, input }) {
@@ -122,7 +124,7 @@ export const edit = kind({
       const own = input.newDedupIds ? withNewDedupId(asked, before) : asked;
       const after = applyEdit(before, own);
       const isFull = byteLength(JSON.stringify([...letter.edits, own])) > EDITS_BYTES;
-      const note = isFull ? `its edits would have more than ${EDITS_BYTES} bytes` : whyInvalid(after);
+      const note = isFull ? `its edits would exceed ${EDITS_BYTES} bytes` : whyInvalid(after);
       if (note !== undefined) return { class: 'invalid', isIncluded: false, note };
       const isIncluded = JSON.stringify(after.attributes) !== JSON.stringify(before.attributes);
       return { class: isIncluded ? 'edited' : 'unchanged', isIncluded };
@@ -142,20 +144,20 @@ type Asked = Readonly<{ set: readonly string[]; unset: readonly string[]; newDed
 
 export function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
   if (set.length + unset.length === 0 && !newDedupIds)
-    throw refusedAs('the edit', 'empty', 'some of set, unset and newDedupIds');
+    throw refusedAs('The edit', 'empty', 'at least one of set, unset and newDedupIds');
   const attributes = parameter.parseAttributes('set', set);
   const { dedupId, originPublishTime } = ATTRIBUTE;
-  // By these two a function tells a repeated publish from a new message, and an old schedule from a newer one.
+  // A consumer needs these two attributes to recognize duplicates and outdated schedules.
   if (unset.includes(dedupId) || [...unset, ...Object.keys(attributes)].includes(originPublishTime))
     throw refusedAs(
-      'the edit',
-      'of the identity',
-      `edits that leave a ${dedupId} and keep ${originPublishTime}`,
+      'The edit',
+      "a change to the message's identity",
+      `an edit that neither removes ${dedupId} nor changes ${originPublishTime}`,
     );
   return { set: attributes, unset };
 }
 
-/** Without its number, because a stream that has passed the message would hide what the claims say. */
+/** Checks without the sequence number, because a stream that has passed the message would hide a dedupId conflict. */
 async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Message): Promise<boolean> {
   const { sequence, sequenceKey, sequenceEpoch } = ATTRIBUTE;
   const attributes = without(message.attributes, [sequence, sequenceKey, sequenceEpoch]);
@@ -163,7 +165,7 @@ async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Messag
   return (await forecast(desk, receiver, { ...message, attributes })).class === 'dedup-conflict';
 }
 
-/** Copies of one message get the same name, so that the function still runs only one of them. */
+/** Copies of one message get the same new dedupId, so that only one of them runs. */
 function withNewDedupId(
   { set, unset }: Omit<Edit, 'plan'>,
   { attributes, data }: Message,

@@ -1,8 +1,6 @@
 /**
- * A stored dead letter: the original message, why it died, and what operators have done about it.
- *
- * The message is stored once and never changed; edits are applied to it when it is read. A dead letter that is open or
- * relaunched is work, and never expires.
+ * A stored dead letter: the original message, its error and the operators' changes. The message is never modified, and
+ * edits are applied when it is read. Open and retried dead letters never expire.
  */
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -12,7 +10,7 @@ import { notFound } from '../core/desk.ts';
 import { keyAt, type Records, type Stored, type Write } from '../core/records.ts';
 import { partWrites, readMessage } from '../core/stored-messages.ts';
 
-/** `relaunched`: it was published again, and no verdict is known. `settled`: it was, and did not come back as itself. */
+/** `relaunched`: retried, with no confirmed result. `settled`: retried, and it did not return as the same dead letter. */
 export const STATES = ['open', 'relaunched', 'settled', 'discarded'] as const;
 
 export const STATE_LABELS = {
@@ -44,13 +42,13 @@ export type DeadLetter = Readonly<{
   dataBytes: number;
   firstSeenMs: number;
   lastSeenMs: number;
-  /** How often the message has died. */
+  /** How many times the message has been dead-lettered. */
   attempts: number;
-  /** The latest publishes to the dead-letter topic, so that a redelivery of one counts as no attempt. */
+  /** The latest dead-letter publishes, so that a redelivery does not count as another attempt. */
   copies: readonly string[];
   parts: readonly string[];
   edits: readonly Edit[];
-  /** The last plan that changed it, by which a repeat of that change knows itself. */
+  /** The last plan that changed it. This makes a repeated change idempotent. */
   plan?: string;
 }>;
 
@@ -61,8 +59,8 @@ const hexOf = (digits: number, ...parts: readonly string[]): string =>
   Buffer.from(hashOf(...parts), 'base64url').toString('hex', 0, digits / 2);
 
 /**
- * A relaunched message that dies again has the same ID, whatever the relaunch made of its delay. Messages that differ in
- * anything else that their publisher wrote have different IDs, also under one `dedupId`.
+ * A retried message that fails again gets the same ID, even if the retry changed its delay. Messages that differ in any
+ * other published field get different IDs, even if they share a `dedupId`.
  */
 export function deadLetterId(consumer: string, message: Message): string {
   const { attributes, orderingKey = '' } = message;
@@ -74,8 +72,8 @@ export function deadLetterId(consumer: string, message: Message): string {
 }
 
 /**
- * A subscription's dead-letter policy does not pass the message ID on. This gives such a message a `dedupId` that a replay
- * can work out from the original as well. Equal messages that were published in one millisecond get the same one.
+ * Pub/Sub's dead-letter policy drops the original message ID. This derives a `dedupId` from the content, which a replay
+ * can also compute from the original. Identical messages published in the same millisecond get the same ID.
  */
 export function nameByContent(consumer: string, message: Message): Message {
   const named = (name: string): Message => ({
@@ -85,7 +83,7 @@ export function nameByContent(consumer: string, message: Message): Message {
   return named(`dead-letter/${deadLetterId(consumer, named(message.publishTime.toISOString()))}`);
 }
 
-/** The error without what differs from message to message: quoted values, and words with a digit. */
+/** Removes the parts of an error that vary between messages: quoted values, and words that contain a digit. */
 export const patternOf = (error: string): string =>
   error
     .replaceAll(/"(?:[^"\\]|\\.)*"/g, '"…"')

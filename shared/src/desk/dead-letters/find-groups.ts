@@ -1,10 +1,9 @@
 /**
- * A group has no record of its own, so the desk finds groups by a skip scan: a query reads the first dead letter of a range
- * of group IDs, and the rest of that range is split in two. All ranges of a round are queried at once. IDs are hashes, so
- * the number of rounds grows with the logarithm of a consumer's groups, and by one for each further consumer.
- *
- * Among very many groups most of those queries find one that lies beyond the page. So splitting has a budget, after which
- * the scan goes from each group to the next.
+ * Finds dead-letter groups with a skip scan, because groups have no records of their own. Each query reads the first
+ * dead letter in a range of group IDs, and the rest of that range is split in two. All ranges of a round are queried
+ * concurrently. IDs are hashes, so the number of rounds grows with the logarithm of the number of groups, plus one per
+ * consumer. With very many groups, most queries find a group beyond the current page. Splitting therefore has a budget,
+ * after which the scan steps from one group to the next.
  */
 import { LAST } from '../../core/shards.ts';
 import type { Records } from '../core/records.ts';

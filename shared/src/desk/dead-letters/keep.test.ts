@@ -61,8 +61,8 @@ test('a dead letter is one write and one record to delete, at the price that the
   const records = new Set(writes().map(({ id }) => id)).size;
   assert.deepEqual([atArrival, writes().length, records], [1, 3, 1]);
   const { write, remove } = PRICES.firestore['us-west1'];
-  const docs = readFileSync(new URL('../../../../docs/plans.md', import.meta.url), 'utf8');
-  assert.ok(docs.includes(`$${((write + remove) * 1e6).toFixed(2)} a million in us-west1`));
+  const docs = readFileSync(new URL('../../../../docs/costs.md', import.meta.url), 'utf8');
+  assert.ok(docs.includes(`$${((write + remove) * 1e6).toFixed(2)} per million in us-west1`));
 });
 
 test('pages through the groups of all consumers, or of one, and shows each once', async () => {

@@ -1,8 +1,8 @@
 /**
- * Stores dead letters as they arrive, because Pub/Sub cannot be browsed without taking leases. A delivery is acknowledged
- * once its record is written. A new dead letter costs one write and no read, and no record is shared by a flood.
- *
- * Nothing is refused here: a message of any content on the topic becomes a record.
+ * Stores dead letters as they arrive, because Pub/Sub cannot be browsed without leasing messages. A delivery is
+ * acknowledged after its record is written. A new dead letter costs one write and no read. Every message is stored,
+ * whatever its content. The time-ordered indexes limit Firestore to about 500 new dead letters per second, and a larger
+ * flood waits in the subscription.
  */
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { cutText } from '../../dead-letter/cut-text.ts';
@@ -36,14 +36,15 @@ const OF_THE_TOOLKIT = [
   ATTRIBUTE.deadLetterError,
   ATTRIBUTE.deadLetterConsumer,
   ATTRIBUTE.deadLetterSource,
-  // A relaunched message has all its attempts again.
+  // A retried message starts with a fresh attempt count.
   ATTRIBUTE.retryAttempt,
 ];
 const COPIES = 10;
 
 /**
- * The handler for a subscription of a dead-letter topic. A dead letter that does not say whose it is belongs to the
- * function of the subscription that it names, or else to the consumer of the context. Retries with `STORE_UNAVAILABLE`.
+ * Returns a handler that stores the messages of a dead-letter subscription. A dead letter that names no consumer is
+ * assigned to the consumer of its source subscription, or else to the context's consumer. If the store fails, the
+ * handler returns a retry with `STORE_UNAVAILABLE`.
  *
  * @example
  * const endpoint = httpEndpoint(keepDeadLetters(desk), { consumer: 'billing', handlerTimeout: '60s' });
@@ -65,7 +66,7 @@ export function keepDeadLetters(desk: Desk): Handler {
     const isUnnamed = isByPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copy}`;
     const named = isUnnamed ? nameByContent(cause.consumer, message) : message;
     let { id, known } = await createOrFind(records, named, arrival, copy, latestKey);
-    // An equal message has that name. This may be a second one, so it keeps the name of its copy.
+    // An identical message already has this ID. This may be a different message, so it keeps its own delivery's ID.
     if (isUnnamed && known?.value.copies.includes(copy) === false)
       ({ id, known } = await createOrFind(records, message, arrival, copy, latestKey));
     if (known !== undefined) {
@@ -78,10 +79,10 @@ export function keepDeadLetters(desk: Desk): Handler {
         copies: [...copies, copy].slice(-COPIES),
       };
       if (!(await records.commit(deadLetterWrites(again, known.version, nowMs))))
-        throw storeUnavailable(`another process changed dead letter ${id}`);
+        throw storeUnavailable(`Another process changed dead letter ${id}.`);
     }
     const fields = { deadLetter: id, deadLetterConsumer: cause.consumer, deadLetterReason: cause.reason };
-    context.log.info('stored a dead letter', { event: 'dead_letter_stored', ...fields });
+    context.log.info('Stored a dead letter.', { event: 'dead_letter_stored', ...fields });
     return ack();
   };
 }
@@ -91,7 +92,7 @@ type Arrival = Pick<
   'consumer' | 'source' | 'reason' | 'error' | 'group' | 'state' | 'lastSeenMs'
 >;
 
-/** `known` is undefined where this call created the record. */
+/** `known` is undefined if this call created the record. */
 async function createOrFind(
   records: Desk['records'],
   message: Message,
@@ -108,11 +109,11 @@ async function createOrFind(
   const [own, ...ofParts] = deadLetterWrites(fresh, 'absent', nowMs);
   if (await records.commit([{ ...own, bytes }, ...ofParts])) return { id, known: undefined };
   const known = await findDeadLetter(records, id);
-  if (known === undefined) throw storeUnavailable(`the store did not take dead letter ${id}`);
+  if (known === undefined) throw storeUnavailable(`Could not store dead letter ${id}.`);
   return { id, known };
 }
 
-/** The message as its function received it, as far as the dead letter tells. */
+/** Reconstructs the message that the consumer originally received, as far as possible. */
 function unwrap(delivered: Message): Message {
   const message = decodeWhole(delivered) ?? delivered;
   const { attributes } = message;
@@ -145,7 +146,7 @@ function causeOf({ description }: Desk, attributes: Attributes, standard: string
   const claimed = attributes[ATTRIBUTE.deadLetterConsumer] || (named?.consumer ?? standard);
   const functionOf = (name: string) => description.functions.find((one) => one.consumer === name);
   const [own, other] = [functionOf(standard), functionOf(claimed)];
-  // Pub/Sub passes a publisher's attributes on. A forged one must not steer a relaunch to a function of another topic.
+  // Pub/Sub forwards a publisher's attributes. A forged attribute must not direct a retry to another topic's consumer.
   const consumer = own && other && own.deadLetterTopic !== other.deadLetterTopic ? standard : claimed;
   const described = functionOf(consumer);
   const [reason, error] =

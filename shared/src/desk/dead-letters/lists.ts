@@ -22,7 +22,7 @@ import { show } from './show.ts';
 
 const STATE = parameter.withDefault(parameter.choice('their state', STATES), 'open');
 
-/** Firestore bills a read for each 1,000 that it counts, so the count of a group costs at most 10 reads. */
+/** Firestore bills one read per 1,000 counted documents, so counting a group costs at most 10 reads. */
 const MOST_COUNTED = 10_000;
 const GROUPS = 20;
 const GROWING_MS = 5 * 60_000;
@@ -180,7 +180,7 @@ const data = action({
   download: (file) => file,
 });
 
-/** Below the 32 MiB of a response of Cloud Run: https://cloud.google.com/run/quotas */
+/** Below Cloud Run's 32 MiB response limit: https://cloud.google.com/run/quotas */
 const EXPORT_BYTES = 30_000_000;
 
 const exportAll = action({
@@ -192,7 +192,7 @@ const exportAll = action({
   parameters: {
     ...SELECTION,
     state: STATE,
-    redact: parameter.flag('replace texts by pseudonyms and numbers by 0; names of fields stay'),
+    redact: parameter.flag('replace strings with pseudonyms and numbers with 0, but keep field names'),
   },
   async run({ records }, input) {
     const redact = input.redact ? redactor() : undefined;
@@ -214,7 +214,7 @@ const exportAll = action({
         const line = Buffer.from(`${JSON.stringify({ ...summary, message })}\n`);
         size += line.length;
         if (size > EXPORT_BYTES)
-          throw notPossible(`an export takes ${EXPORT_BYTES} bytes; narrow the selection`);
+          throw notPossible(`An export is limited to ${EXPORT_BYTES} bytes. Select fewer dead letters.`);
         lines.push(line);
       }
     }

@@ -1,8 +1,7 @@
 /**
- * The message of a probe: the cancel of a schedule that does not exist. By the wire contract no function forwards it. One
- * that keeps schedules records it in its ledger, and any other one dead-letters it.
- *
- * Such a dead letter becomes a receipt, which no list shows, which opens no alert, and which expires.
+ * The probe message cancels a schedule that does not exist, so no function forwards it. A function with schedules
+ * records it in its ledger, and other functions dead-letter it. Desk stores such a dead letter as an expiring receipt,
+ * which is not listed and triggers no alert.
  */
 import { randomUUID } from 'node:crypto';
 import { ATTRIBUTE } from '../../core/attributes.ts';

@@ -1,7 +1,7 @@
 /**
- * Takes the values out of messages and keeps their shape, so that an export can become the fixture of a test. Equal texts
- * get equal pseudonyms, so copies stay copies and streams stay streams. The key is random and is not kept, so a reader
- * cannot confirm a guess.
+ * Redacts message values but keeps their structure, so that you can use an export as a test fixture. Equal strings get
+ * equal pseudonyms, which preserves duplicates and streams. The key is random and is discarded, so nobody can confirm a
+ * guess.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { ATTRIBUTE } from '../../core/attributes.ts';

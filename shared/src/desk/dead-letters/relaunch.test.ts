@@ -120,7 +120,7 @@ test('an old dead letter never replaces a newer schedule: not by force, not afte
     ...asked,
     CloudPubSubDeadLetterSourceTopicPublishTime: originPublishTime,
   });
-  assert.equal((await world.apply(draft)).items[0]!.note, 'its class is now replaced');
+  assert.equal((await world.apply(draft)).items[0]!.note, 'its case is now replaced');
   const forced = await world.run('dead-letters relaunch', { ...ALL, force: true });
   assert.deepEqual(
     [forced.items.map((item) => item.class), world.returned()],
@@ -161,7 +161,10 @@ test('an edit must fit the wire contract, keeps the original, and is what a rela
     (await world.ask('dead-letters edit', { ...ALL, set: ['delay=later'] })).items[0]!.class,
     'invalid',
   );
-  await assert.rejects(world.ask('dead-letters edit', { ...ALL, unset: ['dedupId'] }), /leave a dedupId/);
+  await assert.rejects(
+    world.ask('dead-letters edit', { ...ALL, unset: ['dedupId'] }),
+    /neither removes dedupId/,
+  );
   const { id: plan, items } = await world.run('dead-letters edit', { ...ALL, set: ['delay=0'] });
   const { edits } = await world.ask<{ edits: unknown }>('dead-letters show', { id: items[0]!.id });
   assert.deepEqual(edits, [{ plan, name: 'delay', before: 'soon', after: '0' }]);
@@ -257,7 +260,7 @@ test('force lets a message win a tie only where the dry run has shown the tie', 
   await world.publish('dead', 'a', OLD);
   const draft = await world.ask('dead-letters relaunch', { ...ALL, force: true });
   await world.publish('shop', 'b', { ...OLD, ...NEW });
-  assert.equal((await world.apply(draft)).items[0]!.note, 'its class is now tied');
+  assert.equal((await world.apply(draft)).items[0]!.note, 'its case is now tied');
   assert.deepEqual(world.returned(), []);
 });
 

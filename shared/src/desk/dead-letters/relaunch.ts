@@ -1,8 +1,7 @@
 /**
- * Publishes dead letters again, by default to the return topic of their function, which no other subscriber has.
- *
- * The dead letter becomes `relaunched` before the publish and `settled` after the function's verdict. After a crash in
- * between the next driver publishes it again, under the same `dedupId`.
+ * Retries dead letters, by default through the consumer's return topic, which has no other subscriber. A dead letter
+ * becomes `relaunched` before the publish and `settled` after the result is confirmed. After a crash in between, the
+ * next driver publishes it again with the same `dedupId`.
  */
 import { asksForDelay, ATTRIBUTE, without } from '../../core/attributes.ts';
 import type { MESSAGE_CODES } from '../../core/codes.ts';
@@ -70,8 +69,9 @@ const CLASSES = {
 export type Judged = Readonly<{ class: keyof typeof CLASSES; note?: string | undefined; mayHaveRun?: true }>;
 
 /**
- * What a reason says where message, description and stores say nothing. `fails-again`: the cause is in the message, so it
- * stays until an edit. Any other reason has a cause that the forecast sees, or one that an operator may have removed.
+ * Predictions from the dead-letter reason, used if the stores give no better one. `fails-again` means that the message
+ * itself is the cause, so only an edit helps. For other reasons, the forecast detects the cause or an operator may have
+ * fixed it.
  */
 const BY_REASON: ReadonlyMap<string, 'damaged' | 'fails-again'> = new Map<
   keyof typeof MESSAGE_CODES,
@@ -98,7 +98,7 @@ export const FORCED: readonly Judged['class'][] = ['fails-again', 'dedup-conflic
 export const isIncluded = ({ class: name }: Judged, { force }: Options): boolean =>
   name === 'runs' || name === 'unordered' || name === 'unknown' || (FORCED.includes(name) && force === true);
 
-/** `receiver`: the described function that gets what is published to `topic`, if it is the dead letter's own. */
+/** `receiver` is the dead letter's own consumer, if `topic` reaches it. */
 function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Options) {
   const { project, functions } = description;
   const described = functions.find((one) => one.consumer === consumer);
@@ -107,7 +107,7 @@ function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Optio
   const isDescribed = functions.some(
     ({ sourceTopic, targetTopic }) => topic === sourceTopic || topic === targetTopic,
   );
-  // The owner of any other project could allow the desk to publish there, and read the messages.
+  // The owner of any other project could grant Desk publish access and then read the messages.
   if (!isDescribed && !topic.startsWith(`projects/${project}/`))
     throw refused('topic', topic, `a topic of the project ${project}, or of the description`);
   const isOwn = topic === described?.sourceTopic || topic === described?.returnTopic;
@@ -151,7 +151,7 @@ async function judge(
     !isUnordered &&
     ATTRIBUTE.sequence in message.attributes
   )
-    return { class: 'late', note: 'it expired, and its stream went on' };
+    return { class: 'late', note: 'it expired, and its stream continued without it' };
   if (!isIncluded(expected, options)) return expected;
   const hasDelay = asksForDelay(message.attributes);
   if (hasDelay && options.delay === undefined) return { class: 'delayed-again' };
@@ -161,7 +161,9 @@ async function judge(
   return { class: byReason, note: letter.reason };
 }
 
-/** What a relaunch would come to now. A store that does not answer makes it `unknown`; the plan asks again before it sends. */
+/**
+ * Predicts the result of a retry. Returns `unknown` if a store does not respond. The plan checks again before it sends.
+ */
 export async function dryRun(
   desk: Desk,
   letter: DeadLetter,
@@ -220,7 +222,7 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
       if (!isIncluded(judged, input)) return { ...judged, ...place, isIncluded: false };
       const { topic, receiver } = routeOf(desk, letter, input);
       const reach =
-        topic === receiver?.returnTopic ? `${letter.consumer} alone` : 'every subscription of that topic';
+        topic === receiver?.returnTopic ? `only ${letter.consumer}` : 'every subscription of that topic';
       remark(`It publishes to ${topic}, which reaches ${reach}.`);
       return {
         ...judged,
@@ -238,7 +240,7 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
     if (isRepeat && letter.state === 'settled') return DONE;
     if (isRepeat && letter.state === 'open') return cameBack(letter);
     const { topic, receiver } = routeOf(desk, letter, input);
-    if (topic === undefined) return changed('its function has no return topic any more');
+    if (topic === undefined) return changed('its consumer no longer has a return topic');
     const message = await messageOf(desk.records, letter);
     const isUnordered = item.class === 'unordered';
     const now = await judge(desk, letter, message, input, isUnordered);
@@ -246,7 +248,7 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
     // In a repeat, a duplicate is this plan's own first publish.
     if (isUnseenTie || (!isIncluded(now, input) && !(isRepeat && now.class === 'duplicate'))) {
       if (isRepeat) await update(desk, stored, { state: 'open' });
-      return changed(`its class is now ${now.class}`);
+      return changed(`its case is now ${now.class}`);
     }
     if (!isRepeat) await update(desk, stored, { state: 'relaunched', plan });
     const selected = withSelected(receiver, message, isUnselected(letter, message));

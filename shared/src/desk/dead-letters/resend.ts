@@ -1,6 +1,6 @@
 /**
- * Sends a message to a function a second time, for a relaunch or a replay. Before, the function's claims, streams and
- * schedules say what it would do with the message; afterwards they say whether it has done so. Both only read.
+ * Resends a message to a consumer, for a retry or a replay. It reads the consumer's claims, streams and schedules to
+ * predict the result beforehand and to confirm it afterward.
  */
 import { ATTRIBUTE, parseDeliveryOptions, type Sequence, without } from '../../core/attributes.ts';
 import { claimKey } from '../../dedup/identity.ts';
@@ -37,7 +37,7 @@ export const FORECASTS = {
 
 type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string; mayHaveRun?: true }>;
 
-/** With the name and the first publish time by which a function recognises it, where they find room. */
+/** Adds the `dedupId` and first publish time that identify the message, if the attribute limits allow. */
 export function asRepeatable(message: Message, dedupId: string): Message {
   const { attributes } = message;
   const ours = [
@@ -54,7 +54,7 @@ export function asRepeatable(message: Message, dedupId: string): Message {
 const firstPublishMs = ({ attributes, publishTime }: Message): number =>
   originMsOf(attributes) ?? publishTime.getTime();
 
-/** With the due time that its `delay` had at the first publish. */
+/** Replaces `delay` with the due time that it had at the first publish. */
 export function withFixedDelay(message: Message): Message {
   if (message.attributes[ATTRIBUTE.delay] === undefined || whyInvalid(message) !== undefined) return message;
   const { deliverAtMs } = parseDeliveryOptions({
@@ -83,7 +83,7 @@ export function placeOf(message: Message): Pick<Candidate, 'rank' | 'messageId' 
   return { rank: firstPublishMs(message), messageId: message.id, orderingKey: key && hashOf(key) };
 }
 
-/** Nothing for a message that changes no schedule, which an invalid one never does. */
+/** Returns undefined if the message is invalid or changes no schedule. */
 export function scheduleOf(
   consumer: string,
   message: Message,
@@ -116,7 +116,7 @@ function traceOf(
   return undefined;
 }
 
-/** `receiver` is undefined for a subscriber that the description does not have. Rejects as the stores do. */
+/** `receiver` is undefined if the consumer is not in the description. Rejects if a store fails. */
 export async function forecast(
   desk: Desk,
   receiver: DescribedFunction | undefined,
@@ -137,7 +137,7 @@ export async function forecast(
   return found.class === 'runs' && hasExpired ? { class: 'beyond-records' } : found;
 }
 
-/** `isOpen`: the function has the message and has not finished it. `blocks`: why its stream stopped at it. */
+/** `isOpen`: the consumer has the message but has not finished it. `blocks`: the error that blocks its stream. */
 type Found = Forecast & Readonly<{ isOpen?: boolean; blocks?: string | undefined }>;
 
 function look(desk: Desk, receiver: DescribedFunction, trace: Trace): Promise<Found> {
@@ -173,7 +173,7 @@ function isOfAnother(
   return isCancel || (delayed?.message.attributes[ATTRIBUTE.dedupId] ?? dedupId) !== dedupId;
 }
 
-/** The functions' `maxAhead`, for which they have no variable. */
+/** The functions' `maxAhead`, which no environment variable can change. */
 const MOST_AHEAD = 100_000;
 
 async function inStream(
@@ -220,7 +220,7 @@ async function inClaims(
 ): Promise<Found> {
   const { source, environment } = receiver;
   const keys = [claimKey(receiver, 'dedupId', dedupId)];
-  // The toolkit gave this name to a message that had none, and which was claimed under its message ID.
+  // The toolkit generated this dedupId, and the message was claimed under its message ID.
   if (dedupId.startsWith(`${source}/`))
     keys.push(claimKey(receiver, 'messageId', dedupId.slice(source.length + 1)));
   for (const key of keys) {

@@ -1,4 +1,4 @@
-/** Which dead letters a list shows or a plan takes. Both read the same filter. */
+/** Selects dead letters. Lists and plans share the same filter. */
 import { forEachAtMost } from '../../async/pool.ts';
 import { PermanentError, refusedAs } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -28,7 +28,7 @@ export const SELECTION = {
 } as const;
 
 type Filter = parameter.InputOf<typeof FILTER>;
-/** The selection alone, for a link from one action to another. */
+/** Keeps only the selection parameters, for a link to another action. */
 export const selectionOf = ({
   ids,
   group,
@@ -79,7 +79,7 @@ const matches = (letter: DeadLetter, filter: Filter): boolean =>
   (filter.from === undefined || letter.lastSeenMs >= Date.parse(filter.from)) &&
   (filter.to === undefined || letter.lastSeenMs < Date.parse(filter.to));
 
-/** The pages of a selection. Dead letters that are named by ID come in whatever state they are. */
+/** Yields the selection page by page. Dead letters selected by ID are included in any state. */
 export async function* select(
   records: Records,
   states: readonly State[],
@@ -91,7 +91,7 @@ export async function* select(
     return;
   }
   if (Object.keys(FILTER).every((name) => Reflect.get(selection, name) === undefined))
-    throw refusedAs('the selection', 'empty', `ids, or one of ${Object.keys(FILTER).join(', ')}`);
+    throw refusedAs('The selection', 'empty', `ids, or one of ${Object.keys(FILTER).join(', ')}`);
   for (const state of states)
     yield* pagesOf((page) => pageOf(records, state, selection, { limit: 200, ...page }));
 }
@@ -101,13 +101,13 @@ export const LEFT_OUT = {
   unreadable: 'Its stored message is incomplete.',
 } as const;
 
-/** One dead letter that cannot be read must not keep the others of its group from a plan. */
+/** One unreadable dead letter must not prevent a plan for the rest of its group. */
 function asUnreadable(error: unknown) {
   if (!(error instanceof PermanentError)) throw error;
   return { class: 'unreadable', isIncluded: false, note: error.message };
 }
 
-/** The dry run of a kind that takes dead letters in `states`, and `judge`s each. */
+/** The dry run for a plan that accepts dead letters in `states`. It calls `judge` for each one. */
 export async function* candidatesOf(
   records: Records,
   states: readonly State[],

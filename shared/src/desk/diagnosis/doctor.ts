@@ -1,6 +1,7 @@
 /**
- * The doctor compares what is described with what is live. It only reads. A check that lacks a permission is `skipped`; one
- * whose service does not answer has failed, so that a run without a network does not pass. Neither stops the others.
+ * Runs the read-only health checks, which compare the description with the live deployment. A check that lacks a
+ * permission is skipped. A check whose service does not respond fails, so that a run without a network cannot pass.
+ * Neither case stops the other checks.
  */
 import { textOf } from '../../core/errors.ts';
 import { ACCESS } from './checks/access.ts';
@@ -21,7 +22,7 @@ export type Diagnosis = Readonly<{ at: string; findings: readonly Finding[] }>;
 
 export const CHECKS: Checks = {
   ...MESSAGING,
-  // A store that is down makes the sweeps fail, and the cause is to come first.
+  // Stores come first, because a store outage is often the cause of failing sweeps.
   ...STORES,
   ...PROCESSES,
   ...ACCESS,
@@ -53,7 +54,7 @@ const FUNCTIONS_ONLY = new Set([
 
 export const STATUSES = ['fail', 'warn', 'skipped', 'ok'] as const;
 
-/** Of one consumer, or of all. Rejects only with ConfigError, for a consumer that is not described. */
+/** Checks one consumer, or all of them. Rejects only with ConfigError, if the consumer is not in the description. */
 export async function diagnose(given: Deployment, consumer?: string): Promise<Diagnosis> {
   const deployment = { ...given, cloud: askingOnce(given.cloud) };
   const functions = functionsOf(deployment.description, consumer);
@@ -78,7 +79,7 @@ export async function diagnose(given: Deployment, consumer?: string): Promise<Di
   };
 }
 
-/** Remedies differ where each function needs a command of its own. */
+/** Keeps each function's remedy if the commands differ. */
 function merge(equal: readonly Finding[]): readonly Finding[] {
   const consumers = [...new Set(equal.flatMap((each) => each.consumers))];
   const remedy = [...new Set(equal.flatMap((each) => each.remedy ?? []))].join('; ');

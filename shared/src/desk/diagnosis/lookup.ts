@@ -74,9 +74,9 @@ export async function lookUp(
 ): Promise<Readonly<{ answers: readonly Answer[] }>> {
   const given = IDENTIFIERS.filter((name) => foundBy[name] !== undefined);
   if (given.length !== 1)
-    throw refusedAs('the identifier', given.join(' and ') || 'missing', `one of ${IDENTIFIERS.join(', ')}`);
+    throw refusedAs('The identifier', given.join(' and ') || 'missing', `one of ${IDENTIFIERS.join(', ')}`);
   if ((foundBy.number === undefined) !== (foundBy.sequenceKey === undefined)) {
-    const accepted = 'a number with sequenceKey, and only with it';
+    const accepted = 'both sequenceKey and number, or neither';
     throw refusedAs('number', String(foundBy.number ?? 'missing'), accepted);
   }
   const answers = await Promise.all(
@@ -245,7 +245,8 @@ async function readNumber(
         state: 'waiting',
         text: `${subject} is next. It runs at the consumer's next sweep, normally within a minute.`,
       };
-    const why = attempts > 0 ? `message ${next} failed and will be retried` : 'it runs in its turn';
+    const why =
+      attempts > 0 ? `message ${next} failed and will be retried` : 'it runs after the earlier messages';
     return { state: 'waiting', text: `${subject} is held; ${why}.` };
   }
   const gap = { from: next, to: first.number - 1 };
@@ -260,7 +261,7 @@ async function readNumber(
 export function delayedStatus(dueMs: number, nowMs: number): Status {
   const status = { state: 'waiting', dueAt: isoTime(dueMs) } as const;
   return dueMs < nowMs
-    ? { ...status, text: `It is overdue since ${timeText(dueMs)}.`, isOverdue: true }
+    ? { ...status, text: `It is overdue. It was due at ${timeText(dueMs)}.`, isOverdue: true }
     : { ...status, text: `It is delayed until ${timeText(dueMs)}.` };
 }
 

@@ -1,4 +1,4 @@
-/** Reads claims in Redis, and the state of the server that keeps them. It changes no key. */
+/** Reads claims and server status from Redis. It never writes. */
 import type { Clock } from '../../core/clock.ts';
 import { claimBudget } from '../../dedup/claim-budget.ts';
 import { redisCalls } from '../../dedup/redis/calls.ts';

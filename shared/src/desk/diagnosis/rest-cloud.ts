@@ -1,6 +1,6 @@
 /**
- * `Cloud` over HTTP: Google's REST APIs, or the local stack. The desk reads one or two resources of each of nine APIs, which
- * is a table of URLs here and would be seven more client libraries otherwise.
+ * Implements `Cloud` over Google's REST APIs or the local stack. Desk reads only one or two resources from each API, so
+ * a table of URLs replaces several client libraries.
  */
 import { storeUnavailable } from '../../core/errors.ts';
 import { propertyOf } from '../../core/shown-value.ts';
@@ -145,7 +145,7 @@ function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: 
   return google('monitoring', `v3/projects/${project}/timeSeries?${query.toString()}`);
 }
 
-/** One body in which the lists of all pages are joined. */
+/** Fetches all pages and joins their lists into one body. */
 async function allPages(send: Send, call: Call, what: string): Promise<Body | undefined> {
   const [method, url] = call;
   const page = await onePage(send, call, what);
@@ -160,7 +160,10 @@ async function allPages(send: Send, call: Call, what: string): Promise<Body | un
   return joined;
 }
 
-/** Google answers 403 for these too, and they are outages, not missing permissions: google/api/error_reason.proto. */
+/**
+ * Google also returns 403 for these reasons, but they are outages, not missing permissions
+ * (google/api/error_reason.proto).
+ */
 const SWITCHED_OFF: readonly unknown[] = ['SERVICE_DISABLED', 'BILLING_DISABLED', 'CONSUMER_SUSPENDED'];
 
 const isSwitchedOff = (error: unknown): boolean =>
@@ -177,6 +180,7 @@ async function onePage(send: Send, [method, url, body]: Call, what: string): Pro
   const said = propertyOf(error, 'message');
   const why = typeof said === 'string' ? said : `HTTP ${response.status}`;
   if (response.status === 404) return undefined;
-  if (response.status === 403 && !isSwitchedOff(error)) throw notReadable(`may not read ${what}: ${why}`);
-  throw response.status === 501 ? notReadable(why) : storeUnavailable(`no answer about ${what}: ${why}`);
+  if (response.status === 403 && !isSwitchedOff(error))
+    throw notReadable(`No permission to read ${what}: ${why}`);
+  throw response.status === 501 ? notReadable(why) : storeUnavailable(`Could not read ${what}: ${why}`);
 }

@@ -42,9 +42,9 @@ export async function search(
   const { consumer, ...exact } = question;
   const exactFields = [...IDENTIFIERS, 'number' as const].filter((name) => exact[name] !== undefined);
   if (q !== undefined && exactFields.length > 0)
-    throw refusedAs('the search text', `given with ${exactFields.join(' and ')}`, 'only one of them');
+    throw refusedAs('The search text', `given with ${exactFields.join(' and ')}`, 'only one of them');
   if (q === undefined && exactFields.length === 0)
-    throw refusedAs('the identifier', 'missing', `a search text, or one of ${IDENTIFIERS.join(', ')}`);
+    throw refusedAs('The identifier', 'missing', `a search text, or one of ${IDENTIFIERS.join(', ')}`);
   const consumers = functionsOf(desk.description, consumer);
   const identifiers = q === undefined ? [exact] : [...new Set([q, q.trim() || q])].flatMap(readingsOf);
   const messageIds = identifiers.flatMap(({ messageId }) => messageId ?? []);

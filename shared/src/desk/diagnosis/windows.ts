@@ -1,6 +1,7 @@
 /**
- * The windows of a deployment as a proof: each inequality with both values and where each comes from. From the description
- * alone it needs no credentials and gates a deployment; `live` judges what the services are set to, and what was measured.
+ * Compares a deployment's timeouts and retention periods, and reports both values and their origins. Checking the
+ * description needs no credentials. With `live`, the check uses the deployed settings and measured latencies. Lost
+ * leases are not checked, because only the logs and optional metrics record them.
  */
 import { SUBSCRIPTION_RETENTION_MS } from '../../dedup/settings.ts';
 import { type Comparison, compareLengths, compareWindows, type Quantity } from '../../dedup/windows.ts';
@@ -20,9 +21,9 @@ type Inequality = Pick<Comparison, 'code' | 'must' | 'holds'> &
   Readonly<{
     left: Value;
     right: Value;
-    /** What follows and what to change, where it does not hold. */
+    /** The consequence and the fix, if the comparison fails. */
     text?: string;
-    /** The path of the page that has the steps, where it does not hold. */
+    /** The path of the incident page, if the comparison fails. */
     incident?: string;
   }>;
 
@@ -31,7 +32,7 @@ export type Proof = Readonly<{
   /** `unknown`: nothing is broken, but something could not be read. */
   verdict: 'fit' | 'broken' | 'unknown';
   inequalities: readonly Inequality[];
-  /** What could not be read, and is therefore not judged. */
+  /** The settings that could not be read, and so were not checked. */
   unread: readonly Readonly<{ text: string; isOutage: boolean }>[];
 }>;
 
@@ -45,7 +46,7 @@ function remedyOf({ code, left: [name], text }: Comparison): Pick<Inequality, 't
 
 type Live = Partial<Awaited<ReturnType<typeof readLive>>>;
 
-/** Rejects with ConfigError where a variable of the description is no duration. */
+/** Rejects with ConfigError if a duration in the description is invalid. */
 export async function proveWindows(
   deployment: Deployment,
   described: DescribedFunction,
@@ -92,7 +93,10 @@ export async function proveWindows(
   }));
   const { unread = [] } = live;
   if (inequalities.length === 0 && !isLive && !isPulled)
-    unread.push({ text: `the description lacks subscription.ackDeadline of ${consumer}`, isOutage: false });
+    unread.push({
+      text: `The description has no subscription.ackDeadline for ${consumer}.`,
+      isOutage: false,
+    });
   const unbroken = unread.length > 0 ? 'unknown' : 'fit';
   const verdict = inequalities.every(({ holds }) => holds) ? unbroken : 'broken';
   return { consumer, verdict, inequalities, unread };
@@ -109,7 +113,7 @@ function* ofRecovery(
     yield {
       code: 'GAP_OUTLIVES_OUTBOX',
       ...compareLengths(['outbox retention', rowsMs], '≥', ['latest repair', messageRetentionMs + gapMs]),
-      text: 'the outbox row that would repair a gap may expire before the gap is found; raise the retention of the publishers’ outbox, and OUTBOX_RETENTION with it',
+      text: 'The outbox row that would repair a gap may expire before the gap is found. Raise the publishers’ outbox retention and OUTBOX_RETENTION.',
     };
   }
   if (sweep === undefined) return;
@@ -121,7 +125,7 @@ function* ofRecovery(
     yield {
       code: 'SWEEP_TOO_SLOW',
       ...compareLengths(wait, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
-      text: `only a sweep acts after the ${wait[0]}, and it runs every ${sweep.every}; sweep more often`,
+      text: `The sweep runs every ${sweep.every}, which is too seldom to enforce the ${wait[0]}. Run the sweep more often.`,
     };
   }
 }
@@ -138,14 +142,14 @@ function* ofLive(
     yield {
       code: 'DEAD_LETTERS_TOO_SHORT',
       ...compareLengths(['dead-letter retention', deadLetters.messageRetentionMs], '≥', LONGEST_RETENTION),
-      text: 'Pub/Sub deletes dead letters earlier than it must; set the retention of their subscription to 31d',
+      text: 'Pub/Sub deletes dead letters earlier than necessary. Set the retention of their subscription to 31d.',
     };
   }
   if (latenessMs !== undefined && described.delays?.ledger !== 'off') {
     yield {
       code: 'LOST_TOO_SOON',
       ...compareLengths(LOST_AFTER, '>', ['lateness of the queue', latenessMs]),
-      text: 'the sweep treats late tasks as lost and adds more tasks to a queue that is already behind; raise its rate, or add a queue',
+      text: 'The sweep treats late tasks as lost, and adds more tasks to a queue that is already behind. Raise the queue’s rate, or add a queue.',
     };
   }
   if (handlingMs !== undefined) {
@@ -153,12 +157,12 @@ function* ofLive(
     yield {
       code: 'WORK_OUTLIVES_DELIVERY',
       ...compareLengths(['handler timeout', timeoutMs], '≥', ['twice the p99 of a delivery', 2 * handlingMs]),
-      text: 'slow deliveries are close to being cut off and run again; find the slow step, or raise HANDLER_TIMEOUT',
+      text: 'Slow deliveries are close to timing out and running again. Find the slow step, or raise HANDLER_TIMEOUT.',
     };
   }
 }
 
-/** By the name of a value. What is not here is a constant of the library or of Pub/Sub. */
+/** The origin of each value, by name. Values that are not listed are constants of the library or Pub/Sub. */
 function originsOf(
   { environment, source, subscription: described }: DescribedFunction,
   live: Live,
@@ -230,7 +234,7 @@ async function readLive(deployment: Deployment, described: DescribedFunction) {
 
 async function readSubscription(cloud: Cloud, name: string): Promise<SubscriptionWindows> {
   const found = await cloud.read('subscription', name);
-  if (found === undefined) throw notReadable(`the subscription ${idOf(name)} does not exist`);
+  if (found === undefined) throw notReadable(`The subscription ${idOf(name)} does not exist.`);
   const {
     ackDeadlineSeconds,
     messageRetentionDuration: kept,

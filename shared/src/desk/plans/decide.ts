@@ -1,12 +1,12 @@
-/** What a plan does next, from the outcomes of its items so far. Pure. */
+/** Decides a plan's next step from the results so far. These functions are pure. */
 import { countsOf, type Item, type Plan } from './plan.ts';
 
 /** The canary is one item, then ten, then a hundred. A step begins when every item before it has its outcome. */
 const CANARY = [1, 11, 111];
-/** After the canary, so many failures among the latest outcomes stop the plan. */
+/** After the canary, this many failures among the recent results stop the plan. */
 const MOST_FAILURES = 5;
 const RECENT = 100;
-/** Bounds what a function that has stopped working is sent, and the reads that look for verdicts. */
+/** Limits the messages sent to a consumer that has stopped working, and the reads that check for results. */
 const MOST_IN_FLIGHT = 2_000;
 
 const passed = ({ done, unknown }: Plan['counts']): number => done + unknown;
@@ -21,8 +21,8 @@ export function hasNextStep({ counts }: Pick<Plan, 'counts'>): boolean {
 }
 
 /**
- * `stored` has the counts of the commit before; `known` has the outcomes since. Starts at most `batch` items, less those
- * that are started and still without an answer.
+ * `stored` has the counts from the previous commit, and `known` has the current items. Starts items until at most
+ * `batch` are started and still have no result.
  */
 export function advance(
   stored: Plan,
@@ -43,8 +43,7 @@ function judge(before: Plan, counts: Plan['counts']): Plan {
   const outcomes = '.'.repeat(passed(counts) - passed(before.counts)) + 'x'.repeat(failures);
   const plan = { ...before, counts, recent: (before.recent + outcomes).slice(-RECENT) };
   if (plan.state === 'stopped') return plan;
-  if (failures > 0 && isInCanary(before))
-    return { ...plan, state: 'stopped', note: 'an item of the canary failed' };
+  if (failures > 0 && isInCanary(before)) return { ...plan, state: 'stopped', note: 'a canary item failed' };
   const recentFailures = plan.recent.replaceAll('.', '').length;
   if (recentFailures >= MOST_FAILURES)
     return { ...plan, state: 'stopped', note: `${recentFailures} of the last ${RECENT} items failed` };

@@ -1,6 +1,6 @@
 /**
- * Turns the dry run of a kind into a stored draft. The items are stored before the plan, so a crash leaves at most
- * records that nothing refers to, and these expire.
+ * Runs a dry run and stores it as a draft. The items are written before the plan, so a crash leaves only unreferenced
+ * records, which expire.
  */
 import { randomBytes } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
@@ -28,7 +28,7 @@ export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor:
   if (discloses && !(hasRole(actor, 'editor') && seesData(actor)))
     throw new PermanentError(
       'DESK_FORBIDDEN',
-      'this plan shows messages to other readers; it needs an editor who sees data',
+      'This plan sends messages to other subscribers, so it needs an editor who can see message data.',
     );
   const id = randomBytes(6).toString('hex');
   const { listed, classes, remarks } = await dryRun(desk, kind, id, input);
@@ -56,8 +56,7 @@ export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor:
     recent: '',
   };
   const create = async (write: Write): Promise<void> => {
-    if (!(await records.commit([write])))
-      throw storeUnavailable('the store did not take the draft; make it again');
+    if (!(await records.commit([write]))) throw storeUnavailable('Could not store the draft. Try again.');
   };
   await forEachAtMost(20, itemWrites(plan, items), create);
   await create(planWrite(plan, 'absent'));
@@ -83,10 +82,10 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
     const { id, isIncluded } = candidate;
     if (included.has(id)) continue;
     if ((isIncluded && included.size === MOST_ITEMS) || desk.clock.monotonic() > deadline) {
-      const limit = `a plan takes ${MOST_ITEMS} items, and its dry run ${DRY_RUN_MS / 60_000} minutes`;
-      if (!kind.isRepeatable) throw notPossible(`the selection is too large: ${limit}; narrow it`);
+      const limit = `A plan is limited to ${MOST_ITEMS} items and a dry run of ${DRY_RUN_MS / 60_000} minutes`;
+      if (!kind.isRepeatable) throw notPossible(`The selection is too large. ${limit}. Select fewer items.`);
       remarks.add(
-        `The selection has more than this plan: ${limit}. Make another plan when this one is done.`,
+        `This plan covers only part of the selection. ${limit}. Draft another plan when this one is done.`,
       );
       break;
     }
@@ -99,8 +98,9 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
 }
 
 /**
- * Excludes each message whose successor was published by its due time. An overdue schedule would fire before the plan sends
- * its cancel. And within one millisecond the ledger orders by message IDs, which a second publish does not keep.
+ * Excludes a scheduled message if its replacement was published before it was due. Otherwise the overdue schedule would
+ * be delivered before the plan sends the cancel. Also, the ledger breaks ties within a millisecond by message ID, which
+ * changes when a message is republished.
  */
 function excludeReplaced(ofSchedules: readonly Candidate[]): readonly Candidate[] {
   const successorMs = new Map<string, number>();

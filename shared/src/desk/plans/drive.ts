@@ -1,9 +1,8 @@
 /**
- * Carries a plan out, about one round a second. A round begins with one commit, which stores the outcomes of the round
- * before and marks the next items as started. The driver then acts on these and looks for verdicts on what it has sent.
- *
- * The commit is conditional on the plan's version, so nothing starts after a pause or a stop. A driver that dies leaves
- * items that are started; after its lease the next driver acts on them again.
+ * Runs a plan in rounds of about one second. Each round starts with one commit, which stores the previous round's
+ * results and marks the next items as started. The driver then processes those items and checks for the results of sent
+ * items. The commit is conditional on the plan's version, so no item starts after a pause or stop. If a driver crashes,
+ * the next driver repeats its started items after the lease expires.
  */
 import { randomUUID } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
@@ -39,7 +38,7 @@ const LOOK_AGAIN_MS = 250;
 /** Each call may hold a message of 10 MB. */
 const AT_ONCE = 10;
 
-/** Returns at once where another driver has the plan. Answers the plan as it last saw it. */
+/** Returns the last state of the plan that it saw. Returns immediately if another driver holds the lease. */
 export async function drive(desk: Desk, kind: Kind, id: string, { deadline, signal }: Until): Promise<Plan> {
   const { records, clock } = desk;
   const owner = randomUUID();
@@ -83,7 +82,7 @@ export async function drive(desk: Desk, kind: Kind, id: string, { deadline, sign
   }
 }
 
-/** The tallies go to the audit in the commit that ends the plan's work, and so exactly once. */
+/** The totals are audited in the commit that ends the plan, so they are recorded exactly once. */
 export function finalRecord(before: Plan, plan: Plan, atMs: number): readonly Write[] {
   const { id, state, applied, note } = plan;
   if (hasEnded(before) || !hasEnded(plan) || applied === undefined) return [];
@@ -114,7 +113,7 @@ type Pace = Readonly<{
 
 const INTERRUPTED: Outcome = {
   status: 'unknown',
-  note: 'the plan was stopped before this item had an answer',
+  note: 'the plan was stopped before this item had a result',
 };
 
 function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
@@ -152,14 +151,12 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
     const ageMs = clock.now() - atMs;
     const isOverdue = ageMs >= toMilliseconds(wait);
     if (!isOverdue && clock.monotonic() < (lookAt.get(item.id) ?? 0)) return item;
-    // Each look is a read that is paid for, so the pauses grow with the wait.
+    // Each check is a billed read, so the interval grows with the time waited.
     lookAt.set(item.id, clock.monotonic() + ageMs / 2);
     const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? watch);
     const verdict = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (verdict !== undefined) return end(item, verdict);
-    return isOverdue
-      ? giveUp(item, failed(`the function gave no verdict within ${wait}; it may still run`))
-      : item;
+    return isOverdue ? giveUp(item, failed(`no result within ${wait}; the item may still run`)) : item;
   };
 
   return async (
@@ -178,7 +175,7 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
         const isPermanent = error instanceof PermanentError;
         if (isPermanent || state === 'stopped') {
           items[index] = await giveUp(item, { status: isPermanent ? 'failed' : 'unknown', note });
-        } else obstacle = noteOf(`it tries again after ${note}`);
+        } else obstacle = noteOf(`retrying after an error: ${note}`);
       }
     };
     // The calls are spread over the round, so that live messages never queue behind a burst.

@@ -1,4 +1,4 @@
-/** A kind of plan says which items there are and what to do with one. The engine adds everything else. */
+/** A plan kind defines how to find its items and how to process one. The engine does the rest. */
 import type { Action } from '../core/action.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
@@ -9,16 +9,16 @@ import type { Item } from './plan.ts';
 export type Candidate = Omit<Item, 'status' | 'sent'> &
   Readonly<{
     isIncluded: boolean;
-    /** The function that gets work from it. */
+    /** The consumer that receives work from this item. */
     consumer?: string;
     /** The list is sorted by it, and otherwise stays in the order of the dry run. */
     rank?: number;
     /** Decides between equal ranks: messages of one batch have one publish time. */
     messageId?: string;
     /**
-     * Of a message with a scheduleKey: which schedule it changes, and when it was due; a cancel is due when it is published.
-     * The draft gives it the class `replaced` where the next message of that schedule was published by then.
-     * Within one millisecond only the IDs of the first publish say which is the next (`hasFirstId`).
+     * For a message with a scheduleKey: the schedule that it changes, and its due time. A cancel is due when it is
+     * published. The draft marks the message `replaced` if the schedule's next message was published by then. Within
+     * one millisecond, only the original message IDs decide the order (`hasFirstId`).
      */
     schedule?: Readonly<{ name: string; dueMs: number; hasFirstId: boolean }>;
   }>;
@@ -39,7 +39,7 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
     classes: Readonly<Record<string, string>>;
     /** Shown next to Apply, for a change that cannot be undone. */
     warning?: string;
-    /** Whether a finished item leaves the selection, so that a second plan takes what the first had no room for. */
+    /** Whether finished items drop out of the selection, so that a second plan can take the items that did not fit. */
     isRepeatable: boolean;
     /** The dry run, which changes nothing that a function sees. `remark` adds a sentence about the whole plan. */
     candidates(
@@ -47,14 +47,17 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
       remark: (text: string) => void,
     ): AsyncIterable<Candidate>;
     /**
-     * Answers `changed` for an item that is not at its version. The engine calls it again after a crash and after any
-     * error but a PermanentError, so a repeat must do no harm.
+     * Returns `changed` if the item's version differs. It must be idempotent, because the engine calls it again after a
+     * crash and after any error except a PermanentError.
      */
     act(
       run: Run<parameter.InputOf<Declared>>,
       item: Item,
     ): Promise<Outcome | Readonly<{ status: 'sent'; receipt: Receipt }>>;
-    /** The verdict on an item that was sent, or undefined while there is none. None by the end of the wait is a failure. */
+    /**
+     * Returns a sent item's result, or undefined if there is none yet. An item without a result fails when the wait
+     * ends.
+     */
     confirm?(
       run: Run<parameter.InputOf<Declared>>,
       item: Item,
@@ -62,9 +65,9 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
     ): Promise<Outcome | Unfinished | undefined>;
     /** Cleans up after an item that the plan gives up without a verdict. */
     abandon?(run: Run<parameter.InputOf<Declared>>, item: Item): Promise<void>;
-    /** Whether this input lets messages out to other readers, which only an editor who sees data may ask for. */
+    /** Whether this input sends messages to other subscribers, which requires an editor who can see data. */
     discloses?(input: parameter.InputOf<Declared>): boolean;
-    /** What an operator can do about a draft that leaves out all its items, given their classes and the first of them. */
+    /** Suggests next steps for a draft that excludes all its items. */
     instead?(
       input: parameter.InputOf<Declared>,
       classes: readonly string[],

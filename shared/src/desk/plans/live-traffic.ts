@@ -1,4 +1,4 @@
-/** Live messages go first: a plan starts nothing while one of its functions is behind with them. */
+/** Gives live messages priority: a plan starts no items while one of its consumers is behind. */
 import { toMilliseconds } from '../../core/duration.ts';
 import { textOf } from '../../core/errors.ts';
 import type { Desk } from '../core/desk.ts';
@@ -8,14 +8,14 @@ import type { Plan } from './plan.ts';
 
 const ASK_EVERY_MS = 10_000;
 
-/** Where the traffic cannot be read the plan goes on, bounded by its rate, and its note says so. */
+/** If the traffic cannot be read, the plan continues at its rate and its note says so. */
 type Verdict = Readonly<{ mustWait: boolean; note?: string }>;
 
-const waits = (why: string): Verdict => ({ mustWait: true, note: `it waits: ${why}` });
+const waits = (why: string): Verdict => ({ mustWait: true, note: `waiting because ${why}` });
 
 const unseen = (why: string): Verdict => ({
   mustWait: false,
-  note: `it cannot see the live traffic: ${why}`,
+  note: `cannot check live traffic: ${why}`,
 });
 
 export function liveGuard(desk: Desk, { consumers, input }: Plan): () => Promise<Verdict> {

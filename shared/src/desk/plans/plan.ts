@@ -1,9 +1,7 @@
 /**
- * A plan is a change in bulk: a fixed list of items, each with the version at which the dry run saw it. The list never
- * changes, so the plan's ID names exactly what the operator has read.
- *
- * A plan is one record, and its items are in further records of fifty. Items change only in a commit that is conditional
- * on the plan's version, so that version stands for all of them.
+ * A plan is a bulk change: a fixed list of items, each with the version that the dry run saw. The list never changes,
+ * so the plan's ID identifies exactly the items that the operator reviewed. Items are stored in records of fifty. They
+ * change only in commits that are conditional on the plan's version, so that version covers all of them.
  */
 import { forEachAtMost } from '../../async/pool.ts';
 import { storeUnavailable } from '../../core/errors.ts';
@@ -12,8 +10,9 @@ import { notFound } from '../core/desk.ts';
 import { keyAt, rangeOf, type Records, type Write } from '../core/records.ts';
 
 /**
- * `excluded`: by the dry run. `started`: recorded before the desk acts. `sent`: the desk waits for the function's verdict.
- * `changed`: the item was no longer as planned, and the desk left it alone. `unknown`: no store can tell the outcome.
+ * `excluded`: the dry run left the item out. `started`: recorded before Desk acts. `sent`: Desk is waiting for the
+ * result. `changed`: the item changed after the dry run, so Desk left it alone. `unknown`: no store can confirm the
+ * result.
  */
 export const STATUSES = [
   'pending',
@@ -28,16 +27,16 @@ export const STATUSES = [
 export type Status = (typeof STATUSES)[number];
 
 export type Item = Readonly<{
-  /** What the operator knows it by: the ID of a dead letter, the key of a stream. */
+  /** The ID shown to the operator, such as a dead letter's ID or a stream's key. */
   id: string;
   version: string;
-  /** What the dry run expects of it. */
+  /** The dry run's prediction. */
   class: string;
   /** Items of one ordering key go in the order of the list, one at a time. */
   orderingKey?: string | undefined;
   status: Status;
   note?: string | undefined;
-  /** While it is `sent`: since when, and what its kind needs to look for the verdict. */
+  /** Set while the item is `sent`: the send time, and the data needed to check for its result. */
   sent?: Readonly<{ atMs: number; receipt: unknown }> | undefined;
 }>;
 
@@ -52,9 +51,9 @@ export type Plan = Readonly<{
   /** What the dry run says of the plan as a whole. */
   remarks: readonly string[];
   classes: readonly Readonly<{ name: string; isIncluded: boolean; count: number }>[];
-  /** The functions whose live messages go first. */
+  /** The consumers whose live messages take priority. */
   consumers: readonly string[];
-  /** How many items are stored. Of the excluded ones only the first are. */
+  /** The number of stored items. Only the first excluded items of each class are stored. */
   size: number;
   state: 'draft' | 'running' | 'paused' | 'done' | 'stopped';
   applied?: Readonly<{ by: string; how: string; reason: string }>;
@@ -63,17 +62,17 @@ export type Plan = Readonly<{
   recent: string;
   /** Why it waits, or why it was stopped. */
   note?: string | undefined;
-  /** Keeps the rate: a second driver repeats a round, as after a crash. So a process's own clock may judge it. */
+  /** The lease only protects the rate. A second driver just repeats a round, so the local clock is accurate enough. */
   lease?: Readonly<{ owner: string; untilMs: number }> | undefined;
 }>;
 
 /** Fifty items with the longest keys, every character escaped, fit one record. */
 export const CHUNK = 50;
 const KEPT_MS = 90 * 86_400_000;
-/** A dry run that is older says too little about what would happen. */
+/** After this time, a dry run's predictions are too stale to apply. */
 export const DRAFT_MS = 30 * 60_000;
 
-/** Whether a driver has work. A plan that is paused or stopped still awaits the verdicts on what it has sent. */
+/** Whether a driver has work. A paused or stopped plan still waits for the results of its sent items. */
 export const isActive = ({ state, counts }: Plan): boolean =>
   state === 'running' || counts.sent > 0 || (state === 'stopped' && counts.started > 0);
 
@@ -134,7 +133,7 @@ export async function readPlan(records: Records, id: string) {
 
 export async function readChunk(records: Records, { id }: Plan, chunk: number): Promise<readonly Item[]> {
   const stored = await records.get<readonly Item[]>('plans', `${id}-${chunk}`);
-  if (stored === undefined) throw notFound(`list of plan ${id} any more`);
+  if (stored === undefined) throw notFound(`item list for plan ${id}`);
   return stored.value;
 }
 
@@ -149,8 +148,8 @@ export async function readItems(records: Records, plan: Plan): Promise<Item[]> {
 const ROUNDS = 10;
 
 /**
- * Reads the plan, decides, and commits if the plan is unchanged; otherwise again. A decision that answers the very plan
- * that it was given writes nothing.
+ * Reads the plan, decides and commits, and retries on a conflict. If the decision returns the same plan object, nothing
+ * is written.
  */
 export async function changePlan<Decision extends Readonly<{ plan: Plan; writes?: readonly Write[] }>>(
   records: Records,
@@ -163,5 +162,5 @@ export async function changePlan<Decision extends Readonly<{ plan: Plan; writes?
     const { plan, writes = [] } = decision;
     if (plan === value || (await records.commit([planWrite(plan, version), ...writes]))) return decision;
   }
-  throw storeUnavailable(`other processes changed plan ${id} each time`);
+  throw storeUnavailable(`Could not update plan ${id} because other processes kept changing it. Try again.`);
 }

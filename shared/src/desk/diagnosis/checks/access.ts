@@ -1,7 +1,7 @@
 /**
- * May each account do what a message needs of it, and may no stranger call? The doctor reads the policies of the resource and
- * of its project. It cannot see into groups, custom roles and folders, and the only condition that it evaluates is
- * `resource.name == "…"`, by which a deployment narrows a grant to its database.
+ * Checks that each service account has the roles it needs, and that no other account can call a function. The checks
+ * read the IAM policies of the resource and its project. They cannot see into groups, custom roles or folders. The only
+ * condition they evaluate is `resource.name == "…"`, which deployments use to limit a grant to one database.
  */
 import type { Cloud } from '../../core/cloud.ts';
 import { idOf, notReadable } from '../../core/deployment.ts';
@@ -19,12 +19,12 @@ import {
 import { wakeQueueOf } from './processes.ts';
 import { collectionsOf, databaseOf } from './stores.ts';
 
-/** The predefined roles that allow each, the narrowest first. Owner and editor allow all of them. */
+/** The predefined roles that allow each operation, narrowest first. Owner and editor allow all of them. */
 const ROLES = {
   call: ['run.invoker', 'run.servicesInvoker', 'run.developer', 'run.admin'],
   'publish to': ['pubsub.publisher', 'pubsub.editor', 'pubsub.admin'],
-  'acknowledge in': ['pubsub.subscriber', 'pubsub.editor', 'pubsub.admin'],
-  'enqueue in': ['cloudtasks.enqueuer', 'cloudtasks.editor', 'cloudtasks.admin'],
+  'acknowledge messages in': ['pubsub.subscriber', 'pubsub.editor', 'pubsub.admin'],
+  'create tasks in': ['cloudtasks.enqueuer', 'cloudtasks.editor', 'cloudtasks.admin'],
   'use Firestore in': ['datastore.user', 'datastore.owner'],
   'act as': ['iam.serviceAccountUser'],
 } as const;
@@ -60,9 +60,9 @@ export const ACCESS: Checks = {
     const [caller, waker] = callers.map(
       (email) => email && `projects/${description.project}/serviceAccounts/${email}`,
     );
-    yield* may(cloud, account, 'enqueue in', [...queues, wakeQueueOf(environment, description.project)]);
-    // A delay beyond the reach of one task goes in hops, and the republisher creates the next one.
-    yield* may(cloud, description.republisher?.account, 'enqueue in', queues);
+    yield* may(cloud, account, 'create tasks in', [...queues, wakeQueueOf(environment, description.project)]);
+    // A long delay needs a chain of tasks, and the republisher creates each following task.
+    yield* may(cloud, description.republisher?.account, 'create tasks in', queues);
     yield* may(cloud, account, 'act as', [caller, waker]);
     yield* may(cloud, description.republisher?.account, 'act as', [caller]);
   },
@@ -75,19 +75,19 @@ export const ACCESS: Checks = {
     if (!isDescribed && (await cloud.read('subscription', source))?.deadLetterPolicy === undefined) return;
     const agent = projectNumber && `service-${projectNumber}@gcp-sa-pubsub.iam.gserviceaccount.com`;
     yield* may(cloud, agent, 'publish to', [deadLetterTopic]);
-    yield* may(cloud, agent, 'acknowledge in', [source]);
+    yield* may(cloud, agent, 'acknowledge messages in', [source]);
   },
 
   async *'iam.callers'({ service, pushAccount, sweep }, { cloud, description }) {
     if (service === undefined) return yield undescribed('the service');
     if ((await cloud.read('service', service))?.invokerIamDisabled)
       return yield fail(
-        `${idOf(service)} does not check its callers, so any of them can hand it a message.`,
+        `${idOf(service)} does not authenticate requests, so anyone who can reach it can send it a message.`,
         command(
           `gcloud run services update ${idOf(service)} --region=${locationOf(service)} --invoker-iam-check`,
         ),
       );
-    // Owners and editors can do worse than call, and every project has some.
+    // Owners and editors are ignored, because every project has them and they can change the function anyway.
     const inherited = (await bindingsOf(cloud, `projects/${description.project}`)).filter(({ role }) =>
       /^roles\/run\.\w*invoker$/i.test(role),
     );
@@ -99,8 +99,8 @@ export const ACCESS: Checks = {
     yield others.length === 0
       ? ok(`No other account is an invoker of ${idOf(service)}.`)
       : judge(
-          `${others.join(', ')} may call ${idOf(service)}, and so hand it any message.`,
-          'Remove the grant unless it is meant.',
+          `${others.join(', ')} may call ${idOf(service)} and send it any message.`,
+          'Remove the grant unless it is intentional.',
         );
   },
 
@@ -140,7 +140,7 @@ function holders(bindings: readonly Binding[], action: keyof typeof ROLES): read
     .filter((member) => !member.startsWith('deleted:'));
 }
 
-/** A resource is undefined where the function has none of that kind. */
+/** Undefined resources are skipped. */
 async function* may(
   cloud: Cloud,
   account: string | undefined,
@@ -155,7 +155,7 @@ async function* may(
     ).includes(member);
   for (const resource of resources) {
     if (!resource) continue;
-    if (account === undefined) return yield undescribed('an account, or the projectNumber');
+    if (account === undefined) return yield undescribed('the service account or the projectNumber');
     const project = resource.split('/', 2).join('/');
     // A database has no policy of its own.
     const owner = resource.startsWith(`${project}/databases/`) ? project : resource;
@@ -168,9 +168,9 @@ async function* may(
       holders(all, action).some((holder) => holder.startsWith('group:'));
     if (isCertain(all)) yield ok(`${account} may ${what}.`);
     else if (holders(all, action).includes(member))
-      yield skipped(`${account} may ${what} under a condition, which the doctor does not evaluate.`);
+      yield skipped(`${account} may ${what} under a condition, which Desk cannot evaluate.`);
     else if (isUnclear)
       yield warn(`${account} may ${what} only if a group or a custom role allows it.`, remedy);
-    else yield fail(`No role that the doctor knows lets ${account} ${what}.`, remedy);
+    else yield fail(`Desk found no role that lets ${account} ${what}.`, remedy);
   }
 }

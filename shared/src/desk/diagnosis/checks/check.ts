@@ -1,9 +1,9 @@
-/** The form of one check of the doctor. */
+/** Types and helpers for health checks. */
 import type { DescribedFunction } from '../../core/description.ts';
 import type { Deployment } from '../../core/deployment.ts';
 import type { Link } from '../../core/view.ts';
 
-/** `text` is a sentence that names its resource, so that it can stand alone; `remedy` says what to do. */
+/** `text` is a complete sentence that names its resource. `remedy` says how to fix the problem. */
 export type Judgement = Readonly<{
   status: 'ok' | 'warn' | 'fail' | 'skipped';
   text: string;
@@ -12,17 +12,17 @@ export type Judgement = Readonly<{
   isCommand?: true;
   /** The path of the page that has the steps. */
   incident?: string;
-  /** The action of the desk with which the remedy goes on. */
+  /** The Desk action to use after the remedy. */
   next?: Link;
 }>;
 
 /**
- * Yields a judgement for each thing that it looks at, and none where it does not apply to the function. It lets the
- * error of a read pass: the doctor reports it, and goes on with the other checks.
+ * Yields one judgement per resource, and none if the check does not apply. A check may throw: the doctor reports the
+ * error and continues with the other checks.
  */
 type Check = (described: DescribedFunction, deployment: Deployment) => AsyncIterable<Judgement>;
 
-/** By their IDs, which are stable. */
+/** Checks by ID. The IDs are stable. */
 export type Checks = Readonly<Record<string, Check>>;
 
 type Remedy = Pick<Judgement, 'remedy' | 'isCommand' | 'incident'>;
@@ -48,4 +48,5 @@ export const DEPLOY_AGAIN = 'Apply the deployment again.';
 /** Of `projects/P/locations/L/…`. */
 export const locationOf = (name: string): string => name.split('/')[3] ?? '';
 
-export const undescribed = (field: string): Judgement => skipped(`The description lacks ${field}.`);
+export const undescribed = (field: string): Judgement =>
+  skipped(`The description does not include ${field}.`);

@@ -1,4 +1,4 @@
-/** Do topics and subscriptions exist as they are described, and do they lead where they should? */
+/** Checks that topics and subscriptions exist and match the description. */
 import { toMilliseconds } from '../../../core/duration.ts';
 import type { Resources } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
@@ -30,7 +30,7 @@ export const MESSAGING: Checks = {
         'docs/incidents/subscription-recreated.md',
       );
       if (found === undefined)
-        yield fail(`${it} does not exist: it misses the messages published to ${idOf(topic)}.`, remedy);
+        yield fail(`${it} does not exist, so it receives no messages from ${idOf(topic)}.`, remedy);
       else if (found.detached === true || found.topic !== topic)
         yield fail(`${it} is no longer attached to ${idOf(topic)}.`, remedy);
       else yield ok(`${it} is attached to ${idOf(topic)}.`);
@@ -45,7 +45,7 @@ export const MESSAGING: Checks = {
       yield found.expirationPolicy !== undefined && found.expirationPolicy.ttl === undefined
         ? ok(`The subscription ${idOf(name)} never expires.`)
         : warn(
-            `Pub/Sub deletes the subscription ${idOf(name)} when it has been idle.`,
+            `Pub/Sub will delete the subscription ${idOf(name)} if it stays idle.`,
             command(`gcloud pubsub subscriptions update ${idOf(name)} --expiration-period=never`),
           );
     }
@@ -77,7 +77,7 @@ export const MESSAGING: Checks = {
       .filter(([, live, described]) => described !== undefined && live !== described)
       .map(([name, live = 'none', described]) => `${name} ${live} instead of ${described}`);
     yield differences.length === 0
-      ? ok(`The subscription ${idOf(source)} is set as described.`)
+      ? ok(`The subscription ${idOf(source)} matches the description.`)
       : warn(`The subscription ${idOf(source)} has ${differences.join(', ')}.`, DEPLOY_AGAIN);
   },
 
@@ -85,7 +85,7 @@ export const MESSAGING: Checks = {
     for (const topic of [targetTopic, deadLetterTopic, returnTopic].filter((each) => each !== undefined)) {
       const found = await cloud.read('subscriptions', topic);
       const it = `The topic ${idOf(topic)}`;
-      const unheard = `${it} has no subscription: its messages reach no subscriber.`;
+      const unheard = `${it} has no subscription, so nobody receives its messages.`;
       if (found === undefined) yield fail(`${it} does not exist.`, DEPLOY_AGAIN);
       else if (found.subscriptions?.length) yield ok(`${it} has a subscription.`);
       else yield topic === targetTopic ? warn(unheard, 'Subscribe to it.') : fail(unheard, DEPLOY_AGAIN);
@@ -101,7 +101,7 @@ export const MESSAGING: Checks = {
         ? judgePush(name, found, url, pushAccount)
         : fail(
             `The subscription ${idOf(name)} receives the retried messages of ${consumer}, but does not push to it.`,
-            'Delete it if it is not the function’s; otherwise apply the deployment again.',
+            'If the subscription belongs to this function, apply the deployment again. Otherwise delete it.',
           );
     }
   },
@@ -109,7 +109,7 @@ export const MESSAGING: Checks = {
   async *'dead-letters.taken'(described, deployment) {
     const { deadLetterTopic, deadLetterSubscription } = described;
     const { subscriptions = [] } = (await deployment.cloud.read('subscriptions', deadLetterTopic)) ?? {};
-    // Both deployments give the function dead-letters this subscription. The described one then only keeps a copy.
+    // With Desk, the dead-letters function reads this subscription, and the described subscription only keeps a copy.
     const source =
       subscriptions.find((name) => idOf(name) === `${idOf(deadLetterTopic)}-store`) ?? deadLetterSubscription;
     if (source === undefined) return yield undescribed('the deadLetterSubscription');
@@ -117,8 +117,8 @@ export const MESSAGING: Checks = {
     if (seconds === undefined) return yield skipped(`There is no recent sample of ${idOf(source)}.`);
     yield seconds > LONGEST_BACKOFF_SECONDS
       ? warn(
-          `Dead letters wait in ${idOf(source)}, and Pub/Sub deletes them when its retention ends.`,
-          'Pull them, or see why the function dead-letters does not store them.',
+          `Dead letters are waiting in ${idOf(source)}. Pub/Sub will delete them when its retention ends.`,
+          'Pull them, or check the log of the dead-letters function to see why it is not storing them.',
         )
       : ok(`No dead letter has waited long in ${idOf(source)}.`);
   },
@@ -130,8 +130,8 @@ export const MESSAGING: Checks = {
       yield restoresOrder || (await cloud.read('subscription', name))?.enableMessageOrdering === true
         ? ok(`The subscription ${idOf(name)} keeps the order of ${idOf(targetTopic)}.`)
         : warn(
-            `The subscription ${idOf(name)} loses the order in which ${idOf(targetTopic)} is published.`,
-            'If its subscriber needs the order, replace it with one that has --enable-message-ordering.',
+            `The subscription ${idOf(name)} does not preserve the order of ${idOf(targetTopic)}.`,
+            'If its subscriber needs the order, recreate the subscription with --enable-message-ordering.',
           );
     }
   },
@@ -159,7 +159,7 @@ function judgePush(
   if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url))
     return fail(`${it} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
   if (noWrapper && noWrapper.writeMetadata !== true)
-    return fail(`${it} pushes bare data, without the ID and the attributes of a message.`, DEPLOY_AGAIN);
+    return fail(`${it} pushes unwrapped data without the message ID and attributes.`, DEPLOY_AGAIN);
   return ok(`${it} pushes to ${url}.`);
 }
 

@@ -1,4 +1,4 @@
-/** Does everything run that moves messages: the function, its queues, the republisher, the sweep? Would an alert say if not? */
+/** Checks that the functions, queues, republisher and sweeps are running, and that alerts watch them. */
 import { toMilliseconds } from '../../../core/duration.ts';
 import {
   delayQueues,
@@ -47,7 +47,7 @@ export const PROCESSES: Checks = {
       ? ok(`The service ${idOf(service)} has the described variables.`)
       : fail(
           `The service ${idOf(service)} differs from the description in ${changed.join(', ')}.`,
-          'Apply the deployment again, or write the description anew: the desk judges by it.',
+          'Apply the deployment again, or update the description. Desk relies on it being accurate.',
         );
   },
 
@@ -79,7 +79,7 @@ export const PROCESSES: Checks = {
       yield maxAttempts === -1 && millisecondsOf(maxRetryDuration) === 0
         ? ok(`The queue ${idOf(name)} retries without a limit.`)
         : judge(
-            `The queue ${idOf(name)} limits its retries: an outage of the republisher can lose messages.`,
+            `The queue ${idOf(name)} limits its retries, so a republisher outage can lose messages.`,
             command(
               `gcloud tasks queues update ${idOf(name)} --location=${locationOf(name)} --max-attempts=-1 --max-retry-duration=0s`,
             ),
@@ -90,14 +90,18 @@ export const PROCESSES: Checks = {
   async *'republisher.serving'({ delays }, { cloud, description }) {
     if (delays === undefined) return;
     const service = description.republisher?.service;
-    if (service === undefined) return yield skipped('The description names no service of the republisher.');
+    if (service === undefined)
+      return yield skipped('The description does not name the republisher’s service.');
     if (!service.startsWith('apps/')) return yield await serving(cloud, service);
     const found = await cloud.read('application', service.split('/', 2).join('/'));
     yield found?.servingStatus === 'SERVING'
       ? ok('The App Engine application is serving.')
       : fail(
           `The App Engine application ${found ? 'is disabled' : 'does not exist'}: delayed messages are not delivered.`,
-          withSteps('Enable it in the settings of App Engine.', 'docs/incidents/app-engine-disabled.md'),
+          withSteps(
+            'Enable the application in the App Engine settings.',
+            'docs/incidents/app-engine-disabled.md',
+          ),
         );
     if (found?.servingStatus === 'SERVING' && (await cloud.read('application', service)) === undefined)
       yield fail(
@@ -111,10 +115,10 @@ export const PROCESSES: Checks = {
     const queues = described.delays.queues.map(idOf).join(', ');
     yield ((await presentValue(deployment, described, 'failedTasks')) ?? 0) > 0
       ? warn(
-          `Tasks of ${queues} fail: delayed messages are late.`,
-          'Read the log of the republisher. If it has no lines, its version is stopped or the queue may not call it.',
+          `Tasks in ${queues} are failing, so delayed messages are late.`,
+          'Read the republisher’s log. If it is empty, the version is stopped or the queue lacks permission to call it.',
         )
-      : ok(`Cloud Monitoring reports no failing task of ${queues}.`);
+      : ok(`Cloud Monitoring reports no failing tasks in ${queues}.`);
   },
 
   async *'republisher.accepts'(
@@ -146,23 +150,29 @@ export const PROCESSES: Checks = {
     ];
     yield missing.length === 0
       ? ok(`The republisher accepts the tasks of ${consumer}.`)
-      : fail(`The republisher cannot deliver the tasks of ${consumer}.`, `Give it ${missing.join(', ')}.`);
+      : fail(
+          `The republisher cannot deliver the tasks of ${consumer}.`,
+          `Configure the republisher with ${missing.join(', ')}.`,
+        );
   },
 
   async *'sweep.running'({ sweep, streams, delays, hasOutbox, consumer }, { cloud, clock }) {
     const it = `The sweep of ${consumer}`;
-    const effect = 'gaps, lost tasks and outbox rows wait';
+    const effect = 'gaps, lost tasks and outbox rows are not handled';
     if (sweep === undefined) {
       const isNeeded =
         streams !== undefined || hasOutbox || (delays !== undefined && delays.ledger !== 'off');
       if (isNeeded)
-        yield warn(`${it} is not described. Without one, ${effect}.`, 'Deploy one, and describe it.');
+        yield warn(
+          `${it} is not in the description. Without a sweep, ${effect}.`,
+          'Deploy a sweep and add it to the description.',
+        );
       return;
     }
-    if (sweep.job === undefined) return yield skipped(`${it} names no job of Cloud Scheduler.`);
+    if (sweep.job === undefined) return yield skipped(`${it} has no Cloud Scheduler job in the description.`);
     const job = await cloud.read('job', sweep.job);
     const toJob = (verb: string) => command(`gcloud scheduler jobs ${verb} ${sweep.job}`);
-    // Sweeps tend to fail together. A failure does not name its function, so that the doctor says it once for all.
+    // Sweeps tend to fail together. The text omits the function's name, so that identical findings are merged.
     if (job === undefined) return yield fail(`The sweep does not exist: ${effect}.`, DEPLOY_AGAIN);
     const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
     if (state !== 'ENABLED')
@@ -176,27 +186,27 @@ export const PROCESSES: Checks = {
     } else if (code > 0) {
       yield fail(
         `The sweep failed at its last run, with code ${code}.`,
-        'Look for "the sweep failed" in the log of the function.',
+        'Search the function’s log for "sweep failed".',
       );
     } else yield ok(`${it} is running.`);
   },
 
   async *alerts({ source }, { cloud, description }) {
     const { alertPolicies = [] } = (await cloud.read('alerts', `projects/${description.project}`)) ?? {};
-    // The name stands in quotes in a filter, which is a text within the JSON.
+    // The name is quoted inside a filter string, so the quotes are escaped in the JSON.
     const quoted = `\\"${idOf(source)}\\"`;
     const watching = alertPolicies.filter(
       ({ enabled, validity, conditions = [] }) =>
         enabled === true && !validity?.code && JSON.stringify(conditions).includes(quoted),
     );
     if (watching.length === 0)
-      yield warn(`No alert watches ${idOf(source)}.`, 'Deploy the module monitoring.');
+      yield warn(`No alert watches ${idOf(source)}.`, 'Deploy the monitoring module.');
     else if (watching.some(({ notificationChannels = [] }) => notificationChannels.length > 0))
-      yield ok(`An alert with a channel watches ${idOf(source)}.`);
+      yield ok(`An alert with a notification channel watches ${idOf(source)}.`);
     else
       yield warn(
         `The alerts on ${idOf(source)} have no notification channel.`,
-        'Set notification_channels of the module monitoring.',
+        'Set notification_channels in the monitoring module.',
       );
   },
 };
@@ -217,7 +227,7 @@ async function serving(cloud: Cloud, service: string): Promise<Judgement> {
   const found = await cloud.read('service', service);
   const it = `The service ${idOf(service)}`;
   if (found === undefined) return fail(`${it} does not exist.`, DEPLOY_AGAIN);
-  const { state, message = 'it gives no reason' } = found.terminalCondition ?? {};
+  const { state, message = 'Cloud Run gives no reason' } = found.terminalCondition ?? {};
   const { scaling, traffic = [], latestReadyRevision = '' } = found;
   // This is how a service is switched off: https://cloud.google.com/run/docs/configuring/services/manual-scaling
   if (scaling?.scalingMode === 'MANUAL' && !scaling.manualInstanceCount)
@@ -229,11 +239,11 @@ async function serving(cloud: Cloud, service: string): Promise<Judgement> {
     return older === undefined
       ? ok(`${it} is ready.`)
       : warn(
-          `${it} sends ${older.percent} % of its requests to ${older.revision}, which is not its latest revision.`,
-          'Finish the rollout or the rollback: the doctor checks the variables of the latest revision only.',
+          `${it} sends ${older.percent}% of its requests to ${older.revision}, which is not its latest revision.`,
+          'Finish the rollout or rollback. Desk checks only the variables of the latest revision.',
         );
   }
   return state === 'CONDITION_FAILED'
-    ? fail(`${it} is not ready: ${message}`, 'Look for "cannot start" in its log.')
-    : warn(`${it} is being deployed.`, 'Ask again in a minute.');
+    ? fail(`${it} is not ready: ${message}`, 'Search its log for "cannot start".')
+    : warn(`${it} is being deployed.`, 'Check again in a minute.');
 }

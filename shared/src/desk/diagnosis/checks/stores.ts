@@ -1,4 +1,4 @@
-/** Do the stores answer, are they set up as the protocols need them, and do they still have what was written? */
+/** Checks that the stores respond, are configured correctly and have not lost data. */
 import { toMilliseconds } from '../../../core/duration.ts';
 import { hashOf } from '../../../core/hash.ts';
 import { COLLECTIONS, TTL_FIELD } from '../../../firestore/indexes.ts';
@@ -11,9 +11,9 @@ import { type Checks, fail, type Judgement, locationOf, ok, warn, withSteps } fr
 
 type Suffix = keyof typeof COLLECTIONS;
 
-/** How many streams of a function are looked at. Their IDs are hashes, so the first ones are a fair sample. */
+/** How many streams are checked per consumer. Their IDs are hashes, so the first ones are a fair sample. */
 const SAMPLE = 20;
-const APPLY_STORE = 'Apply the module store-firestore, and wait until its operations have ended.';
+const APPLY_STORE = 'Apply the store-firestore module, and wait for its operations to finish.';
 
 export function collectionsOf(described: DescribedFunction): readonly Suffix[] {
   const { kind, claims, streams, delays, hasOutbox, environment } = described;
@@ -32,7 +32,7 @@ export const STORES: Checks = {
   async *'claims.answer'(described, { storesOf }) {
     if (described.claims === undefined) return;
     await storesOf(described).claim(hashOf('doctor'));
-    yield ok(`The store of claims (${described.claims.store}) answers.`);
+    yield ok(`The deduplication store (${described.claims.store}) is responding.`);
   },
 
   async *'firestore.database'(described, deployment) {
@@ -47,22 +47,22 @@ export const STORES: Checks = {
     if (databaseEdition === 'ENTERPRISE')
       problems.push(
         fail(
-          `${it} is of the Enterprise edition, which creates no single-field indexes: every query scans its collection.`,
-          'Use a database of the Standard edition, as the module store-firestore creates it.',
+          `${it} uses the Enterprise edition, which creates no single-field indexes, so every query scans its collection.`,
+          'Use a Standard edition database. The store-firestore module creates one.',
         ),
       );
     if (concurrencyMode.startsWith('OPTIMISTIC'))
       problems.push(
         warn(
-          `${it} uses optimistic concurrency: transactions do not queue, so a busy stream or counter can starve its writers.`,
-          'Set its concurrency mode to PESSIMISTIC, as the module store-firestore does.',
+          `${it} uses optimistic concurrency, so writes to a busy stream or counter can keep failing.`,
+          'Set its concurrency mode to PESSIMISTIC, as the store-firestore module does.',
         ),
       );
     // The name of a multi-region, such as nam5, has no hyphen.
     if (locationId.includes('-') && locationId !== region)
       problems.push(
         warn(
-          `${it} is in ${locationId}, the function in ${region}: each call crosses regions.`,
+          `${it} is in ${locationId} but the function is in ${region}, so each call crosses regions.`,
           `Deploy the function in ${locationId}.`,
         ),
       );
@@ -88,12 +88,15 @@ export const STORES: Checks = {
         .map(([name]) => name);
       if (missing.length > 0)
         yield fail(
-          `${collection} has no ready index on ${missing.join(', ')}: its queries fail.`,
+          `${collection} has no ready index on ${missing.join(', ')}, so its queries fail.`,
           APPLY_STORE,
         );
       else if (isIndexed('*'))
-        yield warn(`${collection} indexes every field, which limits it to 500 writes a second.`, APPLY_STORE);
-      else yield ok(`${collection} has its indexes and its exemption.`);
+        yield warn(
+          `${collection} indexes every field, which limits it to 500 writes per second.`,
+          APPLY_STORE,
+        );
+      else yield ok(`${collection} has the required indexes and index exemption.`);
     }
   },
 
@@ -102,7 +105,10 @@ export const STORES: Checks = {
       const { collection, field } = await fieldsOf(described, deployment, suffix);
       yield field(TTL_FIELD)?.ttlConfig?.state === 'ACTIVE'
         ? ok(`${collection} has an active TTL policy.`)
-        : warn(`${collection} has no active TTL policy: it grows without end.`, APPLY_STORE);
+        : warn(
+            `${collection} has no active TTL policy, so expired documents are never deleted.`,
+            APPLY_STORE,
+          );
     }
   },
 
@@ -127,17 +133,18 @@ export const STORES: Checks = {
     if (sample.some((stream) => !('state' in stream))) {
       yield fail(
         `${described.consumer} has streams in a format that this version cannot read.`,
-        'Deploy the version that wrote them: docs/upgrades.md.',
+        'Deploy the version that wrote them. See docs/upgrades.md.',
       );
     } else if (stray !== undefined) {
       yield warn(
-        `${described.consumer} has streams of ${idOf(stray.ref.source) || 'another ORDER_SCOPE'}, which it no longer continues.`,
+        `${described.consumer} has streams of ${idOf(stray.ref.source) || 'another ORDER_SCOPE'}, which it no longer processes.`,
         withSteps(
           'Find out whether its subscription or ORDER_SCOPE has changed.',
           'docs/incidents/subscription-recreated.md',
         ),
       );
-    } else yield ok(`The sampled streams of ${described.consumer} are readable, and of its subscription.`);
+    } else
+      yield ok(`The sampled streams of ${described.consumer} are readable and belong to its subscription.`);
   },
 
   async *'streams.counters'(described, deployment) {
@@ -152,10 +159,10 @@ export const STORES: Checks = {
     const [used, most] = [Number(info['used_memory']), Number(info['maxmemory'])];
     yield most > 0 && used > 0.9 * most
       ? warn(
-          'Redis uses more than 90 % of its memory: when it is full, every delivery fails.',
+          'Redis is using more than 90% of its memory. When it is full, every delivery fails.',
           'Give it more memory.',
         )
-      : ok('Redis has memory left.');
+      : ok('Redis has enough free memory.');
   },
 
   async *'redis.durable'(described, { storesOf }) {
@@ -164,8 +171,8 @@ export const STORES: Checks = {
     yield info['aof_enabled'] === '1' || Number(info['connected_slaves']) > 0
       ? ok('Redis has a replica or an append-only file.')
       : warn(
-          'Redis has neither a replica nor an append-only file: a restart loses records.',
-          'Add one of them.',
+          'Redis has neither a replica nor an append-only file, so a restart loses records.',
+          'Add a replica, or enable the append-only file.',
         );
   },
 
@@ -173,10 +180,11 @@ export const STORES: Checks = {
     if (described.claims?.store !== 'redis') return;
     const { markedAtMs } = await storesOf(described).redis();
     const remedy = withSteps('Do not seek or replay.', 'docs/incidents/redis-flushed.md');
-    const effect = 'copies of earlier messages run again';
+    const effect = 'duplicates of earlier messages will run again';
     if (markedAtMs === undefined)
-      return yield fail(`Redis was flushed, or no function has reached it yet: ${effect}.`, remedy);
-    // A function writes the marker anew when it connects, so a marker much younger than the function tells of a flush too.
+      return yield fail(`Redis was flushed, or no function has connected to it yet: ${effect}.`, remedy);
+    // A function rewrites a missing marker when it connects, so a marker much newer than the function also indicates a
+    // flush.
     const since = new Date(markedAtMs).toISOString();
     const { createTime = since } =
       (described.service && (await cloud.read('service', described.service))) || {};
@@ -187,7 +195,7 @@ export const STORES: Checks = {
   },
 };
 
-/** From the creation of a service to its first connection, with its build. */
+/** Allows for the time between a service's creation and its first connection, including its build. */
 const FIRST_START_MS = 900_000;
 
 export const databaseOf = ({ firestore }: DescribedFunction, { description }: Deployment): string =>
@@ -208,7 +216,7 @@ async function sampleOf(described: DescribedFunction, { storesOf }: Deployment) 
     .streams;
 }
 
-/** The counter is read after the number that it is compared with, so a publisher at work cannot make it seem behind. */
+/** Reads the counter after the stream, so that an active publisher cannot make the counter appear to be behind. */
 async function judgeCounter(
   described: DescribedFunction,
   { storesOf }: Deployment,
@@ -223,21 +231,22 @@ async function judgeCounter(
   const counter = await counters.read(ref.key);
   if (counter === undefined)
     return environment['ORDER_START'] === 'counter'
-      ? fail(`${it} is gone: ${consumer} will refuse the numbers of a new one.`, remedy)
+      ? fail(`${it} is missing, and ${consumer} will reject numbers from a new counter.`, remedy)
       : warn(
           `${consumer} has streams with an epoch whose counter is not in its database.`,
           withSteps(
-            'Unless their publishers keep the counters elsewhere, stop them.',
+            'Stop the publishers, unless they keep their counters in another database.',
             'docs/incidents/firestore-restored.md',
           ),
         );
   if (state.epoch !== counter.epoch)
-    return fail(`${it} was replaced: ${consumer} knows another epoch.`, remedy);
+    return fail(`${it} was replaced, and its epoch no longer matches the stream of ${consumer}.`, remedy);
   const advance = link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
-  const behind = `${it} hands out ${counter.next} next, but ${consumer}`;
-  if (counter.next <= state.last) return fail(`${behind} is done up to ${state.last}.`, remedy, advance);
+  const behind = `${it} will issue ${counter.next} next, but ${consumer}`;
+  if (counter.next <= state.last)
+    return fail(`${behind} has already processed number ${state.last}.`, remedy, advance);
   const [held] = await streams.held(ref, counter.next, 1);
   return held !== undefined && held.number >= ((await counters.read(ref.key)) ?? counter).next
-    ? fail(`${behind} holds number ${held.number}.`, remedy, advance)
+    ? fail(`${behind} already holds number ${held.number}.`, remedy, advance)
     : ok(`The sampled counters are ahead of ${consumer}.`);
 }
