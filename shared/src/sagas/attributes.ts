@@ -1,8 +1,6 @@
 /**
- * The saga's part of the wire contract: the attributes by which orchestrators, participants and programs in any language
- * speak to each other. Nothing else in the library knows their names.
- *
- * Values are validated where they enter; an invalid one is a dead letter, and its meaning is not guessed at.
+ * Parses the message attributes that orchestrators and participants exchange. They are part of the wire contract, so
+ * programs in any language can use them. A message with an invalid value becomes a dead letter.
  */
 import { PermanentError } from '../core/errors.ts';
 import { type Attributes, byteLength, type Message } from '../core/message.ts';
@@ -11,24 +9,24 @@ import type { Action, StepKind } from './instance.ts';
 export const SAGA_ATTRIBUTE = {
   /** The definition's name. */
   saga: 'saga',
-  /** The instance's name. */
+  /** The instance ID. */
   sagaId: 'sagaId',
   sagaAction: 'sagaAction',
-  /** Of a start: the definition that its publisher means. */
+  /** On a start: the version of the definition to run. */
   sagaVersion: 'sagaVersion',
   sagaStep: 'sagaStep',
   sagaAttempt: 'sagaAttempt',
-  /** Of a command: whether a refusal is final, and what a missing record means. */
+  /** On a command: the step's kind. It decides whether a rejection is final and what a missing record means. */
   sagaKind: 'sagaKind',
-  /** Of an undo: `true` where the step is known to be done. */
+  /** On an undo: `true` if the orchestrator knows that the step was done. */
   sagaKnown: 'sagaKnown',
-  /** Of a reply. */
+  /** On a reply: the result of the command. */
   sagaOutcome: 'sagaOutcome',
-  /** Of a reply: a short word that says why a participant refused. */
+  /** On a reply: a short code that explains a rejection. */
   sagaCode: 'sagaCode',
-  /** Of a command: where its reply goes. */
+  /** On a command: the topic for its reply. */
   replyTo: 'replyTo',
-  /** Of a tick: which setting of the timer. */
+  /** On a timer message (a tick): the timer's number. */
   sagaArm: 'sagaArm',
   correlationId: 'correlationId',
   /** The `dedupId` of the message that caused this one. */
@@ -38,7 +36,7 @@ export const SAGA_ATTRIBUTE = {
 export type Outcome = 'done' | 'refused' | 'cancelled' | 'undone' | 'missing' | 'withdrawn';
 export type OperatorAction = 'cancel' | 'retry' | 'settle';
 
-/** A tick of the sweep's, in the place of an arm. */
+/** Replaces the timer number on a tick that the sweep publishes. */
 export const SWEEP_ARM = 'sweep';
 
 export type Command = Readonly<{
@@ -77,12 +75,12 @@ const REPLY_TO_BYTES = 1_024;
 const CODE_BYTES = 100;
 const TEXT_SHOWN = 60;
 
-/** Throws PermanentError `INVALID_ATTRIBUTE` for a message that is no command. */
+/** Throws PermanentError `INVALID_ATTRIBUTE` if the message is not a valid command. */
 export function parseCommand({ attributes }: Pick<Message, 'attributes'>): Command {
   const { sagaAction, sagaKind, sagaKnown, replyTo } = SAGA_ATTRIBUTE;
   const action = oneOf(attributes, sagaAction, ACTIONS) as Action;
   const known = attributes[sagaKnown];
-  if (known !== undefined && known !== 'true') throw refuse(sagaKnown, known, 'only "true"');
+  if (known !== undefined && known !== 'true') throw refuse(sagaKnown, known, '"true" or no value');
   return {
     ...parseInstance(attributes),
     ...parseStep(attributes),
@@ -122,7 +120,7 @@ export function checkSagaId(id: unknown): asserts id is string {
   checkText(SAGA_ATTRIBUTE.sagaId, id, ID_BYTES);
 }
 
-/** What a participant says with a refusal. Throws PermanentError `INVALID_ATTRIBUTE`. */
+/** Checks a rejection code. Throws PermanentError `INVALID_ATTRIBUTE`. */
 export function checkCode(code: unknown): asserts code is string {
   checkText(SAGA_ATTRIBUTE.sagaCode, code, CODE_BYTES);
 }
@@ -146,19 +144,20 @@ function textOf(attributes: Attributes, name: string, bytes: number): string {
 function checkText(name: string, value: unknown, bytes: number): asserts value is string {
   const isRight =
     typeof value === 'string' && value !== '' && byteLength(value) <= bytes && value.isWellFormed();
-  if (!isRight) throw refuse(name, value, `1 to ${bytes} bytes of well-formed text`);
+  if (!isRight) throw refuse(name, value, `1 to ${bytes} bytes of well-formed Unicode`);
 }
 
 function numberOf(attributes: Attributes, name: string): number {
   const value = attributes[name];
   if (value === undefined || !/^[1-9][0-9]{0,14}$/.test(value))
-    throw refuse(name, value, 'a whole number from 1, digits only');
+    throw refuse(name, value, 'an integer of 1 or more, in digits only');
   return Number(value);
 }
 
 function oneOf(attributes: Attributes, name: string, accepted: readonly string[]): string {
   const value = attributes[name];
-  if (value === undefined || !accepted.includes(value)) throw refuse(name, value, accepted.join(', '));
+  if (value === undefined || !accepted.includes(value))
+    throw refuse(name, value, `one of ${accepted.join(', ')}`);
   return value;
 }
 
@@ -166,5 +165,5 @@ function refuse(name: string, value: unknown, accepted: string): PermanentError 
   const cut =
     typeof value === 'string' && value.length > TEXT_SHOWN ? `${value.slice(0, TEXT_SHOWN)}…` : value;
   const shown = typeof value === 'string' ? JSON.stringify(cut) : `of type ${typeof value}`;
-  return new PermanentError('INVALID_ATTRIBUTE', `attribute ${name} is ${shown}; accepted: ${accepted}`);
+  return new PermanentError('INVALID_ATTRIBUTE', `Attribute ${name} is ${shown}. Expected: ${accepted}.`);
 }

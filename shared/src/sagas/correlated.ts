@@ -1,10 +1,9 @@
 /**
- * Choreography: services that react to each other's events, with no process that knows the whole. What a handler publishes
- * names the business action that it belongs to and the message that caused it, and every message that was handled leaves a
- * trace in the same commit. The only symptom of a choreography that is stuck is that its end does not come: `traces` finds
- * what has none.
+ * Supports choreography, in which services react to each other's events without an orchestrator. Outgoing messages get
+ * the ID of their business action and of the message that caused them. Each handled message leaves a trace record, so
+ * `sagaTraces` can find actions that never ended.
  *
- * A crash leaves the handler's work, its messages and its trace, or none of them.
+ * The handler's writes, its messages and its trace record commit together.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
@@ -19,44 +18,54 @@ import type { TraceEnd, TraceStore } from './saga-traces.ts';
 import type { StepRecord, StepRecords } from './step-records.ts';
 
 export type CorrelatedOptions<Tx> = Readonly<{
-  /** Where it is recorded which action a message is of. */
+  /** Stores a trace record for each handled message. */
   traces: TraceStore<Tx>;
-  /** For `step`: where it is recorded what this service has done of an action. Without it `step` is refused. */
+  /** Stores the steps that this service has performed. Without it, `correlation.step` rejects. */
   records?: StepRecords<Tx>;
 }>;
 
-/** A service's own part of an action, so that an event which compensates it may overtake the event that asks for it. */
+/**
+ * One service's step in a business action. Its record lets you handle a compensating event that arrives before the
+ * original event.
+ */
 export type Part = Readonly<{
-  /** `new`: nothing is recorded. `cancelled`: it was compensated before it came, and must have no effect. */
+  /**
+   * `new` means that nothing is recorded. `cancelled` means that the compensation arrived first, so you must skip the
+   * work.
+   */
   state: 'new' | 'done' | 'cancelled' | 'undone';
-  /** Once the work is done. */
+  /** Records that the work is done. */
   done(): void;
-  /** In place of undoing what was never done: a tombstone. */
+  /** Records a compensation that arrived before the work was done. */
   cancelled(): void;
-  /** Once the work is undone. */
+  /** Records that the work is undone. */
   undone(): void;
 }>;
 
 /** The choreography that a message belongs to. */
 export type Correlation = Readonly<{
-  /** The input's, or its `dedupId` where it is the first message of its action. */
+  /** The incoming message's `correlationId`. The first message of an action has none, so its `dedupId` is used. */
   id: string;
-  /** Reads in the transaction, so before its first write. `name` is this service's own, for example `reserve`. */
+  /**
+   * Reads the record of a step. You choose the name, such as `reserve`. Call it before the transaction's first write.
+   */
   step(name: string): Promise<Part>;
-  /** Marks the end of the action, in this commit. */
+  /** Marks the action as ended when this transaction commits. */
   end(how: TraceEnd): void;
 }>;
 
-/** A handler of the inbox that takes part in a choreography. */
+/** An inbox handler that takes part in a choreography. */
 export type CorrelatedHandler<Tx> = (
   message: Message,
   context: InboxContext<Tx> & Readonly<{ correlation: Correlation }>,
 ) => ReturnType<InboxHandler<Tx>>;
 
 /**
- * Makes a handler for `inbox`. Throws ConfigError `INVALID_OPTION`; `step` rejects with it where there are no `records`.
+ * Wraps an inbox handler so that it records a trace and adds `correlationId` and `causationId` to its outgoing
+ * messages. Throws ConfigError `INVALID_OPTION` for an invalid option.
  *
- * Cost beside the inbox's: a write, and a read and a write more for the first message of an action and for its end.
+ * It adds one write per message. The first message of an action costs one more read and write, and the end costs one
+ * more write.
  *
  * @example
  * const stock = correlated({ traces: firestoreTraces(firestore), records: firestoreStepRecords(firestore) })(async (message, context) => {
@@ -73,9 +82,7 @@ export function correlated<Tx>(
   options: CorrelatedOptions<Tx>,
 ): (handler: CorrelatedHandler<Tx>) => InboxHandler<Tx> {
   checkOptions<CorrelatedOptions<Tx>>(options, {
-    traces: required(
-      port(['isKnownIn', 'writeIn'], 'a store of traces, for example firestoreTraces(firestore)'),
-    ),
+    traces: required(port(['isKnownIn', 'writeIn'], 'a trace store, for example firestoreTraces(firestore)')),
     records: port(['readIn', 'writeIn'], 'step records, for example firestoreStepRecords(firestore)'),
   });
   const { traces, records } = options;
@@ -143,7 +150,7 @@ function stateOf(record: StepRecord | undefined): Part['state'] {
   return record.state === 'cancelled' || record.state === 'undone' ? record.state : 'done';
 }
 
-/** What the handler has written itself stays. */
+/** Attributes that the handler has set take precedence. */
 const named = (outgoing: OutgoingMessage, id: string, cause: string): OutgoingMessage => ({
   ...outgoing,
   attributes: {
@@ -153,6 +160,6 @@ const named = (outgoing: OutgoingMessage, id: string, cause: string): OutgoingMe
   },
 });
 
-/** As an attribute's value: an identity that is made of a long source and a message ID may be longer. */
+/** Hashes an identity that is too long for an attribute value. */
 const fitting = (text: string): string =>
   byteLength(text) <= LIMITS.attributeValueBytes ? text : hashOf(ATTRIBUTE.dedupId, text);

@@ -443,7 +443,7 @@ test('an async function parks the saga, and sends no empty body', () => {
   const step = { topic: 'a', do: () => Promise.reject(new Error('late')) };
   const play = driver(defineSaga<Order>('s', { version: 1 }).retriable('a', step));
   assert.deepEqual(sent(play.start()), []);
-  assert.match(problemsOf(play.instance()).join(), /do of step a returned a promise/);
+  assert.match(problemsOf(play.instance()).join(), /"do" function of step a returned a promise/);
 });
 
 test('a step runs where `when` is truthy, also under a name that every object has', () => {

@@ -1,9 +1,9 @@
 /**
- * The rules of a saga: what each event makes of an instance. Pure, without a clock and without I/O, and run inside a
- * transaction on the instance, so that of two events at once each sees what the other left.
+ * The saga state machine: computes an instance's next state from an event. It is pure and uses no clock or I/O. The
+ * orchestrator runs it in a transaction on the instance, so concurrent events are applied one after the other.
  *
- * A definition's function that throws parks the instance and changes nothing else: the event is lost, as a message may
- * be, and the timer asks again.
+ * If a definition's function throws, the instance is parked and the event is dropped. The timer later resends the
+ * command.
  */
 import { cutText } from '../dead-letter/cut-text.ts';
 import { textOf } from '../core/errors.ts';
@@ -29,7 +29,7 @@ import { advance, abort, stepRefused, stepSucceeded } from './progress.ts';
 import { checkState, fitInstance, MAX_SETTLED_STATE_BYTES, MAX_STATE_BYTES, MAX_TEXT_BYTES } from './size.ts';
 import { nextDueMs, withTimer } from './timer.ts';
 
-/** What an orchestrator decides on. */
+/** An event that the orchestrator applies to an instance. */
 export type SagaEvent = Readonly<{
   /** The `dedupId` of the message, for the history. */
   id?: string;
@@ -45,20 +45,20 @@ export type SagaEvent = Readonly<{
         code?: string;
       }>
     | Readonly<{ kind: 'tick'; arm: number }>
-    /** In the place of a tick that has not come. */
+    /** Sent by the sweep to replace a lost timer. */
     | Readonly<{ kind: 'sweep' }>
     | OperatorEvent
   );
 
-/** What became of an event, in one word. */
+/** The result of applying an event. */
 export type SagaAnswer =
   | 'started'
   | 'moved'
-  /** It changes nothing: a repeat, something late, or a timer that is not the instance's any more. */
+  /** The event changed nothing because it was a duplicate, a late reply or an outdated timer. */
   | 'stale'
   /** There is no such instance. */
   | 'unknown'
-  /** Another start of this ID had other data, or its saga ended more than 32 days ago. */
+  /** The ID was already started with different data, or its instance ended more than 32 days ago. */
   | 'conflict'
   /** A function of the definition threw. */
   | 'failed'
@@ -67,21 +67,22 @@ export type SagaAnswer =
 /** What an event does to a saga: its next state, the commands to send, and its next timer. */
 export type Decision = Readonly<{
   answer: SagaAnswer;
-  /** To be written; absent: nothing changes, and nothing leaves. */
+  /** The instance to store. If it is absent, nothing is written or published. */
   instance?: Instance;
   commands: readonly Sending[];
-  /** A message to oneself, not before its time. */
+  /** The next timer, which the orchestrator sends to itself as a delayed message. */
   tick?: Readonly<{ arm: number; atMs: number }>;
 }>;
 
-/** What the sweep leaves to the timer: a task is late before it is lost. */
+/** How overdue a timer must be before the sweep treats it as lost. */
 export const SWEEP_GRACE_MS = 120_000;
-/** Events that are kept. */
+/** The number of events kept in an instance's history. */
 const HISTORY = 100;
 
 /**
- * `nowMs` is the store's time of the read. `definition` is that of the instance's own version. Throws ConfigError
- * `INVALID_OPTION` for what is no definition, no instance or no event.
+ * Applies an event to an instance and returns the new state and the messages to send. `nowMs` is the store's time when
+ * it read the instance. `definition` must have the instance's version. Throws ConfigError `INVALID_OPTION` for an
+ * invalid argument.
  *
  * @example
  * const event = { kind: 'start', ref, body: JSON.stringify(order) } as const;
@@ -158,13 +159,13 @@ function isStale(found: Instance, event: SagaEvent, nowMs: number): boolean {
   if (isEnded(found)) return true;
   if (event.kind === 'tick') return event.arm !== found.arm;
   if (event.kind === 'sweep') return found.wakeAtMs === undefined || found.wakeAtMs + SWEEP_GRACE_MS > nowMs;
-  // Which attempt it answers does not matter, only that the step waits for this action.
+  // A reply to any attempt counts, as long as the step is waiting for this action.
   return event.kind === 'reply' && !isAwaited(found, event);
 }
 
 function isAwaited({ state, steps }: Instance, { step, action }: { step: string; action: Action }): boolean {
   const open = openAction(stepOf(steps, step));
-  // Of a pivot that is being withdrawn, a late reply to its `do` says the same.
+  // While the pivot is being withdrawn, a late reply to its `do` also gives the outcome.
   const isSame = open === action || (open === 'withdraw' && action === 'do');
   return isSame && (state === 'compensating') === (action === 'undo');
 }
@@ -207,8 +208,8 @@ export function decideWithoutDefinition(
 }
 
 /**
- * A reply that fails is its step's problem, which lasts until a reply goes through. The instance's `failure` ends with the
- * next event that does not fail, and that would be the next tick.
+ * A failure while applying a reply is stored on its step, where it stays until a reply succeeds. The instance's
+ * `failure` would already be cleared by the next tick.
  */
 function withFailure(found: Instance, event: SagaEvent, error: unknown): Instance {
   const text = cutText(textOf(error), MAX_TEXT_BYTES);
@@ -219,7 +220,7 @@ function withFailure(found: Instance, event: SagaEvent, error: unknown): Instanc
   };
 }
 
-/** What went wrong before has gone right. */
+/** Merges the draft into the instance and clears any earlier failure. */
 function merged({ failure: _failed, reason: _reason, ...rest }: Instance, draft: Draft): Instance {
   const { state, steps, data, reason, nowMs } = draft;
   const isLate =
@@ -264,21 +265,21 @@ function replied(draft: Draft, event: Extract<SagaEvent, { kind: 'reply' }>): vo
     if (outcome === 'undone') closeStep(draft, step, 'undone');
     else noteProblem(draft, step, outcome === 'missing' ? 'RECORD_MISSING' : `UNDO_REFUSED ${code}`.trim());
   } else if (outcome === 'done') stepSucceeded(draft, plan, reply);
-  // It must succeed in the end: it goes on being asked, and an operator sees it.
+  // A retriable step must eventually succeed, so it is parked and retried.
   else if (plan.kind === 'retriable') noteProblem(draft, step, `REFUSED ${code}`.trim());
   else stepRefused(draft, plan, why);
 }
 
-/** A tick: the deadline first, then each step whose time is over. */
+/** Handles a tick: checks the deadline first, and then each step's reply timeout. */
 function expire(draft: Draft, found: Instance): void {
   const { nowMs } = draft;
   const { deadlineAtMs = Infinity } = found;
   if (draft.state === 'running' && deadlineAtMs <= nowMs) abort(draft, 'DEADLINE');
   for (const plan of draft.plan) {
     const step = stepOf(draft.steps, plan.name);
-    // What this very event has sent is not due.
+    // A command that this same event sent is not due yet.
     if (openAction(step) === undefined || step.sentAtMs === 'commit' || dueMs(step, nowMs) > nowMs) continue;
-    // A step with a problem was answered: it has not timed out.
+    // A parked step has not simply timed out, so its attempts are not limited.
     const isLimited = step.status === 'doing' && plan.kind !== 'retriable' && step.problem === undefined;
     if (isLimited && step.attempt >= plan.attempts) abort(draft, `${plan.name}: TIMED_OUT`);
     else resend(draft, plan);

@@ -1,9 +1,8 @@
 /**
- * A saga as data and pure functions: its steps in the order in which they run, first what can be compensated, then at
- * most one pivot, then what is repeated until it succeeds.
+ * Builds a saga definition: compensable steps, then at most one pivot, then retriable steps.
  *
- * A step in the wrong place does not compile, because the stage after a pivot has no `compensable`; from
- * JavaScript it is a ConfigError. Nothing here does I/O, and a definition is never changed: each call makes another one.
+ * A step in the wrong position does not compile, and throws ConfigError in JavaScript. Definitions are immutable, so
+ * each method returns a new definition.
  */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused, refusedAs } from '../core/errors.ts';
@@ -14,56 +13,68 @@ import { jsonOf } from './json.ts';
 import { startMessage } from './messages.ts';
 import { checkStartData } from './size.ts';
 
-/** `Data` is the saga's data when the step is reached. Every function is pure, and may be called again. */
+/**
+ * A step that can be undone. `Data` is the saga's data when the step is reached. Every function must be pure and
+ * synchronous, because it may be called more than once.
+ */
 export type CompensableStep<Data, Next = Data> = Readonly<{
   /** The participant's topic: an ID, or `projects/…/topics/…`. */
   topic: string;
-  /** The body of the command, sent as JSON. Absent: done by the transaction that starts the saga. */
+  /**
+   * Returns the command's body, which is sent as JSON. Omit it if the transaction that starts the saga performs this
+   * step.
+   */
   do?(data: Data): unknown;
-  /** The body of the compensation. `reply` is what the step answered; undefined while it is in doubt. */
+  /** Returns the undo command's body. `reply` is the step's reply, or undefined if none has arrived. */
   undo(data: Data, reply: unknown): unknown;
-  /** The saga's data from here on. `reply` is JSON that another process made: name its type where you read it. */
+  /** Returns the saga's new data. `reply` is unvalidated JSON from the participant, so declare or check its type. */
   replied?(data: Data, reply: unknown): Next;
   /**
-   * How long a reply is waited for until the command is sent again (default `1m`, `1ms` to `28d`); doubled with each
-   * attempt, up to the larger of 10 minutes and this.
+   * How long to wait for a reply before resending the command (default `1m`, from `1ms` to `28d`). The wait doubles
+   * with each attempt, up to 10 minutes. A longer timeout stays constant.
    */
   replyTimeout?: Duration;
-  /** How often `do` is sent at most, the first time included, before the saga is aborted (default 3, at least 1). */
+  /** How many times `do` is sent before the saga is aborted (default 3, at least 1). */
   maxAttempts?: number;
-  /** Decided when the step is reached; false: it is skipped, and never undone. Not for a step without `do`. */
+  /** Called when the step is reached. If it returns false, the step is skipped and never undone. Requires `do`. */
   when?(data: Data): boolean;
 }>;
 
-/** The step that decides: done, the saga goes on to its end; refused or withdrawn, it is compensated. */
+/**
+ * The point of no return. If this step succeeds, the saga runs to completion. If it is rejected or withdrawn, the saga
+ * is compensated.
+ */
 export type PivotStep<Data, Next = Data> = Readonly<{
   topic: string;
   do(data: Data): unknown;
   replied?(data: Data, reply: unknown): Next;
-  /** As of a compensable step. */
+  /** Works as in `CompensableStep`. */
   replyTimeout?: Duration;
-  /** As of a compensable step. */
+  /** Works as in `CompensableStep`. */
   maxAttempts?: number;
 }>;
 
-/** Repeated without limit: it must succeed in the end. */
+/** A step that must eventually succeed. It is retried without limit. */
 export type RetriableStep<Data, Next = Data> = Readonly<{
   topic: string;
   do(data: Data): unknown;
   replied?(data: Data, reply: unknown): Next;
-  /** As of a compensable step. */
+  /** Works as in `CompensableStep`. */
   replyTimeout?: Duration;
   when?(data: Data): boolean;
 }>;
 
 export type SagaOptions = Readonly<{
-  /** A whole number from 1. Instances go on under the version that they started with. */
+  /** The definition's version, an integer of at least 1. An instance keeps the version that it started with. */
   version: number;
-  /** From the start on, until the decision: then the saga is aborted (default: none; at least `1ms`, at most `28d`). */
+  /**
+   * The saga is aborted if it has not passed its point of no return this long after its start (default: none, from
+   * `1ms` to `28d`).
+   */
   deadline?: Duration;
 }>;
 
-/** What the start of an instance takes beside its data. */
+/** The options of `Saga.start`. */
 export type StartOptions = Readonly<{
   /** The orchestrator's topic. */
   topic: string;
@@ -77,7 +88,7 @@ export type StepFunctions = Readonly<{
   when?(data: unknown): boolean;
 }>;
 
-/** What an orchestrator needs of a definition. */
+/** A saga's name, version and steps, as the orchestrator reads them. */
 export type SagaDefinition = Readonly<{
   name: string;
   version: number;
@@ -86,20 +97,21 @@ export type SagaDefinition = Readonly<{
   functions: Readonly<Record<string, StepFunctions>>;
 }>;
 
-/** `Start` is the data that an instance is started with. */
+/** A saga definition. `Start` is the type of the data that an instance starts with. */
 export type Saga<Start> = SagaDefinition &
   Readonly<{
     /**
-     * The message that starts the instance `id`, for an outbox or a publisher. The same call makes the same message, so a
-     * repeat starts nothing. Throws PermanentError for an ID or data that cannot be stored.
+     * Builds the message that starts the instance `id`. Pass it to an outbox or a publisher. Publishing it twice starts
+     * only one instance. Throws PermanentError if the ID is not 1 to 512 bytes, or the data is not JSON of at most
+     * 500,000 bytes.
      */
     start(id: string, data: Start, options: StartOptions): OutgoingMessage;
   }>;
 
-/** Up to the decision. */
+/** The methods that add a step before the pivot. */
 export type OpenStage<Start, Data> = Readonly<{
   compensable<Next = Data>(name: string, step: CompensableStep<Data, Next>): CompensableStage<Start, Next>;
-  /** Side by side, 2 to 10 steps by their names. */
+  /** Adds 2 to 10 steps that run in parallel. The keys are the step names. */
   compensableGroup(steps: Readonly<Record<string, CompensableStep<Data>>>): CompensableStage<Start, Data>;
   pivot<Next = Data>(name: string, step: PivotStep<Data, Next>): RetriableStage<Start, Next>;
 }> &
@@ -112,21 +124,23 @@ type RetriableSteps<Start, Data> = Readonly<{
 
 /** A saga's definition before its pivot. */
 export type CompensableStage<Start, Data> = Saga<Start> & OpenStage<Start, Data>;
-/** From the decision on. */
+/** A definition after its pivot or first retriable step. Only retriable steps can follow. */
 export type RetriableStage<Start, Data> = Saga<Start> & RetriableSteps<Start, Data>;
 
-/** Firestore keeps names of fields that begin and end with two underscores for itself. */
+/** Firestore reserves field names that begin and end with two underscores. */
 export const NAME = /^(?!__)[A-Za-z0-9._-]{1,100}$/;
 const MAX_STEPS = 64;
 const MAX_GROUP = 10;
-/** Of a deadline or a reply: what one task reaches. https://cloud.google.com/tasks/docs/quotas */
+/** Deadlines and reply timeouts must fit one Cloud Task: https://cloud.google.com/tasks/docs/quotas */
 const upTo28Days = durationFrom('1ms', '28d');
 const DEFAULT_TIMEOUT = '1m';
 const DEFAULT_ATTEMPTS = 3;
 
 /**
- * The steps follow by method calls, in their order. Throws ConfigError `INVALID_OPTION` for a name that is not
- * `[A-Za-z0-9._-]{1,100}` or that is used twice, for a step in the wrong place, and for more than 64 steps or 10 in a group.
+ * Starts a saga definition. Add the steps with chained method calls, in the order in which they run.
+ *
+ * Names have 1 to 100 letters, digits, dots, underscores or hyphens. Throws ConfigError `INVALID_OPTION` for an invalid
+ * or duplicate name, a step in the wrong position, more than 64 steps, or more than 10 steps in a group.
  *
  * @example
  * const placeOrder = defineSaga<Order>('place-order', { version: 1, deadline: '30m' })
@@ -147,7 +161,7 @@ type AnyStep = StepFunctions & Readonly<{ topic: string; replyTimeout?: Duration
 type Kind = Exclude<StepKind, 'begun'>;
 
 /**
- * Every method is there at run time, so that a program in JavaScript gets a clear error; the types have those that may
+ * Every method exists at run time, so JavaScript callers get a clear error. The types expose only the methods that may
  * follow.
  */
 function stage<Start, Data>(definition: SagaDefinition): CompensableStage<Start, Data> {
@@ -194,7 +208,7 @@ function checkPlace({ plan }: SagaDefinition, kind: Kind, name: string): void {
   throw refusedAs(
     name,
     `a ${kind} step after ${last.kind} step "${last.name}"`,
-    'compensable steps, at most one pivot, retriable steps, in this order',
+    'compensable steps first, then at most one pivot, then retriable steps',
   );
 }
 
@@ -213,7 +227,7 @@ function checkStep(name: string, kind: Kind, step: unknown): void {
     const { do: run, when, replied } = step as CompensableStep<unknown>;
     const extra = when === undefined ? replied : when;
     if (run === undefined && extra !== undefined)
-      throw refused(`${name}.do`, run, 'a function: a step without it has neither when nor replied');
+      throw refused(`${name}.do`, run, 'a function, because the step has "when" or "replied"');
   }
 }
 
@@ -231,7 +245,7 @@ const functionsOf = (steps: Readonly<Record<string, unknown>>): Record<string, S
 
 function grouped(steps: unknown): Readonly<Record<string, unknown>> {
   if (typeof steps !== 'object' || steps === null || Array.isArray(steps))
-    throw refused('steps', steps, 'an object of steps by their names');
+    throw refused('steps', steps, 'an object that maps names to steps');
   const names = Object.keys(steps);
   if (names.length < 2 || names.length > MAX_GROUP)
     throw refused('steps', names.length, `2 to ${MAX_GROUP} steps in a group`);
@@ -239,7 +253,7 @@ function grouped(steps: unknown): Readonly<Record<string, unknown>> {
   return steps as Readonly<Record<string, unknown>>;
 }
 
-/** An own property, so that no name is one of an object's prototype. */
+/** Validates a step name and returns it. */
 function named(name: unknown): string {
   checkName('name', name);
   return name;
@@ -247,5 +261,9 @@ function named(name: unknown): string {
 
 function checkName(path: string, name: unknown): asserts name is string {
   if (typeof name !== 'string' || !NAME.test(name))
-    throw refused(path, name, '1 to 100 characters of A-Z a-z 0-9 . _ -, not two underscores first');
+    throw refused(
+      path,
+      name,
+      '1 to 100 characters from A-Z a-z 0-9 . _ -, not starting with two underscores',
+    );
 }

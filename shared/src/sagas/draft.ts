@@ -1,6 +1,6 @@
 /**
- * An instance while one event is applied to it: what its steps become, and which commands that asks for. What is never
- * finished is thrown away, so an event that fails in the middle leaves nothing of itself.
+ * A mutable copy of an instance, used while one event is applied. It collects step changes and outgoing commands. If
+ * the event fails partway, the draft is discarded.
  */
 import { cutText } from '../dead-letter/cut-text.ts';
 import { textOf } from '../core/errors.ts';
@@ -54,7 +54,7 @@ export function groupsOf(plan: Instance['plan']): readonly (readonly StepPlan[])
   return groups;
 }
 
-/** Throws what the definition's function throws. */
+/** Calls one of a step's functions and lets its errors through. */
 export function call(
   { definition, data }: Draft,
   name: string,
@@ -62,12 +62,15 @@ export function call(
   reply?: string,
 ): unknown {
   const run = definition.functions[name]?.[what];
-  if (run === undefined) throw new Error(`version ${definition.version} has no ${what} of step ${name}`);
+  if (run === undefined)
+    throw new Error(
+      `Step ${name} has no "${what}" function in version ${definition.version}. Restore it, and use a new version for changed steps.`,
+    );
   const answer: unknown = run(valueOf(data), valueOf(reply));
   if (answer instanceof Promise) {
-    // Its rejection would end the process, and as JSON it would be `{}`.
+    // An unhandled rejection would end the process, and the promise would be serialized as `{}`.
     answer.catch(() => undefined);
-    throw new Error(`${what} of step ${name} returned a promise; accepted: a function that is not async`);
+    throw new Error(`The "${what}" function of step ${name} returned a promise. It must be synchronous.`);
   }
   return answer;
 }
@@ -77,7 +80,9 @@ const bodyOf = (draft: Draft, name: string, action: Action): string =>
     ? ''
     : jsonOf(`${action} of ${name}`, call(draft, name, action, stepOf(draft.steps, name).reply));
 
-/** The first command of an action. Its body is kept, so that a repeat is the same whatever becomes of the data. */
+/**
+ * Sends the first command of an action. The body is stored, so a resend is identical even if the saga's data changes.
+ */
 export function send(draft: Draft, plan: StepPlan, action: Action): void {
   const { name, timeoutMs } = plan;
   const { status, reply } = stepOf(draft.steps, name);
@@ -98,10 +103,10 @@ export function send(draft: Draft, plan: StepPlan, action: Action): void {
 
 /** The longest wait between two attempts, unless the step's own timeout is longer. */
 const LONGEST_WAIT_MS = 600_000;
-/** Attempts after which a step that cannot be aborted is shown to an operator. */
+/** A step that cannot be aborted is parked after this many unanswered attempts. */
 const QUIET_ATTEMPTS = 10;
 
-/** The command that is open, once more. */
+/** Resends the step's unanswered command. */
 export function resend(draft: Draft, plan: StepPlan): void {
   const { name, timeoutMs, kind } = plan;
   const step = stepOf(draft.steps, name);
@@ -149,10 +154,10 @@ function command(draft: Draft, { name, topic, kind }: StepPlan, action: Action):
 
 function checkRoom({ commands }: Draft, body: string): void {
   const used = commands.reduce((sum, other) => sum + byteLength(other.body), 0);
-  checkBytes('the command', body, Math.min(MAX_COMMAND_BYTES, MAX_COMMIT_BYTES - used));
+  checkBytes('The command', body, Math.min(MAX_COMMAND_BYTES, MAX_COMMIT_BYTES - used));
 }
 
-/** Nothing waits for it any more. */
+/** Gives the step a status in which it no longer waits for a reply. */
 export function closeStep(draft: Draft, name: string, status: StepStatus, reply?: string): void {
   const { attempt, reply: before = reply } = stepOf(draft.steps, name);
   draft.steps[name] = { status, attempt, ...(before !== undefined && { reply: before }) };

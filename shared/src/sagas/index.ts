@@ -1,6 +1,6 @@
 /**
- * `pubsub-guarantees/sagas`: a business action over several services that ends exactly once, completed or compensated. The
- * store has an entry point of its own: `/sagas/firestore`.
+ * `pubsub-guarantees/sagas`: runs a business action across several services until it is completed or compensated. The
+ * stores are in `/sagas/firestore` and `/sagas/postgres`.
  */
 export {
   type CompensableStage,

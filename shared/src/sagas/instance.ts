@@ -1,114 +1,117 @@
 /**
- * One run of a saga as it is stored, and what follows from its fields alone.
+ * The stored form of a saga instance, and helpers that read it.
  *
- * The plan is copied into the instance when it starts, so a running instance is never continued under another plan; only
- * the functions of its steps come from the code, by version and name. Bodies and replies are JSON texts.
+ * The plan is copied into the instance at its start, so a deployment cannot change the steps of a running instance.
+ * Only the step functions come from the code. Bodies and replies are JSON strings.
  */
 import { hashOf } from '../core/hash.ts';
 
 /** Identifies one instance of a saga. */
 export type SagaRef = Readonly<{
-  /** Of the orchestrator. */
+  /** The orchestrator's consumer name. */
   consumer: string;
   /** The definition's name. */
   saga: string;
-  /** The instance's own name, 1 to 512 bytes. */
+  /** The instance ID, 1 to 512 bytes. */
   id: string;
 }>;
 
-/** The part that a step has in a saga: what comes before the pivot can be undone, what follows it is retried. */
+/** A step's kind. Steps before the pivot can be undone, and steps after it are retried until they succeed. */
 export type StepKind =
-  /** Compensable, and done by the transaction that starts the saga: it has no `do`. */
+  /** `begun` is a compensable step without `do`, which the transaction that starts the saga has performed. */
   'begun' | 'compensable' | 'pivot' | 'retriable';
 
 /** One step of the definition, as an instance stores it. */
 export type StepPlan = Readonly<{
   name: string;
   kind: StepKind;
-  /** Steps of one group run side by side; groups run one after the other, from 0. */
+  /** Steps in the same group run in parallel. Groups are numbered from 0 and run in order. */
   group: number;
   topic: string;
-  /** Until the first repeat of a command. */
+  /** The wait before the command is first resent. */
   timeoutMs: number;
-  /** Of a compensable step or pivot: how often `do` is sent before the saga is aborted. */
+  /** For a compensable step or pivot: how many times `do` is sent before the saga is aborted. */
   attempts: number;
 }>;
 
 /** What a command asks a participant for. */
 export type Action = 'do' | 'undo' | 'withdraw';
 
-/** Where a step stands. */
+/** The status of one step in an instance. */
 export type StepStatus =
-  /** Not started. It stays so if the saga is compensated before the step is reached. */
+  /** The step has not started. It keeps this status if the saga is compensated before reaching it. */
   | 'idle'
-  /** `when` said no. It is never undone. */
+  /** `when` returned false. The step is never undone. */
   | 'skipped'
-  /** `do` was sent and no reply is known: the step is in doubt. */
+  /** `do` was sent, and no reply has arrived yet. */
   | 'doing'
-  /** The pivot is asked whether it has been done; if not, it never will. */
+  /** The pivot's participant was asked to cancel the step unless it is already done. */
   | 'withdrawing'
   | 'done'
-  /** It has no effect, and never will: refused, or withdrawn. */
+  /** The step was rejected or withdrawn, and will never take effect. */
   | 'refused'
   | 'undoing'
-  /** Its participant confirmed the undo: the step has no effect any more, or its `do` never arrived. */
+  /** The participant confirmed the undo. Either it reversed the step, or the `do` command never took effect. */
   | 'undone';
 
-/** How far one step of an instance has come. */
+/** The progress of one step in an instance. */
 export type StepState = Readonly<{
   status: StepStatus;
-  /** Of the present action, from 1; 0 before the first. */
+  /** The attempt number of the current action, from 1. It is 0 before the first command. */
   attempt: number;
-  /** The present action's body as it was first sent, or `BODY_NOT_STORED`. */
+  /** The current command's body as it was first sent, or `BODY_NOT_STORED`. */
   body?: string;
-  /** Time of the commit that sent it last, milliseconds since the epoch. `commit`: the commit that writes this. */
+  /**
+   * When the command was last sent, in milliseconds since the epoch. `commit` stands for the time of the commit that
+   * stores this value.
+   */
   sentAtMs?: number | 'commit';
-  /** From then until it is sent again. */
+  /** How long after `sentAtMs` the command is resent. */
   waitMs?: number;
-  /** Of an undo: the step is known to be done. */
+  /** Set on an undo if the step is known to be done. */
   known?: true;
   /** The stored reply to `do`, as JSON. */
   reply?: string;
-  /** Why the step waits for an operator. It goes on being asked. */
+  /** Why the step is parked. Its command is still retried. */
   problem?: string;
 }>;
 
 export type HistoryEntry = Readonly<{
-  /** The store's time of the transaction's read. */
+  /** When the event was applied, by the store's clock. */
   atMs: number;
   event: string;
-  /** The `dedupId` of the message, where it had one. */
+  /** The message's `dedupId`, if it had one. */
   id?: string;
-  /** To an operator's command. */
+  /** The result, if the event was an operator's call. */
   answer?: string;
 }>;
 
-/** Where an instance stands. It ends `completed` or `compensated`. */
+/** The state of an instance. The final states are `completed` and `compensated`. */
 export type SagaState = 'running' | 'compensating' | 'completed' | 'compensated';
 
 /** The stored state of one run of a saga. */
 export type Instance = Readonly<{
   ref: SagaRef;
   version: number;
-  /** Of the body of its start: another start of this ID with other data is a conflict. */
+  /** The hash of the start data. A second start with the same ID and different data is a conflict. */
   startHash: string;
   state: SagaState;
   plan: readonly StepPlan[];
   steps: Readonly<Record<string, StepState>>;
-  /** The saga's data as JSON: what it was started with, changed by `replied`. */
+  /** The saga's data as JSON: the start data, as updated by `replied`. */
   data: string;
-  /** Why it is compensated. */
+  /** Why the saga was aborted. */
   reason?: string;
   deadlineAtMs?: number;
-  /** The deadline has passed after the decision: it goes on to its end. */
+  /** Set if the deadline passed after the point of no return. The saga still runs to completion. */
   late?: true;
-  /** The latest setting of the timer: a tick of another one is stale. */
+  /** The number of the newest timer. Ticks with any other number are ignored. */
   arm: number;
-  /** When the tick of this arm comes; absent once it has come. */
+  /** When the newest timer fires. Absent once it has fired. */
   armedAtMs?: number;
-  /** When something is due; absent once it has ended. */
+  /** When the next timeout or deadline is due. Absent once the instance has ended. */
   wakeAtMs?: number;
-  /** A function of the definition threw, or the document would be too large: tried again with growing pauses. */
+  /** Set if a definition's function threw or the instance would be too large. The orchestrator retries with backoff. */
   failure?: Readonly<{ text: string; times: number }>;
   /** The last 100 events. */
   history: readonly HistoryEntry[];
@@ -117,7 +120,7 @@ export type Instance = Readonly<{
   atMs: number;
 }>;
 
-/** Name of its document. */
+/** The ID of the instance's document or row. */
 export const instanceId = ({ consumer, saga, id }: SagaRef): string => hashOf('saga', consumer, saga, id);
 
 export const isEnded = ({ state }: Pick<Instance, 'state'>): boolean =>
@@ -132,12 +135,12 @@ const OPEN: Readonly<Partial<Record<StepStatus, Action>>> = {
   undoing: 'undo',
 };
 
-/** The command that waits for its reply; undefined where none does. */
+/** Returns the action whose reply the step is waiting for, if any. */
 export const openAction = ({ status }: Pick<StepState, 'status'>): Action | undefined => OPEN[status];
 
 type Planned = Pick<Instance, 'plan' | 'steps'>;
 
-/** From here on nothing is compensated or aborted: the pivot is done, or a retriable step was sent. */
+/** Whether the saga is past its point of no return: the pivot is done, or a retriable step was sent. */
 export const isDecided = ({ plan, steps }: Planned): boolean =>
   plan.some(({ name, kind }) => {
     const { status } = stepOf(steps, name);
@@ -145,7 +148,7 @@ export const isDecided = ({ plan, steps }: Planned): boolean =>
     return kind === 'retriable' && status !== 'idle' && status !== 'skipped' && status !== 'undone';
   });
 
-/** As it is read back: the time of the commit is where it was asked for. */
+/** Replaces each `commit` placeholder with the commit time. */
 export const asCommitted = (instance: Instance, atMs: number): Instance => ({
   ...instance,
   steps: Object.fromEntries(
@@ -156,7 +159,7 @@ export const asCommitted = (instance: Instance, atMs: number): Instance => ({
   ),
 });
 
-/** Why the instance waits for an operator; empty where it does not. */
+/** Returns the reasons why the instance is parked, or an empty array. */
 export function problemsOf({
   failure,
   steps,
@@ -171,6 +174,6 @@ export function problemsOf({
 
 export const isParked = (instance: Instance): boolean => problemsOf(instance).length > 0;
 
-/** Of a step that was sent by the commit that writes it, the time of the read stands for the commit's. */
+/** Returns when a step's command is due to be resent. `nowMs` substitutes for a commit time that is not known yet. */
 export const dueMs = ({ sentAtMs, waitMs = 0 }: StepState, nowMs: number): number =>
   (typeof sentAtMs === 'number' ? sentAtMs : nowMs) + waitMs;

@@ -1,4 +1,4 @@
-/** Bodies of commands and replies: JSON in UTF-8, or nothing at all. */
+/** Encodes and decodes command and reply bodies, which are UTF-8 JSON or empty. */
 import { PermanentError } from '../core/errors.ts';
 import { decodeJson, encodeJson, JsonError } from '../input/json.ts';
 import type { Message } from '../core/message.ts';
@@ -13,7 +13,7 @@ export function jsonText({ data }: Pick<Message, 'data'>, what = 'the data'): st
   return new TextDecoder().decode(data);
 }
 
-/** Undefined for an empty text. */
+/** Returns undefined for an empty string. */
 export const valueOf = (text: string | undefined): unknown =>
   text === undefined || text === '' ? undefined : JSON.parse(text);
 
@@ -22,6 +22,6 @@ function orInvalid<Result>(convert: () => Result): Result {
     return convert();
   } catch (cause) {
     if (!(cause instanceof JsonError)) throw cause;
-    throw new PermanentError('INVALID_DATA', `${cause.message}; accepted: a value that is JSON`, { cause });
+    throw new PermanentError('INVALID_DATA', `${cause.message}. Expected: a JSON value.`, { cause });
   }
 }

@@ -81,7 +81,7 @@ test('after a rollback, the sweep parks the instance and its ticks become rare',
     );
   }
   assert.ok(ticks.published.length < 20, `${ticks.published.length} ticks`);
-  assert.match(problemsOf(store.instances()[0]!).join(), /does not know version 2/);
+  assert.match(problemsOf(store.instances()[0]!).join(), /has no definition for version 2/);
   await complete();
   assert.equal(store.instances()[0]?.state, 'completed');
 });

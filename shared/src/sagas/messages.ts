@@ -1,8 +1,8 @@
 /**
- * The messages of a saga, as they leave: starts, commands, replies, ticks and operators' commands.
+ * Builds a saga's outgoing messages: starts, commands, replies, timer messages (ticks) and operator calls.
  *
- * A `dedupId` names what the message is about, so a repeat by a relay is a duplicate; a command's names its attempt as
- * well, because a command that is asked again must be answered again.
+ * Each `dedupId` is derived from the message's purpose, so a message that a relay publishes twice is deduplicated. A
+ * command's `dedupId` includes the attempt number, because a resent command must get a new reply.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { hashOf } from '../core/hash.ts';
@@ -19,7 +19,7 @@ import type { Action, SagaRef, StepKind } from './instance.ts';
 
 type Of = Readonly<{ saga: string; id: string }>;
 
-/** What an orchestrator asks one step for. */
+/** A command that the orchestrator is about to send. */
 export type Sending = Readonly<{
   step: string;
   topic: string;
@@ -72,7 +72,7 @@ export function replyMessage(
     ...ofStep(step, attempt),
     [NAME.sagaOutcome]: outcome,
     ...(code !== undefined && { [NAME.sagaCode]: code }),
-    // A refusal that is not recorded may be followed by another answer to the same attempt.
+    // A rejection that is not recorded may be followed by a different reply to the same attempt.
     [ATTRIBUTE.dedupId]: hashOf('saga reply', saga, id, step, action, String(attempt), outcome, code ?? ''),
   });
 }
@@ -91,7 +91,7 @@ export function tickMessage(
   });
 }
 
-/** A tick in the place of one that has not come. `call` is another one for each sweep. */
+/** Builds a tick that replaces a lost timer. `call` must be unique for each sweep. */
 export const sweepMessage = ({ saga, id }: SagaRef, topic: string, call: string): OutgoingMessage =>
   message(topic, '', {
     ...common({ saga, id }, 'tick', undefined),
@@ -99,7 +99,7 @@ export const sweepMessage = ({ saga, id }: SagaRef, topic: string, call: string)
     [ATTRIBUTE.dedupId]: hashOf('saga sweep', saga, id, call),
   });
 
-/** `call` is the `dedupId`: under it the answer is in the instance's history. */
+/** `call` becomes the `dedupId`. The result is stored under that ID in the instance's history. */
 export const operatorMessage = (
   { saga, id }: SagaRef,
   action: OperatorAction,

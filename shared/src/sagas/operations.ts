@@ -1,4 +1,6 @@
-/** What an operator asks of an instance. Each answers what is certain at that moment, and no more. */
+/**
+ * Applies an operator's `cancel`, `retry` or `settle` to an instance. Each returns only what is certain at that moment.
+ */
 import { PermanentError } from '../core/errors.ts';
 import { type Draft, resend, closeStep } from './draft.ts';
 import { type Instance, isParked, openAction, type StepKind, type StepStatus, stepOf } from './instance.ts';
@@ -15,17 +17,17 @@ export type OperatorEvent =
 
 export type OperatorAnswer =
   | AbortAnswer
-  /** Every open command was sent again. */
+  /** Every unanswered command was resent. */
   | 'retried'
   | 'settled'
-  /** It is not parked: its own participants decide. */
+  /** The instance is not parked, so its steps cannot be settled by hand. */
   | 'notParked'
-  /** The step waits for no such outcome. */
+  /** The step is not waiting for a reply, or cannot have this outcome. */
   | 'notOpen';
 
 export const cancel = (draft: Draft): AbortAnswer => abort(draft, 'CANCELLED');
 
-/** Every open command, now. What is refused again is shown again. */
+/** Resends every unanswered command and clears its problem. A new rejection parks the step again. */
 export function retryNow(draft: Draft): OperatorAnswer {
   for (const plan of draft.plan) {
     const { problem: _cleared, ...step } = stepOf(draft.steps, plan.name);
@@ -36,7 +38,7 @@ export function retryNow(draft: Draft): OperatorAnswer {
   return 'retried';
 }
 
-/** The outcome of a step that no participant will tell any more, as an operator has found it out. */
+/** Records a step's outcome that an operator has determined by hand. */
 export function settle(
   draft: Draft,
   found: Instance,
@@ -64,11 +66,11 @@ export function isOpenFor(
 }
 
 export const checkSettleSize = (body: string): void =>
-  checkBytes('settle, with its reason and reply,', body, MAX_STATE_BYTES);
+  checkBytes('The settle call, including its reason and reply,', body, MAX_STATE_BYTES);
 
 const OUTCOMES: readonly unknown[] = ['done', 'refused', 'undone'] satisfies readonly SettledOutcome[];
 
-/** The body of an operator's message. Throws PermanentError `INVALID_DATA` or `LIMIT_EXCEEDED`. */
+/** Parses the body of a `settle` message. Throws PermanentError `INVALID_DATA` or `LIMIT_EXCEEDED`. */
 export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: 'settle' }>, 'kind'> {
   checkSettleSize(text);
   const body: unknown = text === '' ? undefined : JSON.parse(text);
@@ -79,7 +81,10 @@ export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: '
     typeof reason === 'string' &&
     (reply === undefined || typeof reply === 'string');
   if (!isWhole)
-    throw new PermanentError('INVALID_DATA', 'settle without step, outcome or reason; accepted: all three');
+    throw new PermanentError(
+      'INVALID_DATA',
+      'A settle message needs a step, a reason and an outcome (done, refused or undone).',
+    );
   jsonText({ data: Buffer.from(reply ?? '') }, 'the reply');
   return { step, outcome: outcome as SettledOutcome, reason, ...(reply !== undefined && { reply }) };
 }

@@ -1,9 +1,9 @@
 /**
- * The orchestrator: starts, replies and ticks in, commands and timers out. A handler of the inbox, so that the instance,
- * the record that the event was handled, and every message that leaves are one commit; a crash leaves all of it or nothing,
- * and a message that comes again changes nothing.
+ * The orchestrator receives starts, replies and timer messages (ticks), and sends commands and timers. It is an inbox
+ * handler, so the instance, the inbox record and the outgoing messages commit together. A redelivered message changes
+ * nothing.
  *
- * Put the delay stage in front of it, outside of the inbox: its timers are messages to its own topic.
+ * Timers are delayed messages to the orchestrator's own topic, so the `delay` middleware must wrap the inbox.
  */
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
@@ -33,23 +33,25 @@ import { checkStartData } from './size.ts';
 const HAND_ON_MS = 50_000;
 
 export type OrchestratorOptions = Readonly<{
-  /** Its own topic: where replies and ticks come to, and what participants have on their list. */
+  /** The orchestrator's topic, which receives starts, replies and timers. Participants must list it in `replyTo`. */
   topic: string;
-  /** The project of a topic that is given by its ID alone. Default: that of the store's client, where it was given one. */
+  /**
+   * The project of `topic`, if that is a short ID. Default: the project that the store or its client was created with.
+   */
   projectId?: string;
 }>;
 
 /**
- * `sagas` has each version that instances may still run under. Throws ConfigError `INVALID_OPTION` for two definitions of
- * one name and version, for one without a step, and for a topic that is an ID where neither `projectId` nor the store says
- * in which project.
+ * Creates the inbox handler that runs sagas. `sagas` must include every version that still has running instances.
+ * Throws ConfigError `INVALID_OPTION` for a duplicate name and version, a saga without steps, or a short topic ID whose
+ * project is unknown.
  *
- * Outcomes beside those of the inbox: retry `SAGA_VERSION_UNKNOWN` (another deployment has started it; nothing is
- * written) and `SAGA_TIMER_EARLY` (the delay stage is missing);
- * dead letters `INVALID_ATTRIBUTE`, `INVALID_DATA`, `LIMIT_EXCEEDED`, `SAGA_ID_CONFLICT` (the ID was used before),
- * `SAGA_UNKNOWN` (a reply to an instance that there is not). What changes nothing is acknowledged as `stale`.
+ * A message is retried with `SAGA_VERSION_UNKNOWN` if this process lacks its definition, and with `SAGA_TIMER_EARLY` if
+ * the `delay` middleware is missing. It becomes a dead letter with `INVALID_ATTRIBUTE`, `INVALID_DATA`,
+ * `LIMIT_EXCEEDED`, `SAGA_ID_CONFLICT` (a reused ID) or `SAGA_UNKNOWN` (a reply to an instance that does not exist). A
+ * message that changes nothing is acknowledged as `stale`.
  *
- * Cost of an event beside the inbox's: a read, a write, and a row for each message that leaves.
+ * Besides the inbox's cost, each event takes one read, one write and one outbox row per outgoing message.
  *
  * @example
  * const handle = inbox(firestoreInbox(firestore), { publisher })(
@@ -67,16 +69,16 @@ export function orchestrator<Tx>(
   return orchestratorBy(decide, store, sagas, options);
 }
 
-/** The same by other rules, for a proof that each of the rules is needed. */
+/** Like `orchestrator`, but with a replaceable state machine for mutation tests. */
 export function orchestratorBy<Tx>(
   rules: typeof decide,
   store: SagaStore<Tx>,
   sagas: readonly SagaDefinition[],
   options: OrchestratorOptions,
 ): InboxHandler<Tx> {
-  port(['readIn', 'writeIn'], 'a store of sagas, for example firestoreSagas(firestore)')('store', store);
+  port(['readIn', 'writeIn'], 'a saga store, for example firestoreSagas(firestore)')('store', store);
   checkOptions<OrchestratorOptions>(options, { topic: required(text), projectId: text });
-  // Participants may be of another project, and answer to what the commands name.
+  // Participants may be in another project, so commands carry the full topic name.
   const topic = ownTopic('topic', options.topic, { projectId: options.projectId, store });
   const definitionOf = definitions(sagas);
 
@@ -101,8 +103,8 @@ export function orchestratorBy<Tx>(
     if (decision === undefined || isHandedOn)
       return retry(unknownVersion(to.saga, version), backoffByAge(message, nowMs));
     if (decision.answer === 'conflict') {
-      const text = `${to.saga} ${identifierHash(to.id)} was started before, with other data or more than 32 days ago`;
-      throw new PermanentError('SAGA_ID_CONFLICT', `${text}; accepted: another sagaId`);
+      const text = `Instance ${identifierHash(to.id)} of ${to.saga} was already started with different data, or ended more than 32 days ago.`;
+      throw new PermanentError('SAGA_ID_CONFLICT', `${text} Use a new sagaId.`);
     }
     if (decision.instance === undefined) return ack('stale');
     if (to.action === 'tick' && (parseDeliveryOptions(message).deliverAtMs ?? 0) > nowMs) return earlyTimer();
@@ -114,7 +116,7 @@ export function orchestratorBy<Tx>(
   return async (message, context) => {
     const to = parseForOrchestrator(message);
     const isReply = 'step' in to;
-    // A name that is not one of ours could be anything, and spans are found by few names.
+    // An unknown saga name is untrusted input, and span names must have low cardinality.
     const isKnown = definitionOf(to.saga, undefined) !== undefined;
     const name = `saga ${isKnown ? to.saga : 'unknown'} ${isReply ? 'reply' : to.action}`;
     const seen = { consumer: context.consumer, saga: to.saga, id: to.id };
@@ -124,12 +126,12 @@ export function orchestratorBy<Tx>(
   };
 }
 
-/** Without a version the newest. Throws ConfigError. */
+/** Returns a lookup that finds the newest version if none is given. Throws ConfigError for invalid definitions. */
 function definitions(
   sagas: readonly SagaDefinition[],
 ): (saga: string, version: number | undefined) => SagaDefinition | undefined {
   const isDefinition = port([], 'a saga, for example defineSaga(name, options).compensable(…)');
-  listOf(isDefinition, 'a list of sagas')('sagas', sagas);
+  listOf(isDefinition, 'an array of sagas')('sagas', sagas);
   const byName = new Map<string, Map<number, SagaDefinition>>();
   for (const [index, saga] of sagas.entries()) {
     const { name, version, plan } = saga;
@@ -169,21 +171,22 @@ function eventOf(to: ToOrchestrator, ref: SagaRef, message: Message): SagaEvent 
   }
 }
 
-/** A timer, or an operator, may be later than the record of the end is kept. A reply cannot be. */
+/**
+ * A timer or an operator's call may arrive after the instance has expired. A reply for a missing instance is an error.
+ */
 function unknown({ saga, id, action }: ToOrchestrator): Outcome {
   if (action === 'tick' || action === 'cancel' || action === 'retry' || action === 'settle')
     return ack('stale');
-  const text = `there is no instance ${identifierHash(id)} of ${saga}`;
-  throw new PermanentError('SAGA_UNKNOWN', `${text}; accepted: replies to one that was started`);
+  const text = `Received a reply for instance ${identifierHash(id)} of ${saga}, which does not exist.`;
+  throw new PermanentError('SAGA_UNKNOWN', `${text} Check the reply's saga and sagaId attributes.`);
 }
 
 /**
- * The delay stage takes `deliverAt` off, so this timer has not passed one. To set the next timer would be a loop of writes
- * and publishes, as fast as the store answers.
+ * The `delay` middleware removes `deliverAt`, so this timer did not pass through it. Setting the next timer would start
+ * a tight loop of writes and publishes.
  */
 function earlyTimer(): Outcome {
-  const text =
-    'a timer came before its deliverAt; accepted: delay(queue, options) in front of the orchestrator';
+  const text = 'A saga timer arrived before its deliverAt. Wrap the orchestrator in delay(queue, options).';
   return retry(new TransientError('SAGA_TIMER_EARLY', text));
 }
 
@@ -196,13 +199,13 @@ function dropSweepTick(to: ToOrchestrator, { log }: Pick<Context, 'log'>, error:
     code: codeOf(error),
     error: textOf(error),
   };
-  log.error('a saga cannot be read; the next sweep tries again', fields);
+  log.error('Could not read a saga instance. The next sweep will try again.', fields);
   return ack('stale');
 }
 
 function unknownVersion(saga: string, version: number | undefined): TransientError {
   const which = version === undefined ? '' : `version ${version} of `;
-  const text = `this process does not know ${which}the saga ${JSON.stringify(saga)}`;
+  const text = `This process has no definition for ${which}the saga ${JSON.stringify(saga)}. Deploy an orchestrator that includes it.`;
   return new TransientError('SAGA_VERSION_UNKNOWN', text);
 }
 

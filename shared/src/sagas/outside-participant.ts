@@ -1,10 +1,10 @@
 /**
- * A participant whose effect is no write of the store: a call to another service. At most one effect a step as far as the
- * service is idempotent by the key that it gets.
+ * A participant whose step calls another service. The step takes effect at most once if that service honors the
+ * idempotency key.
  *
- * That a call is being made is committed before it is made. So whatever asks next, after a crash or a lost answer, finds
- * that, and the call is made again by its key until its answer is definite; a withdrawal or an undo does the same. Nothing
- * is asked read-only, and nothing that the service may never have seen is called void.
+ * A `started` record is committed before the call. After a crash or a lost response, the next command finds that record
+ * and repeats the call until the result is definite. An undo or a withdrawal does the same first, because a read-only
+ * check could miss a request that is still in flight.
  */
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
@@ -27,44 +27,51 @@ import {
 import type { StepRecord, StepRecords, StepRef } from './step-records.ts';
 import { type Answer, judge } from './step-rules.ts';
 
-/** The service answers that the key was made void, and that it never will have an effect. */
+/** The service has canceled the idempotency key, so the call will never take effect. */
 export type Voided = Readonly<{ kind: 'voided' }>;
 /**
- * As `Voided` says.
+ * Return this from `call` if the service has canceled the idempotency key, so the call will never take effect.
  *
  * @example
  * const answer = voided();
  */
 export const voided = (): Voided => ({ kind: 'voided' });
 
-/** The context of a call to another service, with the step that it belongs to. */
+/** The context of a call to another service. `saga` identifies the step. */
 export type OutsideContext = Context & Readonly<{ saga: SagaStep }>;
 
-/** A step whose effect is in another service: the call, and the call that undoes it. */
+/** A step that calls another service, and the call that undoes it. */
 export type OutsideStep = Readonly<{
   /**
-   * The call, with `saga.key` as its idempotency key. It may be made several times, also at once. A throw means that
-   * nothing is known of it: it is made again.
+   * Calls the service. Pass `saga.key` as the idempotency key, because this function may run several times, even
+   * concurrently. If it throws, it is called again.
    */
   call?(body: unknown, context: OutsideContext): Promise<Done | Refused | Voided>;
-  /** Takes the effect back, by a key of its own (`saga.key`, which ends in `/undo` here). Absent for a pivot. */
+  /**
+   * Undoes the call. Here `saga.key` ends in `/undo`, so it differs from the call's key. Omit it for a pivot or a
+   * retriable step.
+   */
   refund?(body: unknown, context: OutsideContext): Promise<Undone | Refused>;
 }>;
 
 export type OutsideOptions = Readonly<{
-  /** Topics that it answers to: `projects/…/topics/…`, or an ID where the orchestrator is of the same project. */
+  /**
+   * The orchestrator topics that this participant may reply to. Use `projects/…/topics/…`, or a short ID within the
+   * same project.
+   */
   replyTo: readonly string[];
-  /** The project of topics that are given by their IDs alone. Default: that of the store's client, where it was given one. */
+  /** The project of short topic IDs. Default: the project that the store or its client was created with. */
   projectId?: string;
-  /** By their names in the sagas. */
+  /** The steps that this participant runs, keyed by their names in the saga definitions. */
   steps: Readonly<Record<string, OutsideStep>>;
 }>;
 
 /**
- * A plain handler: put `publishing` inside of it, `deadLettering` around it, and no `dedup` and no inbox, because its
- * record is all that it needs. Outcomes and errors are those of `participant`.
+ * Creates a participant whose steps call another service. Wrap it in `publishing`, and wrap that in `deadLettering`. It
+ * needs no `dedup` or inbox, because its step records already detect duplicates. It reports the same errors as
+ * `participant`.
  *
- * Cost of a `do`: two transactions on the record, each a read and a write.
+ * Each `do` takes two transactions on the step record, each with one read and one write.
  *
  * @example
  * const charge = outsideParticipant(firestoreStepRecords(firestore), {
@@ -84,14 +91,18 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
   checkRecords(records, ['change']);
   const accepts = checkParticipant(options, ['call', 'refund'], records);
 
-  /** Writes `next` if the record is as it was left; otherwise what it has become is judged anew. */
+  /**
+   * Writes `next` if the record still has the state `from`. Returns false if another delivery has moved it elsewhere.
+   */
   const move = (ref: StepRef, from: StepRecord['state'], next: StepRecord): Promise<boolean> =>
     records.change(ref, (record) => {
       if (record?.state === from) return { answer: true, record: next };
       return { answer: record?.state === next.state };
     });
 
-  /** The call until its answer is definite, and what that makes of the record. Undefined: the step has no call. */
+  /**
+   * Calls the service and records the result. Returns undefined if the step has no `call` or its record has changed.
+   */
   const calling = async (received: Received, bodyText: string): Promise<Answer | undefined> => {
     const { ref, command, context } = received;
     const call = options.steps[ref.step]?.call;
@@ -119,7 +130,7 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
     return isMine ? { outcome: 'undone', reply } : undefined;
   };
 
-  /** What to do first is decided and recorded in one transaction. */
+  /** Decides the next action and records it in one transaction. */
   const begin = (received: Received, bodyText: string): Promise<Next> =>
     records.change<Next>(received.ref, (record) => {
       const { ref, command } = received;
@@ -152,11 +163,14 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
       if (next.kind === 'unknown') return next.kind;
       if (next.kind === 'say') return next.answer;
       const answer = next.kind === 'refund' ? await refunding(received) : await calling(received, next.body);
-      // An undo or a withdrawal goes on from what the call has said.
+      // An undo or a withdrawal needs another round, now that the call's result is recorded.
       const isAnswer = next.kind === 'refund' || received.command.action === 'do';
       if (answer !== undefined && isAnswer) return answer;
     }
-    throw new TransientError('SAGA_STEP_BUSY', 'other deliveries changed the record of the step each time');
+    throw new TransientError(
+      'SAGA_STEP_BUSY',
+      'Concurrent deliveries kept changing the step record. The command will be retried.',
+    );
   };
 
   return async (message: Message, context) => {
@@ -177,7 +191,7 @@ type Next =
   | Readonly<{ kind: 'refund' }>
   | Readonly<{ kind: 'unknown' }>;
 
-/** Looks at the record: one for the command, one after its call, and some for deliveries that are beside it. */
+/** The maximum reads of the record: one for the command, one after its call, and spares for concurrent deliveries. */
 const ROUNDS = 5;
 
 function recordOf(ref: StepRef, said: Done | Refused | Voided): StepRecord {
@@ -188,4 +202,4 @@ function recordOf(ref: StepRef, said: Done | Refused | Voided): StepRecord {
 }
 
 const nothingSaid = (step: string, accepted: string): TransientError =>
-  new TransientError('NO_OUTCOME', `the call of ${step} answered nothing; accepted: ${accepted}`);
+  new TransientError('NO_OUTCOME', `Step ${step} did not return a valid result. Return ${accepted}.`);

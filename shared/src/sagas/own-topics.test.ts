@@ -101,13 +101,16 @@ test('a topic whose project is not known is refused at the start, and so is what
     () => participant({ ...records, ...own }, { replyTo: ['projects/p/topics/t', topic], steps }),
     () => outsideParticipant({ ...records, ...own }, { replyTo: ['projects/p/topics/t', topic], steps: {} }),
   ];
-  assert.throws(() => orchestrate('saga', {}, unknown), refusal('topic', /an ID together with projectId/));
+  assert.throws(
+    () => orchestrate('saga', {}, unknown),
+    refusal('topic', /ID together with the projectId option/),
+  );
   assert.throws(
     () => orchestrate('orders/saga'),
-    refusal('topic', /an ID, or projects\/PROJECT\/topics\/ID$/),
+    refusal('topic', /a topic ID or projects\/PROJECT\/topics\/ID\.$/),
   );
   for (const part of parts('saga', unknown))
-    assert.throws(part, refusal('replyTo[1]', /an ID together with projectId/));
+    assert.throws(part, refusal('replyTo[1]', /ID together with the projectId option/));
   for (const part of parts('orders/saga')) assert.throws(part, refusal('replyTo[1]'));
   orchestrate('saga', { projectId: 'orders' }, unknown);
   orchestrate('projects/orders/topics/saga', {}, unknown);

@@ -1,29 +1,32 @@
 /**
- * Names of topics that travel in messages of sagas are full: a short one would be resolved by the process that receives
- * it, in that process's project.
+ * Expands short topic IDs to full names. A receiver would resolve a short ID in its own project, which may be the wrong
+ * one.
  */
 import { refused } from '../core/errors.ts';
 import { isFullTopicName } from '../publish/topic-name.ts';
 
-/** Where the project comes from that a topic given by its ID alone is in. */
+/** The sources of the project for a short topic ID. */
 export type OwnProject = Readonly<{
   projectId?: string | undefined;
   store: Readonly<{ project?(): string | undefined }>;
 }>;
 
-/** Throws ConfigError `INVALID_OPTION` for a name that is none, and for an ID where no project is known. */
+/**
+ * Returns the full name. Throws ConfigError `INVALID_OPTION` for an invalid name, or a short ID whose project is
+ * unknown.
+ */
 export function ownTopic(path: string, topic: string, { projectId, store }: OwnProject): string {
   const project = projectId ?? store.project?.();
   const full = fullIn(topic, project);
   if (full !== undefined) return full;
   const accepted =
     project === undefined
-      ? 'projects/PROJECT/topics/ID, or an ID together with projectId, because the store does not know its project yet'
-      : 'an ID, or projects/PROJECT/topics/ID';
+      ? 'projects/PROJECT/topics/ID, or a topic ID together with the projectId option, because the store has no project ID yet'
+      : 'a topic ID or projects/PROJECT/topics/ID';
   throw refused(path, topic, accepted);
 }
 
-/** Undefined for what is no name of a topic, and for an ID without a project. */
+/** Returns the full name, or undefined for an invalid name or a short ID without a project. */
 export function fullIn(topic: string, project: string | undefined): string | undefined {
   const full = topic.includes('/') || project === undefined ? topic : `projects/${project}/topics/${topic}`;
   return isFullTopicName(full) ? full : undefined;

@@ -1,6 +1,6 @@
 /**
- * A participant: exactly one effect a step, whatever is repeated, overtaken or withdrawn. A handler of the inbox: what the
- * step writes, its record and its reply are one commit, so a crash leaves all of them or nothing.
+ * A participant whose steps write to its own database. It is an inbox handler, so a step's writes, its record and its
+ * reply commit together. A step takes effect at most once, even if its commands are duplicated or reordered.
  */
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
@@ -19,39 +19,41 @@ import { checkBytes, MAX_STATE_BYTES } from './size.ts';
 import type { StepRecord, StepRecords, StepRef } from './step-records.ts';
 import { type Answer, judge } from './step-rules.ts';
 
-/** Which step of which saga this is. */
+/** Identifies the step that a participant is running. */
 export type SagaStep = Readonly<{
   saga: string;
   id: string;
   step: string;
-  /** `<saga>/<sagaId>/<step>`: the same for each attempt, for services that are idempotent by key. */
+  /** The idempotency key, `<saga>/<sagaId>/<step>`. It is the same for every attempt. */
   key: string;
   attempt: number;
 }>;
 
-/** A participant's answer: the step took effect. */
+/** A step's result: it succeeded. */
 export type Done = Readonly<{ kind: 'done'; reply: string }>;
-/** A participant's answer: it will not do what the command asks. */
+/** A step's result: the participant rejected the command. */
 export type Refused = Readonly<{ kind: 'refused'; code: string }>;
-/** A participant's answer: the step is compensated. */
+/** A step's result: it was undone. */
 export type Undone = Readonly<{ kind: 'undone'; reply: string }>;
 
 /**
- * The step has its effect. `reply` becomes JSON, and is what `replied` of the saga gets. Throws PermanentError
- * `INVALID_DATA` for a value that JSON cannot represent, and `LIMIT_EXCEEDED` above 900,000 bytes.
+ * Reports that the step succeeded. `reply` is sent as JSON to the definition's `replied` function. Throws
+ * PermanentError `INVALID_DATA` for a value that JSON cannot represent, and `LIMIT_EXCEEDED` above 900,000 bytes.
  *
  * @example
  * const answer = done({ charge: 'ch-17' });
  */
 export function done(reply?: unknown): Done {
   const json = textOf(reply);
-  checkBytes('the reply', json, MAX_STATE_BYTES);
+  checkBytes('The reply', json, MAX_STATE_BYTES);
   return { kind: 'done', reply: json };
 }
 
 /**
- * The step has no effect, and the handler's writes are dropped. `code` is a word for the saga's history, 1 to 100 bytes.
- * Final for a compensable step or pivot; of an undo or a retriable step it parks the saga, and the step is asked again.
+ * Rejects the command and discards the step's writes. `code` has 1 to 100 bytes and explains why.
+ *
+ * Rejecting a compensable step or a pivot compensates the saga. Rejecting an undo or a retriable step parks the saga,
+ * and the command is retried.
  *
  * @example
  * const answer = refused('LIMIT');
@@ -62,7 +64,7 @@ export function refused(code: string): Refused {
 }
 
 /**
- * The step has no effect any more.
+ * Reports that the step was undone.
  *
  * @example
  * const answer = undone();
@@ -74,33 +76,37 @@ const textOf = (reply: unknown): string => (reply === undefined ? '' : jsonOf('t
 /** The context of a participant's handler: its transaction, and the step that it runs. */
 export type StepContext<Tx> = InboxContext<Tx> & Readonly<{ saga: SagaStep }>;
 
-/** A step whose effect is in the participant's own database, and its compensation. */
+/** A step that writes to the participant's own database, and its compensation. */
 export type ParticipantStep<Tx> = Readonly<{
-  /** Reads and writes through `transaction` alone. A throw is a retry of the delivery, a PermanentError a dead letter. */
+  /**
+   * Runs the step. Use `transaction` for every read and write. If it throws, the command is redelivered, or becomes a
+   * dead letter for a PermanentError.
+   */
   do?(body: unknown, context: StepContext<Tx>): Promise<Done | Refused>;
-  /** Absent for a pivot or a retriable step. */
+  /** Undoes the step. Omit it for a pivot or a retriable step. */
   undo?(body: unknown, context: StepContext<Tx>): Promise<Undone | Refused>;
 }>;
 
 export type ParticipantOptions<Tx> = Readonly<{
   /**
-   * Topics that it answers to: `projects/…/topics/…`, or an ID where the orchestrator is of the same project. A command that
-   * wants its reply elsewhere is a dead letter.
+   * The orchestrator topics that this participant may reply to. Use `projects/…/topics/…`, or a short ID within the
+   * same project. A command with any other reply topic becomes a dead letter.
    */
   replyTo: readonly string[];
-  /** The project of topics that are given by their IDs alone. Default: that of the store's client, where it was given one. */
+  /** The project of short topic IDs. Default: the project that the store or its client was created with. */
   projectId?: string;
-  /** By their names in the sagas. */
+  /** The steps that this participant runs, keyed by their names in the saga definitions. */
   steps: Readonly<Record<string, ParticipantStep<Tx>>>;
 }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION` for an option that is not valid.
+ * Creates the inbox handler that runs saga steps in your database. Throws ConfigError `INVALID_OPTION` for an invalid
+ * option.
  *
- * Outcomes beside those of the inbox: retry `SAGA_STEP_UNKNOWN` (another deployment may have it); dead letters
- * `INVALID_ATTRIBUTE`, `INVALID_DATA`, `SAGA_REPLY_TOPIC_REFUSED`.
+ * A command for an unknown step is retried with `SAGA_STEP_UNKNOWN`, because another deployment may have the step. An
+ * invalid command becomes a dead letter with `INVALID_ATTRIBUTE`, `INVALID_DATA` or `SAGA_REPLY_TOPIC_REFUSED`.
  *
- * Cost of a command beside the inbox's and the handler's own: a read and a write of the record, and a row for the reply.
+ * Besides the inbox's cost, each command reads and writes the step record and adds one outbox row for the reply.
  *
  * @example
  * const credit = participant<Transaction>(firestoreStepRecords(firestore), {
@@ -146,9 +152,9 @@ export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOp
       const result = heard(said, what, ref.step);
       return { result, isKept: result.answer.outcome !== 'refused' };
     });
-    // A refusal is committed without what the step wrote, so also without what that was to be followed by.
+    // A rejection discards the step's writes, so its `afterCommit` callbacks are discarded too.
     if (answer.outcome !== 'refused') for (const call of wanted) context.afterCommit(call);
-    // What must succeed in the end is asked again: its refusal is said, and not remembered.
+    // An undo or a retriable step will be retried, so its rejection is sent but not recorded.
     const isKept = answer.outcome !== 'refused' || (what === 'do' && command.kind !== 'retriable');
     return { answer, ...(isKept && { record: { ref, state, ...kept(answer) } }) };
   };
@@ -169,7 +175,7 @@ export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOp
   };
 }
 
-/** A span for a command. A step that is not one of ours could have any name. */
+/** Runs a command in a span. Unknown step names are left out of the span name to keep its cardinality low. */
 export function observeStep(
   { saga, id, step, action }: Command,
   { consumer }: Pick<Context, 'consumer'>,
@@ -198,7 +204,7 @@ const receivedOf = <Tx>(
   accepts: AcceptedTopics,
 ): Received<Tx> => ({ ...commandIn(message, context, accepts), context });
 
-/** Throws PermanentError for a message that is no command, and for one that wants its reply elsewhere. */
+/** Parses a command. Throws PermanentError if it is invalid or its reply topic is not allowed. */
 export function commandIn(
   message: Message,
   { consumer }: Pick<Context, 'consumer'>,
@@ -207,8 +213,8 @@ export function commandIn(
   const asked = parseCommand(message);
   const replyTo = fullIn(asked.replyTo, project);
   if (replyTo === undefined || !topics.includes(replyTo)) {
-    const text = `the command wants its reply at ${JSON.stringify(asked.replyTo.slice(0, 100))}`;
-    throw new PermanentError('SAGA_REPLY_TOPIC_REFUSED', `${text}; accepted: ${topics.join(', ')}`);
+    const text = `The command's reply topic ${JSON.stringify(asked.replyTo.slice(0, 100))} is not in this participant's replyTo option.`;
+    throw new PermanentError('SAGA_REPLY_TOPIC_REFUSED', `${text} Allowed topics: ${topics.join(', ')}.`);
   }
   const command = { ...asked, replyTo };
   const { saga, id, step } = command;
@@ -230,20 +236,20 @@ export const unknownStep = ({ step, action }: Command): Outcome =>
   retry(
     new TransientError(
       'SAGA_STEP_UNKNOWN',
-      `this participant has no ${action} of the step ${JSON.stringify(step)}`,
+      `This participant cannot run "${action}" for the step ${JSON.stringify(step)}. Add the function to its steps.`,
     ),
   );
 
-/** Its record was begun by a participant that calls a service, and only that one can end it. */
+/** The record was started by an `outsideParticipant`, and only that kind of participant can finish it. */
 const otherKind = (step: string): Outcome =>
   retry(
     new TransientError(
       'SAGA_STEP_UNKNOWN',
-      `the step ${JSON.stringify(step)} was started by an outside participant`,
+      `The step ${JSON.stringify(step)} was started by an outsideParticipant, so only an outsideParticipant can finish it.`,
     ),
   );
 
-/** What a step said. A handler in JavaScript that forgets its `return` must not count as done. */
+/** Validates a step's result. A JavaScript handler that forgets to return must not count as done. */
 function heard(
   said: unknown,
   what: 'do' | 'undo',
@@ -254,7 +260,10 @@ function heard(
   if (kind === 'done' && what === 'do') return { answer: { outcome: 'done', reply }, state: 'done' };
   if (kind === 'undone' && what === 'undo') return { answer: { outcome: 'undone', reply }, state: 'undone' };
   const accepted = what === 'do' ? 'done() or refused(code)' : 'undone() or refused(code)';
-  throw new TransientError('NO_OUTCOME', `${what} of ${step} answered nothing; accepted: ${accepted}`);
+  throw new TransientError(
+    'NO_OUTCOME',
+    `The "${what}" function of step ${step} did not return a valid result. Return ${accepted}.`,
+  );
 }
 
 export function checkRecords(records: unknown, methods: readonly string[]): void {
@@ -267,26 +276,27 @@ type Options = Readonly<{
   steps: Readonly<Record<string, unknown>>;
 }>;
 
-/** Full names, and the project of commands that name their topic by its ID alone. */
+/** The allowed reply topics as full names, and the project for resolving short IDs. */
 export type AcceptedTopics = Readonly<{ topics: readonly string[]; project: string | undefined }>;
 
-/** Answers with the topics that it answers to. Throws ConfigError. */
+/** Validates the options and returns the allowed reply topics. Throws ConfigError. */
 export function checkParticipant(
   options: unknown,
   functions: readonly string[],
   records: Pick<StepRecords<never>, 'project'>,
 ): AcceptedTopics {
   checkOptions<Options>(options, {
-    replyTo: required(listOf(text, 'a list of topics')),
+    replyTo: required(listOf(text, 'an array of topics')),
     projectId: text,
     steps: required(isObject),
   });
   for (const [name, step] of Object.entries((options as Options).steps)) {
-    if (!NAME.test(name)) throw wrong('steps', name, 'names of steps');
+    if (!NAME.test(name))
+      throw wrong('steps', name, 'step names of 1 to 100 characters from A-Z a-z 0-9 . _ -');
     const shape = Object.fromEntries(functions.map((one) => [one, callable]));
     checkOptions<Record<string, unknown>>(step, shape, `steps.${name}`);
     if (functions.every((one) => Reflect.get(step as object, one) === undefined))
-      throw refusedAs(`steps.${name}`, 'without a function', functions.join(', '));
+      throw refusedAs(`steps.${name}`, 'empty', `at least one of ${functions.join(', ')}`);
   }
   const { replyTo, projectId } = options as Options;
   const own = { projectId, store: records };

@@ -1,12 +1,12 @@
 /**
- * The two directions of a saga: forward to `completed`, group after group, and backward to `compensated`, from the last
- * group to the first. Both do only what is not done yet, so either may be called after any event.
+ * Moves a saga forward to `completed` or backward to `compensated`, one group of steps at a time. Both directions are
+ * idempotent, so they can run after any event.
  */
 import { call, type Draft, groupsOf, send, closeStep, statusOf } from './draft.ts';
 import { isDecided, type StepPlan } from './instance.ts';
 import { jsonOf } from './json.ts';
 
-/** In the direction that the saga has. */
+/** Continues in the saga's current direction. */
 export function advance(draft: Draft): void {
   if (draft.state === 'running') forward(draft);
   else if (draft.state === 'compensating') backward(draft);
@@ -29,7 +29,7 @@ function begin(draft: Draft, plan: StepPlan): void {
   else send(draft, plan, 'do');
 }
 
-/** Waits for each group before it turns to the one in front of it. */
+/** Undoes the groups in reverse order, and waits for each before it starts the previous group. */
 function backward(draft: Draft): void {
   for (const group of groupsOf(draft.plan).toReversed()) {
     for (const plan of group) undo(draft, plan);
@@ -40,7 +40,7 @@ function backward(draft: Draft): void {
 
 function undo(draft: Draft, plan: StepPlan): void {
   const status = statusOf(draft, plan.name);
-  // In doubt is undone like done: the participant's record knows which it was. Other steps keep their status.
+  // A step without a reply is undone too, because only the participant's record shows whether it ran.
   if (status === 'done' || status === 'doing') send(draft, plan, 'undo');
 }
 
@@ -50,7 +50,7 @@ function compensate(draft: Draft, reason: string): void {
   backward(draft);
 }
 
-/** The step has its effect. Of a pivot that had been asked, this ends the abort. */
+/** Marks the step as done. If it is a pivot that was being withdrawn, the saga continues instead of aborting. */
 export function stepSucceeded(draft: Draft, { name }: StepPlan, reply: string): void {
   closeStep(draft, name, 'done', reply);
   delete draft.reason;
@@ -59,22 +59,24 @@ export function stepSucceeded(draft: Draft, { name }: StepPlan, reply: string): 
   forward(draft);
 }
 
-/** The step has no effect, and never will. */
+/** Marks the step as rejected and starts compensation. */
 export function stepRefused(draft: Draft, { name }: StepPlan, reason: string): void {
   closeStep(draft, name, 'refused');
   compensate(draft, reason);
 }
 
 export type AbortAnswer =
-  /** It will be compensated, for certain. */
+  /** The saga will be compensated. */
   | 'cancelling'
-  /** The pivot is asked: the end is open. */
+  /** The pivot's participant was asked to withdraw, and its reply decides the outcome. */
   | 'asked'
-  /** It will be completed, for certain. */
+  /** The saga is past its point of no return and will complete. */
   | 'tooLate';
 
-/** Aborts the saga: for its deadline, for attempts that are used up, or for an operator's cancel. A pivot in doubt is asked;
- * nothing is assumed of it. */
+/**
+ * Aborts the saga after its deadline, a step's last attempt or an operator's `cancel`. If the pivot was sent and has
+ * not replied, its participant is asked to withdraw.
+ */
 export function abort(draft: Draft, reason: string): AbortAnswer {
   if (draft.state === 'compensating' || draft.state === 'compensated') return 'cancelling';
   if (draft.state === 'completed' || isDecided(draft)) return 'tooLate';

@@ -1,9 +1,8 @@
 /**
- * What is seen of a saga from outside: a span for each event at the orchestrator and for each command at a participant, and
- * metrics and lines of the log for what was committed. A transaction that runs again has a span for each run; metrics
- * and lines are of the run that was committed. A crash behind a commit loses them, and nothing else.
+ * Emits spans, metrics and log lines for sagas. Every run of a transaction gets a span, but only the committed run
+ * produces metrics and log lines. A crash just after the commit loses them.
  *
- * No attribute names an instance, but on spans and in lines its short hash.
+ * Metrics never include the instance ID. Spans and log lines include its short hash.
  */
 import type { Attributes } from '@opentelemetry/api';
 import { textOf } from '../core/errors.ts';
@@ -20,11 +19,11 @@ type Seen = Readonly<{
   consumer: string;
   saga: string;
   id: string;
-  /** What it is about, beside an event of the instance as a whole. */
+  /** The step, if the event concerns a single step. */
   step?: string;
 }>;
 
-/** Runs `work` in a span, and passes through what it answers or throws. `name` must be one of few. */
+/** Runs `work` in a span and passes its result or error through. `name` must have low cardinality. */
 export function observe(
   name: string,
   { consumer, saga, id, step }: Seen,
@@ -51,7 +50,7 @@ export function observe(
   });
 }
 
-/** Of an event whose commit is known to be applied. `found`: the instance as it was before. */
+/** Reports an event after its commit is confirmed. `found` is the instance before the event. */
 export function reportCommitted(
   found: Instance | undefined,
   { instance, answer, commands }: Decision,
@@ -64,10 +63,10 @@ export function reportCommitted(
   const { log } = context;
   if (isParked(instance)) {
     const problem = problemsOf(instance).join('; ');
-    log.warn('a saga waits for an operator', { event: 'saga_parked', ...fields, problem });
+    log.warn('A saga is parked and needs an operator.', { event: 'saga_parked', ...fields, problem });
   } else if (state === 'compensated') {
-    log.info('a saga was compensated', { event: 'saga_compensated', ...fields, reason });
-  } else log.debug?.('a saga has moved', { event: 'saga_moved', ...fields });
+    log.info('A saga was compensated.', { event: 'saga_compensated', ...fields, reason });
+  } else log.debug?.('A saga event was applied.', { event: 'saga_moved', ...fields });
 }
 
 function reportMetrics(
@@ -85,14 +84,17 @@ function reportMetrics(
   }
 }
 
-/** What an open instance is listed under, and its query; of each the oldest comes first. */
+/** The query for each group of unfinished instances. Each returns the oldest first. */
 const OPEN: Readonly<Record<'running' | 'compensating' | 'parked', Partial<SagaQuery>>> = {
   running: { state: 'running', parked: false },
   compensating: { state: 'compensating', parked: false },
   parked: { parked: true },
 };
 
-/** Three reads of one document each, and none where nothing measures. 0: there is none. */
+/**
+ * Reports the age of the oldest instance in each group, or 0 if the group is empty. It takes three reads, and none if
+ * metrics are off.
+ */
 export async function reportOpen(
   store: Pick<SagaStore<never>, 'list'>,
   { consumer, log }: Pick<Context, 'consumer' | 'log'>,
@@ -107,6 +109,6 @@ export async function reportOpen(
       gauge('openSagas', ageMs / 1_000, { [ATTR.consumer]: consumer, [ATTR.answer]: state });
     }
   } catch (error) {
-    log.warn('open sagas were not looked for', { consumer, error: textOf(error) });
+    log.warn('Could not measure the age of unfinished sagas.', { consumer, error: textOf(error) });
   }
 }

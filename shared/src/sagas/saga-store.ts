@@ -1,8 +1,6 @@
 /**
- * The port behind sagas: one record per instance, read and written in the transaction in which its event is handled.
- *
- * What `decide` makes of an event, the record that the message was handled, and the messages that leave are one commit,
- * so a crash leaves all of it or nothing.
+ * The port for storing saga instances. An instance is read and written in the transaction that handles its event, so it
+ * commits together with the inbox record and the outgoing messages.
  */
 import type { Instance, SagaRef, SagaState } from './instance.ts';
 import { STEP_RETENTION_MS } from './step-records.ts';
@@ -10,7 +8,7 @@ import { STEP_RETENTION_MS } from './step-records.ts';
 /** An instance, if there is one, and the time of the read. */
 export type FoundInstance = Readonly<{
   instance: Instance | undefined;
-  /** The store's own time of the read, milliseconds since the epoch. */
+  /** The time of the read by the store's clock, in milliseconds since the epoch. */
   nowMs: number;
 }>;
 
@@ -24,32 +22,35 @@ export type SagaQuery = Readonly<{
   state?: SagaState;
   parked?: boolean;
   version?: number;
-  /** Only what was started before this time, milliseconds since the epoch. */
+  /** Only instances that started before this time, in milliseconds since the epoch. */
   startedBeforeMs?: number;
   limit: number;
-  /** `next` of the page before, with the same query. */
+  /** The previous page's `next`, for the same query. */
   after?: string;
 }>;
 
-/** `Tx` is the transaction of the inbox in front of the orchestrator. */
+/** Stores an orchestrator's instances. `Tx` is the transaction type of the inbox that wraps the orchestrator. */
 export type SagaStore<Tx> = Readonly<{
   /**
-   * The project in which a topic that is given by its ID alone is; undefined where the client does not know it yet. Without
-   * this method topics are given by their full names, or with the option `projectId`.
+   * Returns the project of short topic IDs, or undefined if the client does not know it yet. Without a project, callers
+   * must use full topic names or the `projectId` option.
    */
   project?(): string | undefined;
   /**
-   * Before any write of the transaction, which is not committed if another one changes the instance in between. Rejects
-   * with `UNREADABLE_SAGA` for a record that is not the library's.
+   * Reads an instance, before the transaction's first write. The transaction must not commit if another one changes the
+   * instance in between. Rejects with `UNREADABLE_SAGA` for an unrecognized record.
    */
   readIn(transaction: Tx, ref: SagaRef): Promise<FoundInstance>;
-  /** Where a step's `sentAtMs` is `commit`, it is the time of the commit, by the store's clock, when it is read back. */
+  /** Writes an instance. A `sentAtMs` of `commit` must be read back as the commit time, by the store's clock. */
   writeIn(transaction: Tx, instance: Instance): void;
-  /** Outside of any transaction. Rejects as `readIn` does, and with STORE_UNAVAILABLE. */
+  /** Reads an instance outside a transaction. Rejects with `UNREADABLE_SAGA` or `STORE_UNAVAILABLE`. */
   read(ref: SagaRef): Promise<FoundInstance>;
-  /** Shards are numbered from 0. The same for all that write and sweep the same instances. */
+  /**
+   * The number of shards, which are numbered from 0. Every process that writes or sweeps these instances must use the
+   * same value.
+   */
   shards: number;
-  /** Of one consumer and shard: open instances whose time came `graceMs` ago or earlier, the longest first. */
+  /** Returns one shard's unfinished instances that have been due for at least `graceMs`, most overdue first. */
   due(
     consumer: string,
     shard: number,
@@ -57,12 +58,15 @@ export type SagaStore<Tx> = Readonly<{
     limit: number,
     after?: string,
   ): Promise<Page<DueInstance>>;
-  /** Within each state the oldest first. A page may hold fewer than `limit` and still have a next one. */
+  /**
+   * Lists instances, oldest first within each state. A page may have fewer than `limit` items and still have a next
+   * page.
+   */
   list(query: SagaQuery): Promise<Page<Instance>>;
 }>;
 
 export type SagaTimes = Readonly<{
-  /** How long the record of an end is kept: longer than its participants' step records. */
+  /** How long an ended instance is kept. It must outlive its participants' step records. */
   endedRetentionMs: number;
 }>;
 

@@ -1,6 +1,6 @@
 /**
- * The port behind traces: for each correlation when it began and how it ended, and a row for each message of it that was
- * handled. Both are written in the transaction of the message, so they tell of what was committed and of nothing else.
+ * The port for storing choreography traces: the start and end of each business action, and one row per handled message.
+ * They are written in the message's transaction, so they describe only committed work.
  */
 import { hashOf } from '../core/hash.ts';
 import type { Page } from './saga-store.ts';
@@ -11,55 +11,58 @@ export type TraceEnd = 'completed' | 'compensated';
 /** The stored record of one message that a service handled in a choreography. */
 export type TraceRow = Readonly<{
   correlationId: string;
-  /** Of the handler. */
+  /** The handler's consumer name. */
   consumer: string;
   /** The identity of the message that was handled. */
   dedupId: string;
-  /** The `dedupId` of the message that caused it; absent on the first. */
+  /** The `dedupId` of the message that caused this one. Absent on an action's first message. */
   causationId?: string;
-  /** What the handler answered. */
+  /** The reason in the handler's `ack`. */
   outcome: string;
-  /** The topics of what it had published. */
+  /** The topics that the handler published to. */
   sent: readonly string[];
-  /** Time of the commit, by the store's clock, milliseconds since the epoch. `commit`: the commit that writes this. */
+  /**
+   * The commit time by the store's clock, in milliseconds since the epoch. `commit` stands for the time of the commit
+   * that stores this row.
+   */
   atMs: number | 'commit';
 }>;
 
 /** The stored beginning and end of a choreography. */
 export type TraceHead = Readonly<{
   correlationId: string;
-  /** Absent where no first message of it was handled here. */
+  /** Absent if the action's first message was not traced in this store. */
   beganAtMs?: number;
-  /** Absent: it has no end yet. */
+  /** Absent if the action has not ended. */
   end?: TraceEnd;
   endedAtMs?: number;
 }>;
 
 type Trace = Readonly<{ head: TraceHead | undefined; rows: readonly TraceRow[] }>;
 
-/** `Tx` is the transaction of the inbox in front of the handler. */
+/** Stores choreography traces. `Tx` is the transaction type of the inbox that wraps the handler. */
 export type TraceStore<Tx> = Readonly<{
-  /** Whether its beginning or its end is marked. Before any write of the transaction. */
+  /** Returns whether the action's start or end is recorded. Call it before the transaction's first write. */
   isKnownIn(transaction: Tx, correlationId: string): Promise<boolean>;
-  /** Marks the beginning of one that is not known. */
+  /** Records the start of a new action. */
   beginIn(transaction: Tx, correlationId: string): void;
-  /** Marks its end; the last one counts. Reads nothing, so it may come after other writes. */
+  /** Records the action's end, replacing any earlier end. It reads nothing, so it may follow other writes. */
   endIn(transaction: Tx, correlationId: string, end: TraceEnd): void;
   writeIn(transaction: Tx, row: TraceRow): void;
-  /** Rows by the time of their commit. Outside of any transaction. */
+  /** Reads a trace outside a transaction. Rows are ordered by commit time. */
   read(correlationId: string): Promise<Trace>;
-  /** What began `olderMs` ago or earlier and has no end, the oldest first. */
+  /** Returns the unfinished actions that began at least `olderMs` ago, oldest first. */
   open(olderMs: number, limit: number, after?: string): Promise<Page<TraceHead>>;
 }>;
 
-/** Name of a correlation's document, and the first part of its rows'. */
+/** The ID of an action's document, and the prefix of its rows' IDs. */
 export const correlationName = (correlationId: string): string => hashOf('saga trace', correlationId);
 
-/** One for each message and each consumer that handles it. */
+/** The ID of a row. It is unique per message and consumer. */
 export const rowName = ({ correlationId, consumer, dedupId }: TraceRow): string =>
   `${correlationName(correlationId)}.${hashOf(consumer, dedupId)}`;
 
-/** By the time of their commit; what was committed in one millisecond by its name, so that a list is always the same. */
+/** Sorts by commit time, and by ID within one millisecond, so that the order is stable. */
 export const inOrder = (rows: readonly TraceRow[]): readonly TraceRow[] =>
   rows.toSorted((one, other) => {
     const [first, second] = [Number(one.atMs), Number(other.atMs)];
@@ -68,5 +71,5 @@ export const inOrder = (rows: readonly TraceRow[]): readonly TraceRow[] =>
   });
 
 const DAY_MS = 86_400_000;
-/** Longer than the longest retention of a subscription (31 days) by as much again, for choreographies that take weeks. */
+/** Over twice Pub/Sub's longest retention (31 days), for choreographies that take weeks. */
 export const TRACE_RETENTION_MS = 90 * DAY_MS;

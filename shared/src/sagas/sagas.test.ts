@@ -66,7 +66,7 @@ test('a call without an answer in its time says under which ID to ask again', as
   play.start(order, 'i');
   await play.deliver('start');
   const asked = ground.until(sagas.cancel('order', 'i', { call: 'mine' }));
-  await assert.rejects(asked, { code: 'SAGA_NO_ANSWER', message: /ask again with call mine/ });
+  await assert.rejects(asked, { code: 'SAGA_NO_ANSWER', message: /try again with the call ID "mine"/ });
   assert.equal(await play.deliver('cancel'), 'handled');
   assert.deepEqual(await ground.until(sagas.cancel('order', 'i', { call: 'mine' })), {
     call: 'mine',

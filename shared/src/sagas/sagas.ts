@@ -1,8 +1,9 @@
 /**
- * Sagas for programs and operators: look at instances, and cancel, retry or settle one. What is asked for is a message to
- * the orchestrator, which alone has the definitions; its answer is in the instance under the call's own ID.
+ * The operator API for sagas: inspect, list, cancel, retry and settle instances. Only the orchestrator has the
+ * definitions, so each change is sent to it as a message. The result is read from the instance's history, under the
+ * call's ID.
  *
- * A call may be repeated under its ID, whatever became of it: it is applied once, and has the same answer each time.
+ * A call that is repeated with the same ID is applied once and returns the same result.
  */
 import { randomUUID } from 'node:crypto';
 import { type Growth, pauseAfter } from '../async/backoff.ts';
@@ -32,33 +33,36 @@ import type { SagaStore } from './saga-store.ts';
 import { type SagaView, viewOf } from './view.ts';
 
 export type SagasOptions = Readonly<{
-  /** The orchestrator's consumer: its instances are scoped by it. */
+  /** The orchestrator's consumer name, which scopes its instances. */
   consumer: string;
   /** The orchestrator's topic. */
   topic: string;
-  /** Publishes what is asked of the orchestrator. */
+  /** Publishes the `cancel`, `retry` and `settle` messages. */
   publisher: Publisher;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** How long a call waits for its answer (default `30s`, at least `1ms`). */
+  /** How long a call waits for the orchestrator's result (default `30s`, at least `1ms`). */
   answerTimeout?: Duration;
 }>;
 
 /** Which instances to list, and which page. */
 export type SagaListOptions = Readonly<{
-  /** Only instances of this saga (default: of all). */
+  /** Only instances of this saga (default: all sagas). */
   saga?: string;
-  /** Only instances in this state (default: in any). */
+  /** Only instances in this state (default: all states). */
   state?: SagaState;
-  /** Only instances that wait for an operator, or only others (default: both). */
+  /** True lists only parked instances, which need an operator. False lists only the others (default: both). */
   parked?: boolean;
-  /** Only instances of this version (default: of any; at least 1): empty before a version may be removed. */
+  /**
+   * Only instances of this version (default: all, at least 1). Keep a definition until its version has no unfinished
+   * instances.
+   */
   version?: number;
-  /** Only instances that were started longer ago (default: all; at least `0ms`). */
+  /** Only instances that started more than this long ago (default: all, at least `0ms`). */
   olderThan?: Duration;
-  /** 1 to 500, default 100. A page may hold fewer and still not be the last. */
+  /** The page size (default 100, from 1 to 500). A shorter page is not necessarily the last. */
   pageSize?: number;
-  /** `nextPageToken` of the page before, with the same options (default: the first page). */
+  /** The previous page's `nextPageToken`, for the same options (default: the first page). */
   pageToken?: string;
 }>;
 
@@ -69,51 +73,52 @@ export type SagaList = Readonly<{
   nextPageToken?: string;
 }>;
 
-/** What every call of an operator takes. */
+/** The options of `cancel`, `retry` and `settle`. */
 export type CallOptions = Readonly<{
-  /** Your own name for this call, for a repeat of it. Default: a random one. */
+  /** An ID for this call. Calls with the same ID are applied once. Default: a random ID. */
   call?: string;
 }>;
 
-/** An operator's verdict on a step. */
+/** The outcome that an operator records for a step. */
 export type SettleOptions = CallOptions &
   Readonly<{
-    /** What the step is taken to have come to. */
+    /** The outcome to record. */
     outcome: SettledOutcome;
-    /** For the history. */
+    /** Why you are settling the step. It is stored in the instance's history. */
     reason: string;
-    /** Of a step that is done: what `replied` of the saga gets (default: nothing). */
+    /** The reply to pass to the definition's `replied` function if the outcome is `done` (default: none). */
     reply?: unknown;
   }>;
 
-/** What became of an operator's call. */
+/** The result of an operator's call. */
 export type CallAnswer = Readonly<{
   call: string;
   answer:
     | OperatorAnswer
-    /** A function of the definition threw: the instance is parked with its text. */
+    /** A definition's function threw, and the instance is parked with its error message. */
     | 'failed'
-    /** The instance had ended before. */
+    /** The instance had already ended. */
     | 'ended'
     /** There is no such instance. */
     | 'unknown';
 }>;
 
-/** What an operator reads of sagas, and does to them. */
+/** Operations for inspecting and repairing saga instances. */
 export type Sagas = Readonly<{
   inspect(saga: string, id: string): Promise<SagaView | undefined>;
-  /** Page by page; what waits for an operator is between the two open states. */
+  /** Returns one page of instances, in this order: compensating, parked, running, completed, compensated. */
   list(options?: SagaListOptions): Promise<SagaList>;
   /**
-   * Gives an instance up. `cancelling`: it will be compensated, for certain; `tooLate`: it will be completed, for certain;
-   * `asked`: the pivot is in doubt, and decides. Rejects with `SAGA_NO_ANSWER` after `answerTimeout`: call again under `call`.
+   * Cancels an instance. The result is `cancelling` if it will be compensated, `tooLate` if it will complete, and
+   * `asked` if the pivot's participant decides. Rejects with `SAGA_NO_ANSWER` after `answerTimeout`. You can then
+   * repeat the call with the same `call` ID.
    */
   cancel(saga: string, id: string, options?: CallOptions): Promise<CallAnswer>;
-  /** Sends every open command again, now. */
+  /** Resends every unanswered command now. */
   retry(saga: string, id: string, options?: CallOptions): Promise<CallAnswer>;
   /**
-   * Writes the outcome of an open step of a parked instance, which no participant will tell any more. Rejects with
-   * `LIMIT_EXCEEDED` if the reason and the reply together exceed 900,000 bytes.
+   * Records the outcome of an unanswered step in a parked instance. Rejects with `LIMIT_EXCEEDED` if the reason and the
+   * reply together exceed 900,000 bytes.
    */
   settle(saga: string, id: string, step: string, options: SettleOptions): Promise<CallAnswer>;
 }>;
@@ -129,7 +134,7 @@ const STATES = [
 ] as const satisfies readonly SagaState[];
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates the operator API for one orchestrator's instances. Throws ConfigError `INVALID_OPTION` for an invalid option.
  *
  * @example
  * const orders = sagas(firestoreSagas(firestore), { consumer: 'order-sagas', topic: 'saga', publisher });
@@ -137,7 +142,7 @@ const STATES = [
  * await orders.settle('place-order', 'order-17', 'ship', { outcome: 'done', reason: 'shipped by hand' });
  */
 export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: SagasOptions): Sagas {
-  port(['read', 'list'], 'a store of sagas, for example firestoreSagas(firestore)')('store', store);
+  port(['read', 'list'], 'a saga store, for example firestoreSagas(firestore)')('store', store);
   checkOptions<SagasOptions>(options, {
     consumer: required(text),
     topic: required(text),
@@ -176,7 +181,7 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
       const answer = await look();
       if (answer !== undefined) return { call, answer };
       if (clock.monotonic() >= until) {
-        const text = `no answer to ${action} within ${timeoutMs} ms; ask again with call ${call}`;
+        const text = `The orchestrator did not respond to ${action} within ${timeoutMs} ms. Check that it is running, and try again with the call ID "${call}".`;
         throw new TransientError('SAGA_NO_ANSWER', text);
       }
       await sleep(clock, pauseAfter(looks, PAUSES));

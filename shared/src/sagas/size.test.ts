@@ -95,7 +95,7 @@ test('an oversized instance that an older release parked at its start can be can
 });
 
 for (const [name, command, problem] of [
-  ['is too large', (data: unknown) => [data, data, data], /NOT_SENT the command takes \d+ bytes/],
+  ['is too large', (data: unknown) => [data, data, data], /NOT_SENT The command is \d+ bytes/],
   ['cannot be computed', () => new Map(), /NOT_SENT undo of placed is a Map/],
 ] as const) {
   test(`if every command ${name}, an operator can still cancel and settle`, () => {

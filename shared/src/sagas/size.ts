@@ -33,17 +33,17 @@ export const BODY_NOT_STORED = 'not stored';
 export function checkBytes(name: string, text: string, maxBytes: number): void {
   const bytes = byteLength(text);
   if (bytes > maxBytes)
-    throw new PermanentError('LIMIT_EXCEEDED', `${name} takes ${bytes} bytes; accepted: at most ${maxBytes}`);
+    throw new PermanentError('LIMIT_EXCEEDED', `${name} is ${bytes} bytes. The limit is ${maxBytes}.`);
 }
 
-export const checkStartData = (json: string): void => checkBytes("the saga's data", json, MAX_DATA_BYTES);
+export const checkStartData = (json: string): void => checkBytes("The saga's data", json, MAX_DATA_BYTES);
 
 /** Throws if the essential part of an instance exceeds `maxBytes`. */
 export function checkState(instance: Instance, maxBytes: number): void {
   const replies = Object.values(withoutSpareReplies(instance).steps).map(({ reply }) => reply);
   const bytes = totalBytes([instance.data, ...replies]);
   if (bytes > maxBytes)
-    throw new Error(`the saga's data and replies would take ${bytes} bytes; accepted: at most ${maxBytes}`);
+    throw new Error(`The saga's data and replies would take ${bytes} bytes. The limit is ${maxBytes}.`);
 }
 
 /** Drops non-essential parts until the instance fits. The latest history entry stays: an operator reads the result there. */

@@ -1,6 +1,6 @@
 /**
- * How a store finds instances again: one sorted text for each question, so that no query needs an index of several
- * fields. Each begins with a hash of the consumer; what has ended has no `wake`.
+ * Builds the sort keys by which stores query instances. Each query has one string key, so it needs no composite index.
+ * Keys are scoped by a hash of the consumer. An ended instance has no `wake` key.
  */
 import { hashOf } from '../core/hash.ts';
 import { dueText, dueUntil, LAST, sortedMs } from '../core/shards.ts';
@@ -13,8 +13,8 @@ export type SortKeys = Readonly<{ wake: string | null; byState: string }>;
 export type Range = Readonly<{ field: keyof SortKeys; from: string; to: string }>;
 
 /**
- * Parked instances are between the two open states, so that each question is one range: of a state with what is parked
- * in it, of what is parked, of what is open, of all.
+ * Parked instances sort between the two unfinished states, so every filter on state and parking is one contiguous
+ * range.
  */
 const BUCKETS = ['compensating', 'parked', 'running', 'completed', 'compensated'] as const;
 type Bucket = (typeof BUCKETS)[number];
@@ -51,7 +51,7 @@ function mayHold(bucket: Bucket, state: SagaState | undefined, parked: boolean |
   return parked !== true && (state === undefined || state === bucket);
 }
 
-/** What the range alone does not say. */
+/** Applies the filters that the key range cannot express. */
 export function isListed(instance: Instance, query: SagaQuery): boolean {
   const { saga, state, parked, version, startedBeforeMs } = query;
   return (

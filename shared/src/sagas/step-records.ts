@@ -1,14 +1,14 @@
 /**
- * The port behind participants: what became of one step of one saga. The record is the identity of the step's effect, so
- * whatever message asks again gets the same answer and does nothing.
+ * The port for storing a participant's step records. A record holds the outcome of one step in one instance, so a
+ * repeated command gets the same reply and has no second effect.
  *
- * Where a step's effect is a write of the same store, effect, record and reply are one commit.
+ * If the step writes to the same database, its writes, its record and its reply commit together.
  */
 import { hashOf } from '../core/hash.ts';
 
 /** Identifies one step of one instance at a participant. */
 export type StepRef = Readonly<{
-  /** Of the participant. */
+  /** The participant's consumer name. */
   consumer: string;
   saga: string;
   id: string;
@@ -16,68 +16,71 @@ export type StepRef = Readonly<{
 }>;
 
 export type StepRecordState =
-  /** A call to another service is being made, or was made by a process that died. */
+  /** A call to another service is in progress, or its process died. */
   | 'started'
   | 'done'
   | 'refused'
-  /** A tombstone: the step was undone or withdrawn before it came, and never will have an effect. */
+  /** The undo or withdrawal arrived before the step took effect, so the step must never run. */
   | 'cancelled'
-  /** A call that takes the effect back is being made, or was made by a process that died. */
+  /** A refund is in progress, or its process died. */
   | 'undoing'
   | 'undone';
 
-/** What a participant remembers of a step, so that a repeated or late command has no second effect. */
+/** A participant's record of one step. It keeps a repeated or late command from having a second effect. */
 export type StepRecord = Readonly<{
   ref: StepRef;
   state: StepRecordState;
-  /** JSON; empty where the answer had none. */
+  /** The reply as JSON, or an empty string if there was none. */
   reply: string;
-  /** Of a refusal. */
+  /** The rejection code. */
   code?: string;
-  /** Of `started`: what the call is repeated with. */
+  /** In the state `started`: the body with which the call is repeated. */
   body?: string;
 }>;
 
-/** Decides from a step's record what to answer, and which record to write. */
+/** Given a step's record, returns a result and optionally a new record to write. */
 export type StepRule<Answer> = (
   record: StepRecord | undefined,
-) => Readonly<{ answer: Answer /** To be written; absent: nothing changes. */; record?: StepRecord }>;
+) => Readonly<{ answer: Answer /** The record to write, if any. */; record?: StepRecord }>;
 
-/** Keeps the step records of participants. */
+/** Stores participants' step records. */
 export type StepRecords<Tx> = Readonly<{
   /**
-   * The project in which a topic that is given by its ID alone is; undefined where the client does not know it yet. Without
-   * this method topics are given by their full names, or with the option `projectId`.
+   * Returns the project of short topic IDs, or undefined if the client does not know it yet. Without a project, callers
+   * must use full topic names or the `projectId` option.
    */
   project?(): string | undefined;
-  /** Before any write of the transaction, which is not committed if another one changes the record in between. */
+  /**
+   * Reads a record, before the transaction's first write. The transaction must not commit if another one changes the
+   * record in between.
+   */
   readIn(transaction: Tx, ref: StepRef): Promise<StepRecord | undefined>;
   writeIn(transaction: Tx, record: StepRecord): void;
   /**
-   * Runs a handler whose writes may be dropped: with a transaction in which it reads and writes as in any transaction of the
-   * store. Its writes are part of `transaction`, in their order, where it answers that they are kept; they are dropped where
-   * it answers that they are not, and where it throws, with which this rejects. One at a time in a transaction.
+   * Runs `work` with a transaction whose writes can be discarded. If `work` returns `isKept: true`, its writes become
+   * part of `transaction`, in order. If it returns `isKept: false` or throws, they are discarded, and any error is
+   * rethrown. Calls on one transaction must not overlap.
    */
   buffered<Result>(
     transaction: Tx,
     work: (own: Tx) => Promise<Readonly<{ result: Result; isKept: boolean }>>,
   ): Promise<Result>;
   /**
-   * Reads the record and writes what the rule makes of it, in a transaction of its own. The rule may be run several times,
-   * also after a run of it was committed and the reply lost. Rejects with STORE_UNAVAILABLE when nothing is known, and with
-   * `UNREADABLE_STEP` for a record that is not the library's.
+   * Reads the record, applies `rule` and writes the result, in a transaction of its own. The rule may run several
+   * times, even after a commit whose response was lost. Rejects with `STORE_UNAVAILABLE` if the outcome is unknown, and
+   * with `UNREADABLE_STEP` for an unrecognized record.
    */
   change<Answer>(ref: StepRef, rule: StepRule<Answer>): Promise<Answer>;
 }>;
 
-/** Name of its document. */
+/** The ID of the record's document or row. */
 export const stepRecordId = ({ consumer, saga, id, step }: StepRef): string =>
   hashOf('saga step', consumer, saga, id, step);
 
 const DAY_MS = 86_400_000;
 
 /**
- * How long a record is kept, tombstones too: longer than the longest deadline (28 days) and the longest retention of a
- * subscription (31 days) together, with a margin for a saga that an operator leaves parked.
+ * How long step records are kept. It exceeds the longest deadline (28 days) plus Pub/Sub's longest retention (31 days),
+ * with a margin for parked sagas.
  */
 export const STEP_RETENTION_MS = 90 * DAY_MS;

@@ -1,8 +1,8 @@
 /**
- * What a participant does with a command, by the record of its step alone. Pure.
+ * Decides how a participant responds to a command, given the step's record. It is pure.
  *
- * An undo or a withdrawal that finds no record leaves a tombstone, so that a command which it has overtaken never has an
- * effect. Only where the step is known to have been done is a missing record no answer.
+ * An undo or a withdrawal that finds no record writes a `cancelled` record (a tombstone), so a late `do` has no effect.
+ * If the orchestrator knows that the step was done, a missing record is reported instead.
  */
 import type { Command, Outcome } from './attributes.ts';
 import type { StepRecord, StepRecordState, StepRef } from './step-records.ts';
@@ -10,10 +10,10 @@ import type { StepRecord, StepRecordState, StepRef } from './step-records.ts';
 export type Answer = Readonly<{ outcome: Outcome; reply: string; code?: string }>;
 
 export type Verdict =
-  /** Nothing is to be done but to say this, and to keep the record. */
+  /** Send this reply without running the step, and store `record` if it is given. */
   | Readonly<{ kind: 'say'; answer: Answer; record?: StepRecord }>
   | Readonly<{ kind: 'run'; what: 'do' | 'undo' }>
-  /** The outcome of a call is not known: it is made again by its key. Outside of the transaction only. */
+  /** A call's outcome is unknown, so it must be repeated with the same key. Only `outsideParticipant` can do this. */
   | Readonly<{ kind: 'repeat'; record: StepRecord }>;
 
 export function judge(

@@ -1,9 +1,9 @@
 /**
- * The sweep of sagas: instances whose timer has not come get a tick in its place, as a message to their orchestrator. So
- * whatever was dead-lettered, purged or lost with a task, time goes on for every instance that was started.
+ * The saga sweep publishes a replacement tick for each instance whose timer is overdue. Instances therefore continue
+ * even if a timer was dead-lettered, purged or lost.
  *
- * Several sweeps may run at once, beside everything else, and need no definitions: the orchestrator judges each tick in a
- * transaction of its own, and one too many is stale. What a sweep that dies has not published is due for the next one.
+ * Several sweeps may run at once, and they need no definitions. The orchestrator ignores surplus ticks. If a sweep
+ * crashes, the next one finds the remaining instances.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -28,17 +28,20 @@ import type { DueInstance, SagaStore } from './saga-store.ts';
 export type SagaSweepOptions = Readonly<{
   /** The orchestrator's topic. */
   topic: string;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
-/** Published at once, and read of one shard at a time. */
+/** The maximum number of concurrent publishes. */
 const CONCURRENCY = 8;
 const PAGE = 100;
 
 /**
- * Call it every five minutes or more often. Looks at the instances of `context.consumer`, the orchestrator's; `due` are those
- * whose timer is two minutes late, `done` those whose orchestrator was sent a tick.
+ * Creates a sweep that replaces lost saga timers. Run it at least every five minutes, with the orchestrator's consumer
+ * name in the context. In the result, `due` counts the instances whose timers are at least two minutes overdue, and
+ * `done` counts the timers that were replaced.
+ *
+ * Each sweep starts with the most overdue instances, and returns `isWhole: false` if it runs out of time.
  *
  * @example
  * const sweep = sweepSagas(firestoreSagas(firestore), publisher, { topic: 'saga' });
@@ -49,7 +52,7 @@ export function sweepSagas(
   publisher: Publisher,
   options: SagaSweepOptions,
 ): Sweep {
-  port(['due', 'list'], 'a store of sagas, for example firestoreSagas(firestore)')('store', store);
+  port(['due', 'list'], 'a saga store, for example firestoreSagas(firestore)')('store', store);
   aPublisher('publisher', publisher);
   checkOptions<SagaSweepOptions>(options, { topic: required(text), clock: aClock });
   const { topic, clock = systemClock() } = options;
@@ -65,7 +68,7 @@ export function sweepSagas(
       try {
         await publisher.publish(sweepMessage(ref, topic, randomUUID()));
         total.done += 1;
-        log.warn('a saga whose timer did not come was sent another', {
+        log.warn('A saga timer was overdue, so the sweep sent a replacement.', {
           event: 'saga_woken',
           saga: ref.saga,
           instance: identifierHash(ref.id),
@@ -73,7 +76,7 @@ export function sweepSagas(
       } catch (error) {
         total.failed += 1;
         const fields = { saga: ref.saga, code: codeOf(error), error: textOf(error) };
-        log.warn('a saga was not woken; the next sweep tries again', fields);
+        log.warn('Could not replace a saga timer. The next sweep will try again.', fields);
       }
     };
     const shards = Array.from({ length: store.shards }, (_, shard) => shard).values();

@@ -1,13 +1,14 @@
 /**
- * The timer of an instance: a message to oneself, named by its arm. It is never cancelled and moved only to an earlier
- * time, so what is left over is stale by its arm, and a tick that finds nothing due asks for the next one.
+ * Schedules an instance's timer, a delayed message (a tick) that carries a number called its arm. Timers are never
+ * canceled. A new timer replaces the pending one only if it is due earlier, and ticks with an old arm are ignored. A
+ * delivered tick that finds nothing due schedules the next one.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
 import { dueMs, type Instance, isDecided, isEnded, openAction, stepOf } from './instance.ts';
 
-/** After a tick: two ticks of one instance are never closer together. */
+/** The minimum wait between a tick and the timer that it schedules. */
 const SHORTEST_PAUSE_MS = 1_000;
-/** After a definition's function threw. */
+/** The backoff after a definition's function has thrown. */
 const PAUSES: Growth = { minMs: 2_000, maxMs: 600_000 };
 
 export type Timed = Readonly<{
@@ -15,7 +16,7 @@ export type Timed = Readonly<{
   tick?: Readonly<{ arm: number; atMs: number }>;
 }>;
 
-/** `kind` is that of the event: a tick, or the sweep in its place, has used up the arm. */
+/** `kind` is the event's kind. A tick, or the sweep's replacement for it, uses up the current timer. */
 export function withTimer(instance: Instance, kind: string, nowMs: number): Timed {
   const { armedAtMs, wakeAtMs: _before, ...rest } = instance;
   if (isEnded(instance)) return { instance: rest };
@@ -35,11 +36,11 @@ export function nextDueMs(instance: Instance, nowMs: number): number {
   if (failure !== undefined) return nowMs + pauseAfter(failure.times, PAUSES);
   const open = plan.map(({ name }) => stepOf(steps, name)).filter((step) => openAction(step) !== undefined);
   const times = open.map((step) => dueMs(step, nowMs));
-  // The deadline asks the pivot; once that is asked, or has decided, nothing is left for it to do.
+  // The deadline no longer matters once the pivot is being withdrawn or is done.
   const isWithdrawing = open.some(({ status }) => status === 'withdrawing');
   const counts = state === 'running' && !isWithdrawing && !isDecided(instance);
   return Math.min(...times, counts ? (deadlineAtMs ?? Infinity) : Infinity, nowMs + LONGEST_WAKE_MS);
 }
 
-/** No instance is without a time at which something looks at it. */
+/** Every unfinished instance is checked at least this often. */
 const LONGEST_WAKE_MS = 28 * 86_400_000;

@@ -1,6 +1,4 @@
-/**
- * What has happened of a business action, as a tree of the messages that were handled, and which actions have no end yet.
- */
+/** Reads choreography traces: the tree of messages in one business action, and the actions that have not ended. */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { checkOptions, duration, port, required, text, whole } from '../core/options.ts';
 import type { TraceEnd, TraceRow, TraceStore } from './saga-traces.ts';
@@ -10,10 +8,10 @@ export type TraceNode = Readonly<{
   consumer: string;
   dedupId: string;
   outcome: string;
-  /** The topics of what was published. */
+  /** The topics that the handler published to. */
   sent: readonly string[];
   at: Date;
-  /** What was handled of what this one had published. */
+  /** The handled messages that this message caused. */
   caused: readonly TraceNode[];
 }>;
 
@@ -21,10 +19,13 @@ export type TraceNode = Readonly<{
 export type TraceView = Readonly<{
   correlationId: string;
   beganAt?: Date;
-  /** Absent: it has no end yet. */
+  /** Absent if the action has not ended. */
   end?: TraceEnd;
   endedAt?: Date;
-  /** Usually one: the first message. Others are those whose cause was handled by a service that leaves no trace. */
+  /**
+   * The roots of the tree, usually only the first message. A message is also a root if its cause was handled without a
+   * trace.
+   */
   messages: readonly TraceNode[];
 }>;
 
@@ -33,19 +34,19 @@ export type OpenTrace = Readonly<{ correlationId: string; beganAt: Date }>;
 
 /** Which open choreographies to list, and which page. */
 export type OpenOptions = Readonly<{
-  /** Only actions that began longer ago (at least `0ms`). */
+  /** Only actions that began at least this long ago (at least `0ms`). */
   olderThan: Duration;
-  /** 1 to 500, default 100. */
+  /** The page size (default 100, from 1 to 500). */
   pageSize?: number;
-  /** `nextPageToken` of the page before, with the same options (default: the first page). */
+  /** The previous page's `nextPageToken`, for the same options (default: the first page). */
   pageToken?: string;
 }>;
 
 /** Reads the traces of choreographies. */
 export type Traces = Readonly<{
-  /** Undefined where nothing of it was handled. */
+  /** Returns an action's trace, or undefined if none of its messages has been handled. */
   of(correlationId: string): Promise<TraceView | undefined>;
-  /** Actions without an end, the oldest first. */
+  /** Lists the actions that have not ended, oldest first. */
   open(options: OpenOptions): Promise<Readonly<{ open: readonly OpenTrace[]; nextPageToken?: string }>>;
 }>;
 
@@ -53,14 +54,15 @@ const PAGE = 100;
 const LARGEST_PAGE = 500;
 
 /**
- * Throws ConfigError `INVALID_OPTION`; reading rejects with STORE_UNAVAILABLE.
+ * Creates a reader for choreography traces. Throws ConfigError `INVALID_OPTION` for an invalid store. Reads reject with
+ * `STORE_UNAVAILABLE` if the store is unreachable.
  *
  * @example
  * const traces = sagaTraces(firestoreTraces(firestore));
  * for (const { correlationId } of (await traces.open({ olderThan: '1h' })).open) console.log(await traces.of(correlationId));
  */
 export function sagaTraces(store: Pick<TraceStore<never>, 'read' | 'open'>): Traces {
-  port(['read', 'open'], 'a store of traces, for example firestoreTraces(firestore)')('store', store);
+  port(['read', 'open'], 'a trace store, for example firestoreTraces(firestore)')('store', store);
   return {
     async of(correlationId) {
       text('correlationId', correlationId);
@@ -92,7 +94,7 @@ export function sagaTraces(store: Pick<TraceStore<never>, 'read' | 'open'>): Tra
   };
 }
 
-/** By their causes, each once, also where two rows name each other as their cause. */
+/** Builds the tree by causation. Each row appears once, even if the causes form a cycle. */
 function treeOf(rows: readonly TraceRow[]): readonly TraceNode[] {
   const known = new Set(rows.map(({ dedupId }) => dedupId));
   const shown = new Set<TraceRow>();

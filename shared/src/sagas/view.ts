@@ -1,4 +1,4 @@
-/** What a program or an operator sees of an instance. */
+/** Converts a stored instance into the view that programs and operators read. */
 import {
   type HistoryEntry,
   type Instance,
@@ -15,15 +15,17 @@ import { valueOf } from './json.ts';
 export type SagaStepView = Readonly<{
   name: string;
   kind: StepKind;
-  /** Steps of one group run side by side. */
+  /** Steps in the same group run in parallel. */
   group: number;
   topic: string;
-  /** `idle`: not started. `refused`: rejected by its participant, or withdrawn. Neither is undone. */
+  /**
+   * `idle` means not started, and `refused` means rejected or withdrawn. Steps with these statuses are never undone.
+   */
   status: StepStatus;
   attempt: number;
   sentAt?: Date;
   reply?: unknown;
-  /** Why it waits for an operator. */
+  /** Why the step is parked. */
   problem?: string;
 }>;
 
@@ -34,19 +36,19 @@ export type SagaView = Readonly<{
   version: number;
   state: SagaState;
   isEnded: boolean;
-  /** It waits for an operator, and goes on being tried. */
+  /** Whether the instance needs an operator. The orchestrator keeps retrying it. */
   isParked: boolean;
   problems: readonly string[];
-  /** The deadline has passed after the decision. */
+  /** Whether the deadline passed after the point of no return. */
   isLate: boolean;
-  /** Why it is compensated. */
+  /** Why the saga was aborted. */
   reason?: string;
   data: unknown;
   steps: readonly SagaStepView[];
   startedAt: Date;
   changedAt: Date;
   deadlineAt?: Date;
-  /** When something is due. */
+  /** When the next timeout or deadline is due. */
   wakeAt?: Date;
   /** The last 100 events. */
   history: readonly HistoryEntry[];

@@ -1,9 +1,9 @@
 /**
- * A Firestore transaction whose writes are kept until it is known whether they count: what a step writes before it refuses
- * is dropped. Reads go through, and come before writes, as the client demands of its own.
+ * Buffers a step's Firestore writes until the step returns, so that a rejected step writes nothing. Reads pass through,
+ * and must come before writes as in any Firestore transaction.
  *
- * Each transaction of the client has one, the same in every run of its function: what is remembered by the transaction's
- * identity, as an outbox does, is remembered through it too.
+ * Each real transaction has one proxy, which is reused when the transaction is retried. State that is keyed by the
+ * transaction object, such as an outbox's, therefore works through the proxy too.
  */
 import type { Transaction } from '@google-cloud/firestore';
 import type { StepRecords } from '../step-records.ts';
@@ -37,7 +37,7 @@ function bufferOf(inner: Transaction): Buffer {
           return transaction;
         }
         if (writes.length > 0)
-          return Promise.reject(new Error('Firestore transactions require all reads before all writes'));
+          return Promise.reject(new Error('Firestore transactions require all reads before all writes.'));
         return Reflect.apply(value, target, given);
       };
     },

@@ -1,8 +1,9 @@
 /**
- * How instances and step records are stored in Firestore, and read back. Bodies, replies and data are JSON texts, for
- * JSON nests what Firestore does not; steps are a map, because the client takes no server timestamps in a list.
+ * Converts saga instances and step records to and from Firestore documents. Data, bodies and replies are JSON strings,
+ * because Firestore cannot store all JSON, such as nested arrays. Steps are a map, because server timestamps are not
+ * allowed in an array.
  *
- * `expiresAt` serves the TTL policy alone. On an instance it is there exactly once it has ended.
+ * Only the TTL policy reads `expiresAt`. It is null until an instance has ended.
  */
 import type { DocumentData, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
@@ -14,7 +15,7 @@ import { STEP_RETENTION_MS, type StepRecord, type StepRecordState } from '../ste
 import type { FirestoreSdk } from '../../firestore/copy.ts';
 import { isTimestamp } from '../../firestore/timestamps.ts';
 
-/** Format of both. */
+/** The format version of instances and step records. */
 const VERSION = 1;
 
 const STATES: ReadonlySet<unknown> = new Set<SagaState>([
@@ -43,7 +44,7 @@ const RECORD_STATES: ReadonlySet<unknown> = new Set<StepRecordState>([
 ]);
 const KINDS: ReadonlySet<unknown> = new Set(['begun', 'compensable', 'pivot', 'retriable']);
 
-/** The whole document: what is not in it is gone. */
+/** Returns the complete document, which replaces the stored one. */
 export function instanceFields(
   sdk: FirestoreSdk,
   instance: Instance,
@@ -75,7 +76,7 @@ export function instanceFields(
     startedAtMs,
     atMs,
     ...sortKeys(instance, shards),
-    // Always there, or a TTL policy would act on what a replaced document left behind.
+    // Always written, so that the TTL policy never acts on an outdated value.
     expiresAt: endsMs === undefined ? null : sdk.Timestamp.fromMillis(endsMs),
   };
 }
@@ -98,7 +99,7 @@ function stepFields(
   };
 }
 
-/** Throws TransientError `UNREADABLE_SAGA`: what is not exactly ours is neither moved nor overwritten. */
+/** Throws TransientError `UNREADABLE_SAGA` for an unrecognized document, so that it is never overwritten. */
 export function instanceOf(snapshot: DocumentSnapshot): Instance | undefined {
   const data = dataOf(snapshot);
   if (data === undefined) return undefined;
@@ -254,6 +255,8 @@ function refuseWrong(snapshot: DocumentSnapshot, code: string, data: DocumentDat
   const field = data['v'] === VERSION ? wrongField(data, checks) : 'v';
   if (field === undefined) return;
   const what =
-    field === 'v' ? `format version ${String(data['v'])}` : `its field ${field} has no value of its kind`;
-  throw new TransientError(code, `document ${snapshot.ref.path} cannot be used: ${what}`);
+    field === 'v'
+      ? `it has the unknown format version ${String(data['v'])}`
+      : `its field ${field} is missing or invalid`;
+  throw new TransientError(code, `Cannot read document ${snapshot.ref.path}: ${what}.`);
 }

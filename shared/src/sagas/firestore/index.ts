@@ -1,13 +1,11 @@
 /**
- * Sagas and step records in Firestore: one document for each instance, one for each step at its participant, named by
- * hashes.
+ * Stores saga instances and step records in Firestore, one document each, with hashes as IDs. They are read and written
+ * in the inbox's transaction.
  *
- * Queries are over one field each (`wake`, `byState`), which Firestore indexes by itself; all other fields should be exempt
- * from indexing, and `expiresAt` wants a TTL policy. `wake` is in sixteen ranges of its index; `byState` is written
- * when an instance starts, ends, or is parked, in one range for each consumer, and Firestore splits such a range only
- * gradually beyond 500 writes a second (https://cloud.google.com/firestore/docs/best-practices#hotspots).
- *
- * Documents are read and written in the inbox's own transaction: it is not committed if another one changed them.
+ * Each query uses one field (`wake` or `byState`), which Firestore indexes automatically. Exempt the other fields from
+ * indexing, and put a TTL policy on `expiresAt`. `wake` is sharded. `byState` is not, and changes when an instance
+ * starts, changes state or is parked. Firestore scales such an index range only gradually beyond 500 writes per second
+ * (https://cloud.google.com/firestore/docs/best-practices#hotspots).
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
@@ -36,23 +34,24 @@ export { firestoreTraces, type FirestoreTracesOptions } from './traces.ts';
 
 export type FirestoreSagasOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-sagas`. */
+    /** The collection for instances (default `pubsub-guarantees-sagas`). */
     collection?: string;
     /**
-     * In how many ranges of the index the instances of a consumer wait for the sweep, default 16, 1 to 256. The same for
-     * all that write and sweep the instances.
+     * The number of index shards that the sweep reads (default 16, from 1 to 256). Every process that writes or sweeps
+     * these instances must use the same value.
      */
     shards?: number;
   }>;
 
 export type FirestoreStepRecordsOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-saga-steps`. */
+    /** The collection for step records (default `pubsub-guarantees-saga-steps`). */
     collection?: string;
   }>;
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for an invalid option.
+ * Creates an orchestrator's instance store in Firestore. You remain responsible for terminating the client. Throws
+ * ConfigError for an invalid option.
  *
  * @example
  * const store = firestoreSagas(firestore);
@@ -70,7 +69,7 @@ export function firestoreSagas(
   const instances = checkedFirestore(firestore).collection(collection);
   const at = (ref: SagaRef) => instances.doc(instanceId(ref));
 
-  // The server's clock minus this process's, from the latest query: it says until when instances are due.
+  // The server's clock minus the local clock, measured by the latest query. It corrects the cutoff for due instances.
   let skewMs = 0;
 
   return {
@@ -111,7 +110,8 @@ export function firestoreSagas(
 }
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for an invalid option.
+ * Creates a participant's step record store in Firestore. You remain responsible for terminating the client. Throws
+ * ConfigError for an invalid option.
  *
  * @example
  * const credit = participant(firestoreStepRecords(firestore), { replyTo: ['saga'], steps });

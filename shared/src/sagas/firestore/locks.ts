@@ -1,9 +1,9 @@
 /**
- * Countermeasures against what others see of a saga that has not ended, on documents of the caller's own: a semantic lock,
- * and a value that is read again. Both are reads and writes of the caller's transaction, so they are committed with its
- * work or not at all, and outlast the process that made them.
+ * Helpers for the lack of isolation between sagas: semantic locks and rereading a value. Both work on your own
+ * documents in your own transaction.
  *
- * A lock is a field of the document. It has no lease, for a saga ends; whatever does not look at it is not kept out.
+ * A lock is a field on the document. It has no lease, because every saga ends. It is advisory, so code that does not
+ * check it can still write the document.
  */
 import type {
   CollectionReference,
@@ -26,28 +26,36 @@ export type FirestoreLocksOptions = Readonly<{
 
 /** The lock on one document, as a transaction has read it. */
 export type SemanticLock = Readonly<{
-  /** `missing`: there is no such document. */
+  /**
+   * `mine` means that this instance has the lock, and `taken` that another instance has it. `missing` means that the
+   * document does not exist.
+   */
   status: 'free' | 'mine' | 'taken' | 'missing';
-  /** The document as it was read: the caller need not read it again. */
+  /** The document's snapshot, so that you don't need to read it again. */
   snapshot: DocumentSnapshot;
-  /** The saga that has it, `<saga>/<sagaId>`; absent where none has. */
+  /** The instance that has the lock, as `<saga>/<sagaId>`. Absent if the document is not locked. */
   heldBy?: string;
-  /** Marks the document; does nothing where it is marked already. Throws ConfigError where it is another's, or missing. */
+  /**
+   * Locks the document, unless this instance already has the lock. Throws ConfigError `LOCK_TAKEN` if another instance
+   * has it or the document does not exist.
+   */
   take(): void;
-  /** Takes the mark away; does nothing where it is another's, or none. */
+  /** Unlocks the document if this instance has the lock. Otherwise it does nothing. */
   release(): void;
 }>;
 
 /** Semantic locks of sagas on the documents of one collection. */
 export type FirestoreLocks = Readonly<{
-  /** Reads the document in the transaction, so before its first write. */
+  /** Reads the document and its lock. Call it before the transaction's first write. */
   read(transaction: Transaction, id: string, saga: Pick<SagaStep, 'saga' | 'id'>): Promise<SemanticLock>;
-  /** For operators: documents that are locked by this instance. */
+  /** Returns the documents that an instance has locked. */
   heldBy(saga: string, id: string): Promise<readonly DocumentReference[]>;
 }>;
 
 /**
- * Semantic locks on the documents of one collection. Throws ConfigError `INVALID_OPTION`.
+ * Creates semantic locks, which mark a document as in use by a saga instance. The locks are advisory and never expire,
+ * so release them in `undo` and in the last retriable step. Throws ConfigError `INVALID_OPTION` for an invalid
+ * argument.
  *
  * @example
  * const locks = firestoreLocks(firestore.collection('accounts'));
@@ -87,7 +95,7 @@ export function firestoreLocks(
             const what = snapshot.exists ? `is locked by ${heldBy}` : 'does not exist';
             throw new ConfigError(
               'LOCK_TAKEN',
-              `${snapshot.ref.path} ${what}; accepted: a lock that is free`,
+              `Document ${snapshot.ref.path} ${what}. Check the lock's status before you call take().`,
             );
           }
           if (status === 'free') transaction.update(snapshot.ref, { [field]: own });
@@ -109,19 +117,20 @@ export function firestoreLocks(
 }
 
 /**
- * Another with every write that changes the document; empty where there is none. For the body of a command.
+ * Returns a string that changes whenever the document changes, or an empty string if the document does not exist. Send
+ * it in a command and check it with `reread`.
  *
  * @example
  * const seen = versionOf(await firestore.doc('prices/17').get());
  */
 export function versionOf(snapshot: DocumentSnapshot): string {
-  port(['get', 'data'], 'a snapshot of a document')('snapshot', snapshot);
+  port(['get', 'data'], 'a document snapshot')('snapshot', snapshot);
   return snapshot.updateTime === undefined ? '' : toVersion(snapshot.updateTime);
 }
 
 /**
- * The document, if it is still the version that was seen before; undefined where it has been changed since. Reads in the
- * transaction, so before its first write.
+ * Returns the document if it still has the version from `versionOf`, and undefined if it has changed. Call it before
+ * the transaction's first write.
  *
  * @example
  * const seen = versionOf(await firestore.doc('prices/17').get()); // in the program that starts the saga
@@ -134,7 +143,7 @@ export async function reread(
   document: DocumentReference,
   version: string,
 ): Promise<DocumentSnapshot | undefined> {
-  port(['get'], 'the transaction of a step')('transaction', transaction);
+  port(['get'], 'a Firestore transaction')('transaction', transaction);
   const snapshot = await transaction.get(document);
   return versionOf(snapshot) === version ? snapshot : undefined;
 }

@@ -1,9 +1,9 @@
 /**
- * Traces in Firestore, in one collection: a document for each correlation, named by a hash, and one for each message of it
- * that was handled, whose name begins with that hash.
+ * Stores choreography traces in one Firestore collection. Each business action has a document whose ID is a hash. Each
+ * handled message has a document whose ID starts with that hash.
  *
- * What is open is found by one field (`openSince`), which Firestore indexes by itself; all others should be exempt from
- * indexing, and `expiresAt` wants a TTL policy.
+ * Unfinished actions are queried by `openSince`. Exempt the other fields from indexing, and put a TTL policy on
+ * `expiresAt`.
  */
 import type {
   DocumentData,
@@ -30,16 +30,17 @@ import {
 
 export type FirestoreTracesOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-saga-traces`. */
+    /** The collection for traces (default `pubsub-guarantees-saga-traces`). */
     collection?: string;
   }>;
 
 const VERSION = 1;
-/** Behind every character of a hash. */
+/** Sorts after every character of a hash. */
 const LAST = '~';
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for an invalid option.
+ * Creates a store for choreography traces in Firestore. Traces expire after 90 days. You remain responsible for
+ * terminating the client. Throws ConfigError for an invalid option.
  *
  * @example
  * const traces = firestoreTraces(firestore);
@@ -143,4 +144,7 @@ function rowOf(snapshot: DocumentSnapshot): TraceRow {
 }
 
 const unreadable = ({ ref }: DocumentSnapshot): TransientError =>
-  new TransientError('UNREADABLE_TRACE', `document ${ref.path} is no trace of format ${VERSION}`);
+  new TransientError(
+    'UNREADABLE_TRACE',
+    `Cannot read document ${ref.path}: it is not a trace in format version ${VERSION}.`,
+  );

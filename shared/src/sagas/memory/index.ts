@@ -1,6 +1,6 @@
 /**
- * Sagas and step records in this process's memory, in the transactions of a `memoryInbox`: for tests, under
- * `virtualClock()`. They keep to what the ports promise; everything is gone with the process.
+ * In-memory stores for saga instances and step records, for tests. They use the transactions of a `memoryInbox` and
+ * follow the same contracts as the real stores.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import type { MemoryInbox, MemoryTransaction } from '../../dedup/inbox/memory.ts';
@@ -12,26 +12,26 @@ import { type Page, SAGA_TIMES, type SagaStore } from '../saga-store.ts';
 import { dueRange, isListed, listRange, type Range, sortKeys } from '../sort-keys.ts';
 import { type StepRecord, type StepRecords, stepRecordId } from '../step-records.ts';
 
-/** Instances of sagas in memory, which a test can inspect. */
+/** An in-memory saga store that a test can inspect. */
 export type MemorySagas = SagaStore<MemoryTransaction> &
   Readonly<{
-    /** Every instance that has not expired. */
+    /** Returns every instance that has not expired. */
     instances(): readonly Instance[];
   }>;
 
-/** Step records in memory, which a test can remove. */
+/** An in-memory step record store from which a test can delete records. */
 export type MemoryStepRecords = StepRecords<MemoryTransaction> &
   Readonly<{
-    /** Loses the record, as an operator's mistake does. */
+    /** Deletes a record, to simulate an operator's mistake. */
     forget(record: StepRecord['ref']): void;
   }>;
 
 type Values = Pick<MemoryInbox, 'peek' | 'put'>;
 
-const values = port(['peek', 'put'], 'an inbox in memory, for example memoryInbox({ clock })');
+const values = port(['peek', 'put'], 'an in-memory inbox, for example memoryInbox({ clock })');
 
 /**
- * Throws ConfigError for an option that is not valid.
+ * Creates an in-memory saga store for tests. Throws ConfigError for an invalid option.
  *
  * @example
  * const clock = virtualClock();
@@ -56,7 +56,7 @@ export function memorySagas(inbox: Values, options: Readonly<{ clock?: Clock }> 
   const all = (): readonly Instance[] =>
     [...known].map((name) => alive(inbox.peek(name))).filter((instance) => instance !== undefined);
 
-  /** Sorted as Firestore sorts texts: by their bytes. */
+  /** Sorts by UTF-8 bytes, as Firestore does. */
   const inRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Instance]> => {
     const bytes = (text: string): Buffer => Buffer.from(text);
     const isIn = (text: string): boolean =>
@@ -104,7 +104,7 @@ export function memorySagas(inbox: Values, options: Readonly<{ clock?: Clock }> 
 }
 
 /**
- * Step records beside the values of a `memoryInbox`. They do not expire.
+ * Creates an in-memory step record store for tests. Its records never expire.
  *
  * @example
  * const records = memoryStepRecords(memoryInbox({ clock }));
@@ -121,7 +121,7 @@ export function memoryStepRecords(inbox: Values): MemoryStepRecords {
       const writes: (() => void)[] = [];
       const inner: MemoryTransaction = {
         async get(id) {
-          if (writes.length > 0) throw new Error('a transaction reads before it writes');
+          if (writes.length > 0) throw new Error('A transaction must do all its reads before its writes.');
           return transaction.get(id);
         },
         set: (id, value) => void writes.push(() => transaction.set(id, value)),

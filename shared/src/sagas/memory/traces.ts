@@ -1,4 +1,4 @@
-/** Traces in this process's memory, in the transactions of a `memoryInbox`: for tests. They do not expire. */
+/** An in-memory store for choreography traces, for tests. It uses the transactions of a `memoryInbox`. */
 import type { Clock } from '../../core/clock.ts';
 import type { MemoryInbox, MemoryTransaction } from '../../dedup/inbox/memory.ts';
 import { checkOptions, clock as aClock, port, required } from '../../core/options.ts';
@@ -14,7 +14,7 @@ import {
 type End = Readonly<{ end: TraceEnd; endedAtMs: number }>;
 
 /**
- * Throws ConfigError for an option that is not valid.
+ * Creates an in-memory trace store for tests. Its traces never expire. Throws ConfigError for an invalid option.
  *
  * @example
  * const traces = memoryTraces(memoryInbox({ clock }), { clock });
@@ -23,7 +23,7 @@ export function memoryTraces(
   inbox: Pick<MemoryInbox, 'peek' | 'put'>,
   options: Readonly<{ clock: Clock }>,
 ): TraceStore<MemoryTransaction> {
-  port(['peek', 'put'], 'an inbox in memory, for example memoryInbox({ clock })')('inbox', inbox);
+  port(['peek', 'put'], 'an in-memory inbox, for example memoryInbox({ clock })')('inbox', inbox);
   checkOptions<typeof options>(options, { clock: required(aClock) });
   const { clock } = options;
   const correlations = new Set<string>();

@@ -1,6 +1,6 @@
 /**
- * What the stores of sagas, step records and traces have in common: options, a bound on each call, and tables that are of
- * this version.
+ * Shared setup for the Postgres stores of sagas, step records and traces: options, call timeouts and the schema version
+ * check.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
@@ -16,13 +16,16 @@ import { VERSION } from './instances.ts';
 import { EXPIRING, SAGA_TABLES, SAGAS_VERSION } from './tables.ts';
 
 export type PostgresSagasOptions = Readonly<{
-  /** Where the tables are (default `sagas`). */
+  /** The schema that contains the tables (default `sagas`). */
   schema?: string;
-  /** The project of topics that are given by their ID alone. Without it they are given by their full names. */
+  /**
+   * The project of short topic IDs. Without it, use full topic names or pass `projectId` to the orchestrator or
+   * participant.
+   */
   projectId?: string;
-  /** Bound on one call outside of the inbox's transaction (default `5s`, at least `1ms`). */
+  /** The timeout for one call outside the inbox's transaction (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
@@ -30,7 +33,7 @@ export type PostgresSagasOptions = Readonly<{
 
 export type SagaCalls = Readonly<{
   schema: string;
-  /** Quoted. */
+  /** The quoted schema name. */
   s: string;
   clock: Clock;
   projectId: string | undefined;
@@ -43,7 +46,7 @@ export type SagaCalls = Readonly<{
 
 const LIMIT_MS = 5_000;
 
-/** Throws ConfigError for an option that is not valid. */
+/** Throws ConfigError for an invalid option. */
 export function sagaCalls(pool: PostgresPool, options: PostgresSagasOptions): SagaCalls {
   checkPool(pool);
   checkOptions<PostgresSagasOptions>(options, {

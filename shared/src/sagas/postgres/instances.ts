@@ -1,12 +1,12 @@
 /**
- * Instances and step records as Postgres has them, checked when they are read: what is not exactly the library's is neither
- * moved nor overwritten.
+ * Validates instances and step records that are read from Postgres. An unrecognized row causes an error, so that it is
+ * never overwritten.
  */
 import { TransientError } from '../../core/errors.ts';
 import { asCommitted, type Instance, type SagaState, type StepState, type StepStatus } from '../instance.ts';
 import type { StepRecord, StepRecordState } from '../step-records.ts';
 
-/** Format of both. */
+/** The format version of instances and step records. */
 export const VERSION = 1;
 
 type Check = (value: unknown) => boolean;
@@ -138,6 +138,9 @@ function unreadable(
   field: string,
   version: number,
 ): TransientError {
-  const what = field === 'v' ? `format version ${version}` : `its field ${field} has no value of its kind`;
-  return new TransientError(code, `${which} cannot be used: ${what}`);
+  const what =
+    field === 'v'
+      ? `it has the unknown format version ${version}`
+      : `its field ${field} is missing or invalid`;
+  return new TransientError(code, `Cannot read ${which}: ${what}.`);
 }

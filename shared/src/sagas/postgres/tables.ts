@@ -1,9 +1,10 @@
 /**
- * The tables of sagas, step records and traces in Postgres. Version 1. Times are milliseconds since the epoch, by the
- * server's clock: each statement asks `saga_now_ms()`.
+ * The Postgres tables for sagas, step records and traces. Times are milliseconds since the epoch, from `saga_now_ms()`.
+ * Tests replace that function to move time.
  *
- * An instance is a JSON text, because no query looks into it: what is due and what is listed stands in columns of its own
- * (sort-keys.ts). A step whose `sentAtMs` is `commit` was sent at `written_ms`.
+ * An instance is one JSON value. Queries use separate columns (see sort-keys.ts). If a step's `sentAtMs` is `commit`,
+ * it was sent at `written_ms`. That is the time of the statement, because Postgres does not record commit times by
+ * default.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
@@ -80,7 +81,7 @@ function sagaTables(name: string): readonly string[] {
   ];
 }
 
-/** Those whose rows expire. */
+/** The tables whose rows expire. */
 export const EXPIRING = ['saga', 'saga_step', 'saga_trace', 'saga_trace_row'] as const;
 
 export const SAGA_TABLES: StoreTables = {

@@ -1,6 +1,6 @@
 /**
- * Traces of choreographies in Postgres: a row for each correlation, named by a hash, and one for each message of it that was
- * handled, in the transaction of that message.
+ * Stores choreography traces in Postgres: one row per business action and one per handled message. They are written in
+ * the message's transaction.
  */
 import { TransientError } from '../../core/errors.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
@@ -32,7 +32,8 @@ type StoredRow = Omit<TraceRow, 'correlationId' | 'causationId' | 'atMs'> &
   Readonly<{ v: number; causationId: string | null; atMs: number }>;
 
 /**
- * The pool stays the caller's. Throws ConfigError for an option that is not valid.
+ * Creates a store for choreography traces in Postgres. Traces expire after 90 days. You remain responsible for closing
+ * the pool. Throws ConfigError for an invalid option.
  *
  * @example
  * const traces = postgresTraces(pool);
@@ -43,7 +44,7 @@ export function postgresTraces(
   options: PostgresSagasOptions = {},
 ): TraceStore<PostgresTransaction> {
   const { schema, s, query, cleanup } = sagaCalls(pool, options);
-  // As a subquery the server computes it once, so that it can bound the scan of an index.
+  // Postgres evaluates a subquery once, so the value can bound an index scan.
   const now = `(select ${s}.saga_now_ms())`;
   const expires = `${now} + ${TRACE_RETENTION_MS}`;
   const HEAD = `json_build_object('v', t.v, 'correlationId', t.correlation_id, 'beganMs', t.began_ms,
@@ -115,7 +116,7 @@ export function postgresTraces(
   };
 }
 
-/** Where a page ended. */
+/** Parses a page token. */
 function cursorOf(after: string | undefined): readonly [began: number, id: string] {
   const at = after?.indexOf('/') ?? -1;
   return after === undefined || at < 0 ? [-1, ''] : [Number(after.slice(0, at)), after.slice(at + 1)];
@@ -137,4 +138,7 @@ function rowOf({ v, causationId, ...rest }: StoredRow, correlationId: string): T
 }
 
 const unreadable = (correlationId: string): TransientError =>
-  new TransientError('UNREADABLE_TRACE', `a trace of ${correlationId} is not of format ${VERSION}`);
+  new TransientError(
+    'UNREADABLE_TRACE',
+    `Cannot read the trace of ${correlationId}: it is not in format version ${VERSION}.`,
+  );
