@@ -229,7 +229,10 @@ if (binaries === undefined) {
       );
       const sick = await command('health', '--backlog-for', '10m', ...patient);
       assert.deepEqual([sick.code, sick.err], [1, '']);
-      assert.match(sick.out, /^BACKLOG: \d+ jobs waited on average; accepted: 100\nbacklog +\d+ now, /);
+      assert.match(
+        sick.out,
+        /^BACKLOG: On average, \d+ jobs were waiting for a worker\. The threshold is 100\.\nbacklog +\d+ now, /,
+      );
       assert.equal(
         (await run('health', '--backlog-for', '10m', '--backlog', '1000', ...patient)).exitCode,
         0,

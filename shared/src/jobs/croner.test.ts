@@ -62,8 +62,12 @@ test('what is no expression, never fires or has no time zone is refused with its
   const cases = [
     ['nonsense', 'UTC', /^recurring\.x\.cron is "nonsense"\. Expected: a cron expression/],
     ['60 * * * *', 'UTC', /^recurring\.x\.cron/],
-    ['0 0 30 2 *', 'UTC', /^recurring\.x\.cron is "0 0 30 2 \*"\. Expected: an expression that ever fires/],
-    ['0 0 31 4,6 *', 'UTC', /ever fires/],
+    [
+      '0 0 30 2 *',
+      'UTC',
+      /^recurring\.x\.cron is "0 0 30 2 \*"\. Expected: an expression that matches at least one date/,
+    ],
+    ['0 0 31 4,6 *', 'UTC', /matches at least one date/],
     ['2030-01-01T00:00:00', 'UTC', /Expected: a cron expression/],
     ['0 0 0 1 1 * 2031', 'UTC', /Expected: a cron expression/],
     ['@reboot', 'UTC', /Expected: a cron expression/],

@@ -1,40 +1,41 @@
 /**
- * When a cron expression fires, in a time zone: due times, from any moment forwards and backwards, by the package `croner`.
+ * Computes the times at which a cron expression fires in a time zone, using the `croner` package.
  *
- * Where clocks are put forward or back, it depends on the expression. One whose seconds, minutes and hours are numbers,
- * lists and ranges names times of day: a time that the day does not have is the first moment after the gap, and a time that
- * the day has twice is the first one. One with `*` or a step there is an interval: it goes on by elapsed time, so it has no
- * due time in the gap and those of both repeated hours.
+ * Daylight saving changes depend on the expression. If its seconds, minutes and hours are numbers, lists or ranges, it
+ * names times of day. A skipped time then fires just after the gap, and a repeated time fires only the first time. With
+ * `*` or a step in those fields, it is an interval that follows elapsed time. It does not fire in the gap, and fires in
+ * both repeated hours.
  */
 import { Cron } from 'croner';
 import { refused } from '../core/errors.ts';
 import { findCronProblem, normalizeCron } from './cron-fields.ts';
 
-/** Milliseconds since the epoch, whole seconds. */
+/** Times are whole seconds, given in milliseconds since the epoch. */
 export type DueTimes = Readonly<{
-  /** The first one after this moment; undefined: none any more. */
+  /** Returns the first due time after `ms`, if there is one. */
   after(ms: number): number | undefined;
-  /** The last one before this moment; undefined: there was none. */
+  /** Returns the last due time before `ms`, if there is one. */
   before(ms: number): number | undefined;
 }>;
 
 const EXPRESSION = 'a cron expression of five fields, or of six with seconds first, for example "30 2 * * *"';
-/** An expression has no years: what fires at all has fired and will fire again. */
+/** Expressions have no year field, so any starting time shows whether one ever fires. */
 const ANY_TIME = new Date('2024-01-01T00:00:00Z');
 
-/** Throws ConfigError naming `path.cron` or `path.timeZone`; an expression that never fires is refused, too. */
+/** Throws ConfigError for an invalid time zone, an invalid expression or an expression that never fires. */
 export function cronTimes(path: string, cron: string, timeZone: string): DueTimes {
   try {
     new Intl.DateTimeFormat('en', { timeZone });
   } catch {
-    throw refused(`${path}.timeZone`, timeZone, 'a time zone of IANA, for example "Europe/Warsaw"');
+    throw refused(`${path}.timeZone`, timeZone, 'an IANA time zone, for example "Europe/Warsaw"');
   }
   const found = parsed(cron, timeZone) ?? parsed(normalizeCron(cron), timeZone);
   if (found === undefined) {
     const problem = findCronProblem(cron, (one) => parsed(one, timeZone) !== undefined);
     throw refused(`${path}.cron`, cron, `${EXPRESSION}. This one is invalid: ${problem}`);
   }
-  if (found.nextRun(ANY_TIME) === null) throw refused(`${path}.cron`, cron, 'an expression that ever fires');
+  if (found.nextRun(ANY_TIME) === null)
+    throw refused(`${path}.cron`, cron, 'an expression that matches at least one date');
   return {
     after: (ms) => found.nextRun(new Date(ms))?.getTime(),
     before: (ms) => found.previousRuns(1, new Date(ms))[0]?.getTime(),

@@ -106,10 +106,10 @@ test('a payload is refused for U+0000 and half a surrogate pair, and not for a t
 test('what is no job is refused with its path', () => {
   const job = { role: 'r', kind: 'k', payload: 1 };
   for (const [change, says] of [
-    [{ prio: 1 }, /^jobs\[1\]\.prio is no part of a job/],
+    [{ prio: 1 }, /^jobs\[1\]\.prio is not a job field/],
     [{ at: new Date(NaN) }, /^jobs\[1\]\.at is/],
-    [{ at: new Date(), after: '1s' }, /one of after and at/],
-    [{ maxAttempts: 0 }, /^jobs\[1\]\.maxAttempts is 0; accepted: 1 to 1000/],
+    [{ at: new Date(), after: '1s' }, /no value, because "after" is set/],
+    [{ maxAttempts: 0 }, /^jobs\[1\]\.maxAttempts is 0\. Expected: an integer from 1 to 1000/],
     [{ priority: 5.5 }, /^jobs\[1\]\.priority is 5.5/],
   ] as const) {
     assert.throws(() => checkJobs([job, { ...job, ...change } as NewJob]), {

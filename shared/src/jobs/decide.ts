@@ -1,8 +1,6 @@
 /**
- * The rules of the lease protocol: what each event makes of a job. Pure, over one record and the store's time, so that a
- * store only has to read, decide and write in one step.
- *
- * Each function answers `undefined` where the rule says that nothing changes.
+ * The job state machine. Each function is pure and takes a record and the store's time, so a store only has to read,
+ * decide and write atomically. A function returns undefined if nothing changes.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
 import { hashOf } from '../core/hash.ts';
@@ -19,7 +17,7 @@ import {
 } from './job.ts';
 
 export type JobRecord = Readonly<{
-  /** Grows with each enqueue. */
+  /** Increases with each enqueued job. */
   id: number;
   role: string;
   kind: string;
@@ -29,7 +27,7 @@ export type JobRecord = Readonly<{
   limitKey: string | undefined;
   state: 'ready' | 'running' | 'waiting';
   priority: Priority;
-  /** When it is due; of one that is ready or runs since when it was. */
+  /** When the job becomes due, or when it became ready. */
   runAtMs: number;
   attempts: number;
   crashes: number;
@@ -38,10 +36,10 @@ export type JobRecord = Readonly<{
   maxAttempts: number;
   /** 0 before the first claim. */
   token: number;
-  /** Which process claimed it last, and by which call; absent after a rescue. */
+  /** The worker and the call that last claimed the job. A rescue clears both. */
   owner: string | undefined;
   call: number | undefined;
-  /** While it runs. */
+  /** Meaningful only while the job is running. */
   leaseUntilMs: number;
   claimedMs: number;
   cancelAsked: boolean;
@@ -52,7 +50,7 @@ export type JobRecord = Readonly<{
 
 type EndState = Extract<JobState, 'done' | 'dead' | 'cancelled'>;
 
-/** The job goes on, or has ended and leaves the table of unfinished work. */
+/** The job either stays unfinished or ends. */
 export type Change = Readonly<
   | { kind: 'kept'; record: JobRecord }
   | { kind: 'ended'; state: EndState; record: JobRecord; reason: JobError }
@@ -63,10 +61,10 @@ export type Claim = Readonly<{ owner: string; call: number; leaseMs: number }>;
 const NO_ERROR: JobError = { code: '', text: '' };
 export const CRASHED: JobError = {
   code: 'CRASHED',
-  text: 'the last runs ended with their process or their lease',
+  text: 'The lease expired because the worker crashed, stalled or lost its connection.',
 };
 
-/** The claim itself counts the attempt, and its token is above each one that was ever given. */
+/** The claim counts the attempt and issues a fencing token above all earlier ones. */
 export const claim = (record: JobRecord, { owner, call, leaseMs }: Claim, nowMs: number): JobRecord => ({
   ...record,
   state: 'running',
@@ -78,11 +76,11 @@ export const claim = (record: JobRecord, { owner, call, leaseMs }: Claim, nowMs:
   leaseUntilMs: nowMs + leaseMs,
 });
 
-/** In microseconds, so that a store that lost its last commits gives greater ones than those that it forgot. */
+/** Based on microseconds, so tokens still increase after a failover that loses recent commits. */
 export const tokenAfter = (token: number, nowMs: number): number =>
   Math.max(token + 1, Math.floor(nowMs * 1_000));
 
-/** Whether the run still has the job: every write of a worker is conditional on it. */
+/** Whether the run still owns the job. Every write by a worker is conditional on this. */
 const isHeldBy = (record: JobRecord | undefined, { id, token }: HeldJob): record is JobRecord =>
   record !== undefined &&
   record.state === 'running' &&
@@ -124,7 +122,7 @@ function ended(record: JobRecord, ending: Ending, nowMs: number): Change {
   }
 }
 
-/** An expired lease: the crash is counted, and dead is decided before the job runs again. */
+/** Handles an expired lease: counts a crash, and decides whether the job is dead before it can run again. */
 export function rescue(record: JobRecord, nowMs: number): Change | undefined {
   if (record.state !== 'running' || record.leaseUntilMs >= nowMs) return undefined;
   const crashes = record.crashes + 1;
@@ -139,13 +137,13 @@ export function rescue(record: JobRecord, nowMs: number): Change | undefined {
 export const promote = (record: JobRecord, nowMs: number): JobRecord | undefined =>
   record.state === 'waiting' && record.runAtMs <= nowMs ? { ...record, state: 'ready' } : undefined;
 
-/** A running job is asked; what has not begun is over at once. */
+/** Flags a running job for cancellation. Any other job is canceled at once. */
 export const cancel = (record: JobRecord): Change =>
   record.state === 'running'
     ? { kind: 'kept', record: { ...record, cancelAsked: true } }
     : { kind: 'ended', state: 'cancelled', record, reason: NO_ERROR };
 
-/** Under its ID, with a token that stays above all earlier ones. */
+/** Makes a dead job ready again. It keeps its ID and its last token, so later tokens stay higher. */
 export const relaunch = (record: JobRecord, nowMs: number): JobRecord => ({
   ...record,
   state: 'ready',
@@ -159,7 +157,7 @@ export const relaunch = (record: JobRecord, nowMs: number): JobRecord => ({
   runAtMs: nowMs,
 });
 
-/** A job as it is enqueued. `key` is the hash of its key. */
+/** Builds the record for a new job. `key` is the hash of its key. */
 export function newRecord(job: CheckedJob, id: number, key: string | undefined, nowMs: number): JobRecord {
   const { role, kind, payload, limitKey, priority, maxAttempts, traceparent } = job;
   const runAtMs = Math.max(job.atMs ?? nowMs + job.delayMs, nowMs);
@@ -209,16 +207,16 @@ export const claimedJob = (record: JobRecord): ClaimedJob => ({
   ...(record.uncountedFailures !== undefined && { uncountedFailures: record.uncountedFailures }),
 });
 
-/** The smallest goes first. A level's head goes before a job of `n` levels above it that became ready `n * ageingMs` after it. */
+/** Lower ranks are claimed first. Each priority level is worth `ageingMs` of waiting. */
 export const rankOf = ({ priority, runAtMs }: Pick<JobRecord, 'priority' | 'runAtMs'>, ageingMs: number) =>
   runAtMs - priority * Math.min(ageingMs, STRICT_MS);
 
-/** An ageing of 31 years a level: no job waits so long. */
+/** About 31 years per priority level, which makes priorities strict. */
 export const STRICT_MS = 1e12;
 
 /**
- * What a claim takes: whole levels (role and priority) in the order of their heads, each by time; and one suspect where
- * one is asked for and its turn has come, or where there is room for it.
+ * Chooses the jobs for a claim. A level is one role and priority. Levels are ordered by the rank of their oldest job,
+ * and jobs within a level by time. If the query allows a suspect, one is included if it ranks first or a slot is left.
  */
 export function choose(records: Iterable<JobRecord>, query: ClaimQuery): readonly JobRecord[] {
   const roles = new Set(query.roles.map(({ role }) => role));
@@ -243,7 +241,7 @@ export function choose(records: Iterable<JobRecord>, query: ClaimQuery): readonl
 
 export type Backoff = Growth;
 
-/** Twice as long with each attempt, and up to half of it less by chance, so that what failed together comes apart. */
+/** Exponential backoff with 50% jitter, so that jobs that failed together are not retried together. */
 export const backoffMs = (attempt: number, backoff: Backoff, random: number): number =>
   Math.round(pauseAfter(attempt, backoff) * (1 - random / 2));
 
@@ -252,7 +250,7 @@ export const keyHash = (key: string): string => hashOf('job key', key);
 export const fingerprintOf = (job: Readonly<{ role: string; kind: string; payload: Json }>): string =>
   hashOf(job.role, job.kind, canonical(JSON.parse(JSON.stringify(job.payload)) as Json));
 
-/** The same text for the same value, in whatever order its members were written: as jsonb has it. */
+/** Serializes with sorted object keys, so that key order does not matter, as in `jsonb`. */
 function canonical(value: Json | undefined): string {
   if (Array.isArray(value)) return `[${value.map((item: Json) => canonical(item)).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);

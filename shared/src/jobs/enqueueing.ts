@@ -1,9 +1,9 @@
 /**
- * From Pub/Sub to a job: a message becomes a job in a commit of its own, and is acknowledged once that is certain. A
- * redelivery, after whatever crash, finds the job by the identity of the message and enqueues nothing.
+ * Turns Pub/Sub messages into jobs. A message is acknowledged only after its job has committed. The job's key is the
+ * message's identity, so a redelivery enqueues nothing.
  *
- * An acknowledgement deadline ends at 10 minutes (https://cloud.google.com/pubsub/docs/lease-management); a job has as long
- * as its role allows.
+ * An acknowledgment deadline is at most 10 minutes (https://cloud.google.com/pubsub/docs/lease-management), whereas a
+ * job can run for its role's `runTimeout`.
  */
 import { identify } from '../dedup/identity.ts';
 import { PermanentError } from '../core/errors.ts';
@@ -15,12 +15,12 @@ import type { NewJob } from './job.ts';
 import type { Jobs } from './jobs.ts';
 
 /**
- * A handler for every receiver. The job's key is the identity of the message (consumer, source, and its `dedupId` or else
- * its ID), unless `toJob` names one.
+ * Creates a message handler that enqueues one job per message. Unless `toJob` returns a key, the key is derived from
+ * the consumer, the message's source, and its `dedupId` or message ID.
  *
- * Outcomes: ack `handled`; ack `duplicate` where the job is there already; a dead letter `KEY_CONFLICT` where its key
- * belongs to a job with other content, `INVALID_JOB` or `LIMIT_EXCEEDED` where it is no job; a retry where the store does
- * not answer, and of what `toJob` throws unless that is a PermanentError. Throws ConfigError for what is no queue or no function.
+ * If the job already exists, the message is acknowledged as `duplicate`. It becomes a dead letter if the key belongs to
+ * a different job (`KEY_CONFLICT`), the job is invalid (`INVALID_JOB`, `LIMIT_EXCEEDED`), or `toJob` throws a
+ * PermanentError. Other errors are retried. Throws ConfigError for an invalid argument.
  *
  * @example
  * receive(pubsub.subscription('scenes'), compose(enqueueing(ingest, (message) => ({
@@ -31,7 +31,7 @@ export function enqueueing(
   queue: Pick<Jobs<never>, 'submit' | 'wake'>,
   toJob: (message: Message) => NewJob,
 ): Handler {
-  port(['submit', 'wake'], 'what jobs(store) answers')('queue', queue);
+  port(['submit', 'wake'], 'the result of jobs(store)')('queue', queue);
   callable('toJob', toJob);
   return async (message, context) => {
     try {
@@ -39,11 +39,11 @@ export function enqueueing(
       const key = `message ${identify(message, context).key}`;
       const [answer] = await queue.submit([{ ...job, key: job.key ?? key }]);
       if (answer?.kind === 'conflict') {
-        const text = `the key of the message belongs to job ${answer.first}, which has other content`;
+        const text = `The message's job key belongs to job ${answer.first}, which has a different role, kind or payload.`;
         return deadLetter(new PermanentError('KEY_CONFLICT', text));
       }
       if (answer?.kind === 'repeated') return ack('duplicate');
-      // A hint, which needs no waiting for.
+      // A wake-up is only a hint, so it is not awaited.
       void queue.wake(job.role);
       return ack();
     } catch (error) {

@@ -1,34 +1,35 @@
-/**
- * Whether the queue keeps up, judged by what the database says of the last hour and not by what a process remembers.
- */
+/** Evaluates the queue's health. The figures come from the database, so they do not depend on which process asks. */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { checkOptions, duration, durationFrom, whole } from '../core/options.ts';
 
-/** The oldest snapshot of the server, which keeps dead rows from being removed. */
+/** The server's oldest snapshot, which keeps vacuum from removing dead rows. */
 export type Snapshot = Readonly<{
   ageMs: number;
   /** A connection's process ID, or the name of a replication slot or a prepared transaction. */
   holder: string;
 }>;
 
-/** The figures by which the health of jobs is judged. */
+/** The measurements behind a health result. */
 export type Vitals = Readonly<{
-  /** Ready and due jobs now; at most 10,001 are counted. */
+  /** The number of ready and due jobs, capped at 10,001. */
   backlog: number;
-  /** How long the oldest of those that were counted has been ready or due, in milliseconds; 0 without a backlog. */
+  /** How long the oldest counted job has been ready or due, in milliseconds. It is 0 if there is no backlog. */
   longestWaitMs: number;
-  /** The mean of the samples in the window, one a minute; undefined while there is none. */
+  /** The mean backlog during the period, from one sample per minute. Undefined if there are no samples. */
   meanBacklog: number | undefined;
-  /** The part of the window that the samples cover, in milliseconds. */
+  /** How much of the period the samples cover, in milliseconds. */
   coveredMs: number;
-  /** 95 % of the runs in the window began within so long after their job was ready; undefined where none did. */
+  /**
+   * The 95th percentile of the wait between ready and started, for jobs that ended in the period. Undefined if there
+   * were none.
+   */
   pickUpP95Ms: number | undefined;
   dead: number;
   /** Unfinished jobs whose last 5 or more runs failed without using an attempt. Absent means 0. */
   failing?: number;
-  /** Undefined where the store has no such thing. */
+  /** Undefined if there is no open snapshot or the store does not track snapshots. */
   snapshot: Snapshot | undefined;
-  /** What the account may not see, so that a missing figure is not taken for a good one. */
+  /** The information that the database account is not allowed to read. Problems there go undetected. */
   unseen: readonly string[];
 }>;
 
@@ -38,7 +39,7 @@ export const FAILING_AFTER = 5;
 export const SAMPLE_EVERY_MS = 60_000;
 export const SAMPLE_RETENTION_MS = 86_400_000;
 
-/** The figures of a window, from its samples and from how long each of its runs waited to be picked up. */
+/** Summarizes a period from its backlog samples and its jobs' waiting times. */
 export function windowOf(
   samples: readonly Readonly<{ backlog: number }>[],
   waitsMs: readonly number[],
@@ -51,25 +52,28 @@ export function windowOf(
   };
 }
 
-/** The thresholds above which jobs are not healthy. */
+/** The thresholds above which `health` reports a problem. */
 export type HealthOptions = Readonly<{
-  /** The mean number of waiting jobs above which the queue is behind (default 100, from 0). */
+  /** The highest healthy mean number of ready jobs (default 100, at least 0). */
   backlog?: number;
-  /** Over how long the mean is taken, and how long one job may stay ready (default `1h`, `1m` to `24h`: samples are kept for a day). */
+  /**
+   * The period over which the backlog and pick-up time are measured. It is also the longest that one job may stay ready
+   * (default `1h`, from `1m` to `24h`).
+   */
   backlogFor?: Duration;
-  /** Above which the 95th percentile of the time until a job is picked up is named (default `5s`, from `0ms`). */
+  /** The longest healthy wait for a worker, at the 95th percentile (default `5s`, at least `0ms`). */
   pickUpP95?: Duration;
-  /** How old a snapshot may be before it is named (default `5m`, from `0ms`). */
+  /** The age of the oldest healthy database snapshot (default `5m`, at least `0ms`). */
   snapshotAge?: Duration;
 }>;
 
-/** One reason for which jobs are not healthy. */
+/** One reason why the queue is unhealthy. */
 export type HealthProblem = Readonly<{
   code: 'BACKLOG' | 'PICK_UP' | 'OLD_JOB' | 'OLD_SNAPSHOT' | 'FAILING';
   text: string;
 }>;
 
-/** Whether jobs are worked in time, with the figures that the verdict rests on. */
+/** Whether the queue is keeping up, with the measurements behind that result. */
 export type Health = Readonly<{ ok: boolean; problems: readonly HealthProblem[]; vitals: Vitals }>;
 
 export type Thresholds = Readonly<{
@@ -79,7 +83,7 @@ export type Thresholds = Readonly<{
   snapshotAgeMs: number;
 }>;
 
-/** Throws ConfigError. The defaults are those of a task queue in a city platform's production: 100 for an hour, 5 s. */
+/** Applies the defaults. Throws ConfigError for an invalid option. */
 export function thresholdsOf(options: HealthOptions): Thresholds {
   checkOptions<HealthOptions>(options, {
     backlog: whole(0),
@@ -97,31 +101,31 @@ export function thresholdsOf(options: HealthOptions): Thresholds {
   };
 }
 
-/** A mean says nothing until its samples cover half of the window. */
+/** The mean backlog is ignored until its samples cover half of the period. */
 export function judge(vitals: Vitals, thresholds: Thresholds): Health {
   const problems: HealthProblem[] = [];
   const { meanBacklog, coveredMs, pickUpP95Ms, longestWaitMs, snapshot, failing = 0 } = vitals;
   const isCovered = coveredMs >= thresholds.backlogForMs / 2;
   if (meanBacklog !== undefined && isCovered && meanBacklog > thresholds.backlog) {
-    const text = `${Math.round(meanBacklog)} jobs waited on average; accepted: ${thresholds.backlog}`;
+    const text = `On average, ${Math.round(meanBacklog)} jobs were waiting for a worker. The threshold is ${thresholds.backlog}.`;
     problems.push({ code: 'BACKLOG', text });
   }
   if (pickUpP95Ms !== undefined && pickUpP95Ms > thresholds.pickUpP95Ms) {
-    const text = `5 % of the runs began later than ${pickUpP95Ms} ms after their job was ready; accepted: ${thresholds.pickUpP95Ms} ms`;
+    const text = `The slowest 5% of jobs waited ${pickUpP95Ms} ms or more for a worker. The threshold is ${thresholds.pickUpP95Ms} ms.`;
     problems.push({ code: 'PICK_UP', text });
   }
-  // Samples and runs come from workers, so the two figures above say nothing where no worker runs.
+  // Both checks above depend on workers, so this one detects that no worker is running.
   if (longestWaitMs > thresholds.backlogForMs) {
-    const text = `a job has waited ${Math.ceil(longestWaitMs / 1_000)} s for a worker; accepted: ${thresholds.backlogForMs / 1_000} s`;
+    const text = `A job has waited ${Math.ceil(longestWaitMs / 1_000)} s for a worker. The threshold is ${thresholds.backlogForMs / 1_000} s.`;
     problems.push({ code: 'OLD_JOB', text });
   }
   if (snapshot !== undefined && snapshot.ageMs > thresholds.snapshotAgeMs) {
     const age = Math.round(snapshot.ageMs / 1_000);
-    const text = `${snapshot.holder} holds a snapshot that is ${age} s old: dead rows stay, and claims become slower`;
+    const text = `The snapshot of ${snapshot.holder} is ${age} s old. It blocks vacuum, which slows claims.`;
     problems.push({ code: 'OLD_SNAPSHOT', text });
   }
   if (failing > 0) {
-    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${FAILING_AFTER} times in a row without using an attempt; "jobs list" shows the errors`;
+    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${FAILING_AFTER} times in a row without using an attempt. Run "jobs list" to see the errors.`;
     problems.push({ code: 'FAILING', text });
   }
   return { ok: problems.length === 0, problems, vitals };

@@ -1,4 +1,7 @@
-/** Jobs: a task table in the user's own database. Stores that need a client have entry points of their own. */
+/**
+ * `pubsub-guarantees/jobs`: a job queue in your own database. The database stores are in `/jobs/postgres` and
+ * `/jobs/mongodb`.
+ */
 export { enqueueing } from './enqueueing.ts';
 export type { Health, HealthOptions, HealthProblem, Snapshot, Vitals } from './health.ts';
 export { JOB_LIMITS } from './job.ts';

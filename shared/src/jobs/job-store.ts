@@ -1,37 +1,39 @@
 /**
- * The port of the job store: what a worker, a writer and an operator ask of the database.
+ * The port for storing jobs.
  *
- * Every method changes each job atomically. One that rejects with TransientError `STORE_UNAVAILABLE` has an unknown outcome: it may have
- * been applied to some or all of its jobs, or may be applied later. Only the store's clock decides when a lease ends, when a job is due and when it
- * is tried again: a caller passes lengths of time and never a time of its own clock.
+ * Every method changes each job atomically. If a method rejects with TransientError `STORE_UNAVAILABLE`, its outcome is
+ * unknown: it may have been applied to some or all of its jobs, or may be applied later. Only the store's clock decides
+ * when a lease expires or a job is due, so workers pass durations instead of times.
  */
 import { PermanentError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import type { ClaimedJob, Completion, Enqueued, Job, JobError, JobState, NewJob } from './job.ts';
 import type { Vitals } from './health.ts';
 
-/** A run's right to its job: each write of a worker is conditional on it. */
+/** Proves that a run owns its job. Every write by a worker is conditional on it. */
 export type HeldJob = Readonly<{ id: string; token: string }>;
 
 type Renewal = HeldJob & Readonly<{ leaseMs: number }>;
 
-/** How a run ended. What also publishes or enqueues is committed by `begin` instead. */
+/** How a run ended. A completion that also writes, publishes or enqueues uses `begin` instead. */
 export type Ending = Readonly<
   | { kind: 'done' }
-  /** Another run after `delayMs`, or dead after the last one. `counts: false` gives the attempt back. */
+  /**
+   * Retry after `delayMs`, or make the job dead if this was its last attempt. With `counts: false`, no attempt is used.
+   */
   | { kind: 'failed'; error: JobError; delayMs: number; counts: boolean }
   | { kind: 'dead'; error: JobError }
-  /** Ready at once for another process, and the attempt is given back: the handler was not at fault. */
+  /** The job becomes ready for another worker at once, and no attempt is used. */
   | { kind: 'released' }
-  /** A cancellation that was asked for has come into effect. */
+  /** The run stopped because the job was canceled. */
   | { kind: 'cancelled' }
 >;
 
 export type Settlement = Readonly<{ held: HeldJob; ending: Ending }>;
 
 /**
- * At most so many jobs of the role run at a time, or start in any time of `perMs`; and of those with one limit key. What was
- * claimed by another process before is counted: claims of a role with limits are made one after the other.
+ * Limits on running jobs and on starts in any period of `perMs`, per role and per limit key. Claims for a limited role
+ * must be serialized, so that each counts the claims of other workers.
  */
 export type ClaimLimits = Readonly<{
   running?: number;
@@ -42,14 +44,11 @@ export type ClaimLimits = Readonly<{
 
 export type ClaimQuery = Readonly<{
   roles: readonly Readonly<{ role: string; leaseMs: number; limits?: ClaimLimits }>[];
-  /** At most so many jobs, from 1. */
+  /** The maximum number of jobs to claim, at least 1. */
   limit: number;
-  /** Whether one of them may be a suspect, a job with a crash. Never more than one. */
+  /** Whether the claim may include a suspect (a job that has crashed before). It never includes more than one. */
   suspect: boolean;
-  /**
-   * A ready job goes before one whose priority is `n` higher and which became ready more than `n * ageingMs` after it.
-   * Infinity: strictly by priority.
-   */
+  /** How much waiting time is worth one priority level. Infinity makes priorities strict. */
   ageingMs: number;
 }>;
 
@@ -59,7 +58,7 @@ export type Exchange = Readonly<{
   claim?: ClaimQuery;
 }>;
 
-/** Positions are those of the question. */
+/** `renewed` and `settled` are in the order of the request. */
 export type ExchangeAnswer = Readonly<{
   renewed: readonly Renewed[];
   settled: readonly Settled[];
@@ -68,51 +67,54 @@ export type ExchangeAnswer = Readonly<{
 
 export type Renewed = Readonly<
   | { kind: 'renewed'; cancelAsked: boolean }
-  /** The job has another token, or does not run: the run has lost it. */
+  /** The run has lost the job, which has a different token or is no longer running. */
   | { kind: 'lost' }
 >;
 
 export type Settled = Readonly<
   | { kind: 'settled'; state: JobState }
-  /** This very run has been settled before, for example by a call whose reply was lost: `state` says how. */
+  /** This run was already settled, for example by a call whose response was lost. `state` is the result. */
   | { kind: 'already'; state: JobState }
   /** The job was taken from this run. Nothing changed. */
   | { kind: 'stolen' }
-  /** The database does not take this settlement, and no repetition will change that. Nothing changed. */
+  /** The database rejected the settlement. Nothing changed. */
   | { kind: 'refused'; error: unknown }
 >;
 
 export const keyConflict = (first: string): PermanentError =>
-  new PermanentError('KEY_CONFLICT', `the key of a next job belongs to job ${first}, which is another one`);
+  new PermanentError(
+    'KEY_CONFLICT',
+    `A follow-up job's key belongs to job ${first}, which has a different role, kind or payload.`,
+  );
 
-/** A transaction in which a handler writes, and by whose commit its job is done. */
+/** A handler's transaction. Committing it also completes the job. */
 export type JobTransaction<Tx> = Readonly<{
   tx: Tx;
   /**
-   * Commits the handler's writes, the job as done, its log row, its messages as rows of the outbox and its next jobs, all or
-   * nothing. `stolen` and `refused` have rolled all of it back. `refused` carries PermanentError `KEY_CONFLICT` for a next job
-   * whose key belongs to another, and what the outbox says of a message. Rejects with `STORE_UNAVAILABLE`: it may be committed.
+   * Atomically commits the handler's writes, the job's completion, its outbox messages and its follow-up jobs. The
+   * results `stolen` and `refused` mean that everything was rolled back. `refused` carries the error, such as
+   * `KEY_CONFLICT` or an outbox error. If it rejects with `STORE_UNAVAILABLE`, the commit may have been applied.
    */
   commit(completion: Completion): Promise<Settled>;
   /** Never rejects. Does nothing after `commit`. */
   rollback(): Promise<void>;
 }>;
 
-/** What puts the messages of a completed job into its transaction. */
+/** Writes a completed job's messages to an outbox, in the job's transaction. */
 export type JobOutboxOf<Tx> = Readonly<{
-  /** Rejects with PermanentError for a message that no topic takes. */
+  /** Rejects with PermanentError for a message that cannot be published. */
   add(tx: Tx, held: HeldJob, messages: readonly OutgoingMessage[]): Promise<void>;
 }>;
 
-/** What one pass over jobs whose time or lease is over has changed. */
+/** The changes made by one pass over due jobs and expired leases. */
 export type Rescued = Readonly<{
   /** Due jobs that became ready. */
   promoted: number;
-  /** Expired runs whose jobs are ready again, dead (`CRASHED`), or cancelled as was asked. */
+  /** Jobs with expired leases that became ready again. `dead` and `cancelled` count those that ended instead. */
   rescued: number;
   dead: number;
   cancelled: number;
-  /** More may be due. */
+  /** Whether the pass reached its limit, so more jobs may be due. */
   more: boolean;
 }>;
 
@@ -129,11 +131,14 @@ export type DeadJob = Job & Readonly<{ reason: JobError; diedMs: number }>;
 export type DeadPage = Readonly<{ items: readonly DeadJob[] /** Absent on the last page. */; next?: string }>;
 type DeadQuery = Readonly<{
   role?: string;
-  limit: number /** `next` of the page before. */;
+  limit: number /** The previous page's `next`. */;
   after?: string;
 }>;
 
-/** How many jobs stand where, of one role or of all. A count ends at `MOST_COUNTED` and then reads as "or more". */
+/**
+ * The number of jobs in each state. `suspects` counts ready jobs that have crashed before. Each count is capped at
+ * 10,001.
+ */
 export type Depths = Readonly<{
   ready: number;
   waiting: number;
@@ -143,48 +148,58 @@ export type Depths = Readonly<{
 }>;
 export const MOST_COUNTED = 10_001;
 
-/** A recurring job: its role and name, and the expression by which its due times are reckoned. */
+/** Identifies a recurring job by its role, name and cron expression. */
 export type RecurrenceId = Readonly<{ role: string; name: string; cron: string }>;
 
-/** The jobs of one recurrence for a span of due times. */
+/** The jobs of one recurrence for a range of due times. */
 export type Recur = Readonly<{
   id: RecurrenceId;
-  /** The due time that `recurrences` answered, and the one up to which all is decided now. Milliseconds since the epoch. */
+  /**
+   * `fromMs` is the progress that `recurrences` returned, and `toMs` is the new progress. Both are milliseconds since
+   * the epoch.
+   */
   fromMs: number;
   toMs: number;
-  /** Each with a key. */
+  /** Every job has a key. */
   jobs: readonly NewJob[];
 }>;
 
-/** After the end of a job: for how long its key answers `repeated`, and for how long the log has it. */
+/** How long a job's key and its log entry are kept after it ends. */
 export const KEY_RETENTION_MS = 7 * 86_400_000;
 export const LOG_RETENTION_MS = 14 * 86_400_000;
 
-/** Rows that were deleted: of expired keys, and of the log. */
+/** The number of expired keys and log entries that were deleted. */
 export type Tidied = Readonly<{ keys: number; logged: number }>;
 
-/** `Tx` is the store's transaction. */
+/** Enqueues jobs. `Tx` is the store's transaction type. */
 export type JobWriter<Tx> = Readonly<{
   /**
-   * Writes jobs in the caller's transaction. Answers in the order of `jobs`. A key that another transaction is writing is
-   * waited for, or fails the caller's transaction so that it runs again.
-   * Keys are taken in one order, so that two batches never wait for each other. Rejects with PermanentError
-   * `INVALID_JOB` or `LIMIT_EXCEEDED` before anything is written.
+   * Writes jobs in the caller's transaction and returns the results in the same order. If another transaction is
+   * writing the same key, the store either waits or fails the caller's transaction with a retriable error. Keys must be
+   * locked in a fixed order, so that two batches cannot deadlock. Rejects with PermanentError `INVALID_JOB` or
+   * `LIMIT_EXCEEDED` before writing anything.
    */
   write(tx: Tx, jobs: readonly NewJob[]): Promise<readonly Enqueued[]>;
 }>;
 
-/** Keeps jobs. `Tx` is the transaction of its database. */
+/** Stores jobs. `Tx` is the database's transaction type. */
 export type JobStore<Tx> = JobWriter<Tx> &
   Readonly<{
-    /** As `write`, in a commit of its own. Rejects with STORE_UNAVAILABLE, too: the jobs may be there. */
+    /**
+     * Like `write`, in a transaction of its own. If it rejects with `STORE_UNAVAILABLE`, the jobs may have been
+     * written.
+     */
     submit(jobs: readonly NewJob[]): Promise<readonly Enqueued[]>;
     /**
-     * Settles, renews and claims. `owner` names a process start and `call` one call of it, from 1 upwards; a claim
-     * keeps both. A claim counts an attempt and is durable once this answers. What is being settled here is not claimed here.
+     * Settles, renews and claims jobs. `owner` identifies the worker, and `call` numbers its calls from 1. Both are
+     * stored on claimed jobs. A claim counts an attempt and must be durable when this resolves. A call never claims a
+     * job that it settles.
      */
     exchange(owner: string, call: number, what: Exchange): Promise<ExchangeAnswer>;
-    /** What a call of unknown outcome has claimed, if it was applied. One that is applied later lapses with its lease. */
+    /**
+     * Returns the jobs that an earlier call with an unknown outcome has claimed. If that call is applied later, its
+     * leases expire.
+     */
     adopt(owner: string, call: number): Promise<readonly ClaimedJob[]>;
     /**
      * Begins the transaction of a running job. The store may use `limits` for timeouts on the server. Rejects with
@@ -195,39 +210,51 @@ export type JobStore<Tx> = JobWriter<Tx> &
       limits?: Readonly<{ leaseMs: number; runTimeoutMs: number }>,
     ): Promise<JobTransaction<Tx>>;
     /**
-     * Makes due jobs ready, and decides about at most `limit` runs whose lease is over. None of them before a minute after
-     * the store's own start: what could not be renewed while the store was away has not crashed.
+     * Makes due jobs ready and handles at most `limit` expired leases. Leases are left alone during a grace period
+     * after the database starts, because workers could not renew them while it was down.
      */
     rescue(limit: number, options?: RescueOptions): Promise<Rescued>;
-    /** The row is locked and then decided about: of a cancellation and a claim at once, one sees the other. */
+    /** Cancels a job. A cancellation and a concurrent claim must be serialized. */
     cancel(id: string): Promise<'cancelled' | 'requested' | 'tooLate'>;
-    /** Newest first. */
+    /** Lists dead jobs, newest first. */
     dead(query: DeadQuery): Promise<DeadPage>;
-    /** Dead jobs are ready again under their ID and key, without attempts and crashes. Answers how many were dead. */
+    /**
+     * Makes dead jobs ready with the same ID and key, and resets their attempts and crashes. Returns how many of the
+     * IDs were dead.
+     */
     relaunch(ids: readonly string[]): Promise<number>;
-    /** Dead jobs are gone; their keys expire. Answers how many were dead. */
+    /** Deletes dead jobs and starts the expiry of their keys. Returns how many of the IDs were dead. */
     discard(ids: readonly string[]): Promise<number>;
     look(role?: string): Promise<Depths>;
-    /** What `health` is judged by, over the last `windowMs`. */
+    /** Returns the measurements for `health`, over the last `windowMs`. */
     vitals(windowMs: number): Promise<Vitals>;
     /**
-     * The store's time, and up to which due time each recurrence is decided, in the order of the question: of one that is not
-     * known yet the store's time, which is kept, or undefined while another process is keeping it. Milliseconds since the epoch.
+     * Returns the store's time and each recurrence's progress (its last processed due time), in the order of `ids`. A
+     * new recurrence starts at the store's time. Its progress is undefined while another process is creating it. Times
+     * are milliseconds since the epoch.
      */
     recurrences(
       ids: readonly RecurrenceId[],
     ): Promise<Readonly<{ nowMs: number; madeMs: readonly (number | undefined)[] }>>;
     /**
-     * One commit: the recurrence is decided up to `toMs`, and its jobs are enqueued; a key that is taken counts as made. False,
-     * and nothing has changed, where it stands elsewhere than at `fromMs`: another process has decided.
+     * Atomically advances the recurrence to `toMs` and enqueues its jobs, skipping those whose keys exist. If its
+     * progress is no longer `fromMs`, it changes nothing and returns false.
      */
     recur(what: Recur): Promise<boolean>;
-    /** Deletes what has expired, in small batches, and takes the sample of the minute. Any number of processes at once. */
+    /**
+     * Deletes expired records in small batches and takes this minute's backlog sample. Several processes can call it at
+     * once.
+     */
     tidy(): Promise<Tidied>;
-    /** Tells listening workers that a role has jobs: after the commit, and a hint only. */
+    /** Notifies listening workers that a role has new jobs. Call it after the commit. Delivery is not guaranteed. */
     wake(role: string): Promise<void>;
-    /** Keeps a connection for `exchange` until `signal` is aborted, so that handlers that fill the pool delay no renewal. */
+    /**
+     * Reserves a connection for `exchange` until `signal` is aborted, so that a full pool does not delay lease
+     * renewals.
+     */
     reserve?(signal: AbortSignal): void;
-    /** Calls `woken` for every wake-up until `signal` is aborted, and with no role after a connection was made anew. */
+    /**
+     * Calls `woken` for every wake-up until `signal` is aborted. After a reconnect, it calls `woken` without a role.
+     */
     listen?(woken: (role?: string) => void, signal: AbortSignal): Promise<void>;
   }>;

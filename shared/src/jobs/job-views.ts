@@ -1,7 +1,6 @@
 /**
- * Single jobs as an operator looks at them: a port beside the store, which only reads.
- *
- * What it shows may have changed by the time it is read. An account of the database sees the jobs of its roles.
+ * A read-only port that shows individual jobs to operators. It is separate from the store because workers do not need
+ * it. A database account sees only the jobs of its roles.
  */
 import { textOf } from '../core/errors.ts';
 import { encodeJson } from '../input/json.ts';
@@ -16,28 +15,28 @@ export type JobView = Readonly<{
   kind: string;
   state: UnfinishedState;
   priority: Priority;
-  /** Runs that count, the present one among them. */
+  /** The attempts used, including the current run. */
   attempts: number;
   maxAttempts: number;
-  /** Runs that ended with their process or its lease. */
+  /** The number of runs whose lease expired, for example because the process died. */
   crashes: number;
   createdAt: Date;
-  /** Since when it is ready, or when it will be. */
+  /** When the job became ready, or will become ready. */
   runAt: Date;
   /** Why its last run failed. */
   error?: JobError;
 }>;
 
-/** One end of a job: a job that was relaunched has several. */
+/** One time that a job ended. A retried dead job ends more than once. */
 export type JobEnd = Readonly<{
   outcome: string;
   finishedAt: Date;
-  /** From ready to its start, and from its start to its end; absent where it never ran. */
+  /** `pickedUpMs` is the wait for a worker, and `ranMs` is the run time. Both are absent if the job never ran. */
   pickedUpMs?: number;
   ranMs?: number;
 }>;
 
-/** One job in whatever state. Of one that is done the payload is gone. */
+/** A job in any state. A job that is done no longer has its payload. */
 export type JobDetails = Omit<JobView, 'state' | 'maxAttempts' | 'runAt' | 'priority'> &
   Readonly<{
     state: JobState;
@@ -45,10 +44,10 @@ export type JobDetails = Omit<JobView, 'state' | 'maxAttempts' | 'runAt' | 'prio
     maxAttempts?: number;
     runAt?: Date;
     payload?: Json;
-    /** Of a running job: which process has it, by the owner that the process names, and until when unless renewed. */
+    /** For a running job: its worker's `owner` ID, and when the lease expires unless it is renewed. */
     lease?: Readonly<{ owner: string; until: Date }>;
     cancelAsked: boolean;
-    /** Oldest first; kept for 14 days. */
+    /** Oldest first. Entries are kept for 14 days. */
     ends: readonly JobEnd[];
   }>;
 
@@ -67,7 +66,7 @@ export type JobListQuery = Readonly<{
   state?: UnfinishedState;
   /** 1 to 500. */
   pageSize: number;
-  /** `nextPageToken` of the page before. */
+  /** The previous page's `nextPageToken`. */
   pageToken?: string;
 }>;
 
@@ -87,6 +86,6 @@ export type JobViews = Readonly<{
   finished?(
     query: Omit<JobListQuery, 'state'> & Readonly<{ state: 'done' | 'cancelled' }>,
   ): Promise<Readonly<{ jobs: readonly FinishedJob[]; nextPageToken?: string }>>;
-  /** Undefined: there is none, or it ended longer ago than the log is kept. */
+  /** Returns undefined if the job does not exist or its log entries have expired. */
   show(id: string): Promise<JobDetails | undefined>;
 }>;

@@ -1,11 +1,10 @@
 /**
- * What a job is, and the words of this room.
+ * Job types, limits and validation.
  *
- * A **job** is a row that commits with the caller's data and is then worked at least once, under a lease, by whichever
- * process claims it. Its **state** is `ready` (a worker may claim it), `waiting` (for its time, or after a failure),
- * `running` (under a lease), or one of three ends: `done`, `dead`, `cancelled`. A **role** names a kind of worker, a
- * **kind** the handler within it. A **run** is one start of a handler; `attempts` counts the runs that count towards
- * `maxAttempts`, `crashes` those that ended with their lease. A job with a crash is a **suspect**. The **token** grows with every claim of a job.
+ * A job commits with the caller's data and then runs at least once, under a lease. Its **role** selects the workers,
+ * and its **kind** selects the handler. A **run** is one call of the handler. `attempts` counts runs toward
+ * `maxAttempts`, and `crashes` counts runs whose lease expired. A job that has crashed is a **suspect**. The fencing
+ * **token** increases with every claim.
  */
 import { type Duration, DURATION_FORM, parseDuration } from '../core/duration.ts';
 import { PermanentError, textOf } from '../core/errors.ts';
@@ -14,7 +13,7 @@ import { byteLength, type OutgoingMessage } from '../core/message.ts';
 import { shownValue } from '../core/shown-value.ts';
 import { activeTraceparent } from '../telemetry/trace-context.ts';
 
-/** A value that JSON can hold. */
+/** A value that JSON can represent. */
 export type Json =
   | string
   | number
@@ -23,103 +22,111 @@ export type Json =
   | readonly Json[]
   | Readonly<{ [name: string]: Json | undefined }>;
 
-/** Higher runs first, except for what has waited longer (`ageing`). */
+/** Higher priorities run first, unless a lower-priority job has waited long enough (see `ageing`). */
 export type Priority = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
 
-/** Where a job stands. */
+/**
+ * A `ready` job can be claimed, and a `waiting` job is not due yet. The last three states are final, but you can retry
+ * a `dead` job.
+ */
 export type JobState = 'ready' | 'running' | 'waiting' | 'done' | 'dead' | 'cancelled';
 
 /** A job to enqueue. */
 export type NewJob = Readonly<{
-  /** Which workers take it: 1 to 100 characters of letters, digits, `_`, `-` and `.`. */
+  /** The queue that the job belongs to: 1 to 100 letters, digits, `_`, `-` or `.`. */
   role: string;
-  /** Which handler of the role runs it, of the same characters. */
+  /** Selects the role's handler. It allows the same characters as `role`. */
   kind: string;
-  /** A reference rather than the data: at most 8 KiB as JSON. */
+  /** At most 8 KiB of JSON. Store larger data elsewhere and pass a reference. */
   payload: Json;
-  /** One job for each key, until 7 days after its end; at most 1,000 bytes. Without one every enqueue is a job. */
+  /**
+   * Prevents duplicates until 7 days after the job is done, canceled or discarded. At most 1,000 bytes. Without a key,
+   * every enqueue creates a job.
+   */
   key?: string;
   /**
-   * What it shares limits with: the other jobs of its role with this text, for example a customer (1 to 200 bytes). Without
-   * one it counts against the limits of the role alone.
+   * Jobs with the same role and `limitKey`, such as a customer ID, share the per-key limits. It has 1 to 200 bytes.
+   * Without it, only the role's overall limits apply.
    */
   limitKey?: string;
-  /** Default 5. By custom 8 for a person who waits, 5 for what is scheduled, 2 for a backfill. */
+  /** From 0 to 9 (default 5). For example, use 8 if a person is waiting and 2 for a backfill. */
   priority?: Priority;
-  /** Not before so long after the enqueue, by the store's clock. */
+  /** Delays the job by this long, by the store's clock. */
   after?: Duration;
-  /** Not before this time, by the store's clock. Not together with `after`. */
+  /** Delays the job until this time, by the store's clock. You cannot combine it with `after`. */
   at?: Date;
-  /** Runs before the job is dead, default 3, at most 1,000. */
+  /** How many attempts the job gets before it is dead (default 3, at most 1,000). */
   maxAttempts?: number;
 }>;
 
-/** What became of one enqueue. */
+/** The result of enqueuing one job. */
 export type Enqueued = Readonly<
   | { kind: 'enqueued'; id: string }
-  /** A job with this key and this content is there already: a success. `state` is where that job stands. */
+  /**
+   * A job with the same key, role, kind and payload already exists. Treat this as success. `state` is that job's state.
+   */
   | { kind: 'repeated'; id: string; state: JobState }
-  /** The key belongs to a job with another role, kind or payload: nothing was written. */
+  /** The key belongs to the job `first`, which has a different role, kind or payload. Nothing was written. */
   | { kind: 'conflict'; first: string }
 >;
 
-/** A job as its handler gets it. */
+/** A job as its handler receives it. */
 export type Job = Readonly<{
   id: string;
   role: string;
   kind: string;
   payload: Json;
   priority: Priority;
-  /** This run, from 1. */
+  /** The number of this attempt, from 1. */
   attempt: number;
   maxAttempts: number;
-  /** Runs of this job that ended with their process or its lease. */
+  /** The number of earlier runs whose lease expired, for example because the process died. */
   crashes: number;
-  /** The store's times, milliseconds since the epoch: of the enqueue, and since when it was ready. */
+  /** When the job was enqueued and when it became ready, in milliseconds since the epoch by the store's clock. */
   createdMs: number;
   readyMs: number;
 }>;
 
 export type ClaimedJob = Job &
   Readonly<{
-    /** Digits; greater with each claim of this job, and never given twice. */
+    /** The fencing token, a decimal string. It increases with every claim of this job. */
     token: string;
     /** The store's time of the claim, milliseconds since the epoch. */
     claimedMs: number;
-    /** The span that enqueued the job, in the form of W3C Trace Context; null where none was active. */
+    /** The W3C trace context of the span that enqueued the job, or null if no span was active. */
     traceparent: string | null;
     /** Consecutive failed runs that used no attempt. Absent means 0. If a store omits it, their backoff does not grow. */
     uncountedFailures?: number;
   }>;
 
-/** Why a run failed, as it is stored: the code is stable, the text is for people. */
+/** The stored reason for a failed run. Branch on `code`, because `text` may change. */
 export type JobError = Readonly<{ code: string; text: string }>;
 
-/** What else is written when a job is done: all in one commit. */
+/** The messages and follow-up jobs that commit with a job's completion. */
 export type Completion = Readonly<{
   publish: readonly OutgoingMessage[];
   enqueue: readonly NewJob[];
 }>;
 
-/** The most that a job, or one call that enqueues jobs, may have. */
+/** The size limits for a job and for one enqueue call. */
 export const JOB_LIMITS = {
   payloadBytes: 8_192,
   keyBytes: 1_000,
   limitKeyBytes: 200,
   nameCharacters: 100,
   maxAttempts: 1_000,
-  /** Jobs of one enqueue: what one statement takes without holding others up for long. */
+  /** The maximum jobs per enqueue call, which keeps its statement short. */
   batch: 10_000,
 } as const;
 
 export const DEFAULT_PRIORITY: Priority = 5;
 export const DEFAULT_ATTEMPTS = 3;
-/** Runs that may end with their process before the job is dead, whatever `maxAttempts` says. */
+/** A job is dead after this many crashes, even if it has attempts left. */
 export const MOST_CRASHES = 3;
 
 export const PRIORITIES: readonly Priority[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
-/** A job as every store takes it: checked, with the defaults filled in and without a clock of the caller's. */
+/** A validated job with its defaults filled in, as stores receive it. */
 export type CheckedJob = Readonly<{
   role: string;
   kind: string;
@@ -127,20 +134,20 @@ export type CheckedJob = Readonly<{
   key: string | undefined;
   limitKey: string | undefined;
   priority: Priority;
-  /** Milliseconds from now on the store's clock, or a time that the caller named. */
+  /** The start time is either `delayMs` from now by the store's clock, or `atMs`. */
   delayMs: number;
   atMs: number | undefined;
   maxAttempts: number;
-  /** Of the span that is active during the enqueue. No part of the content that a key stands for. */
+  /** The span that is active during the enqueue. It is ignored when jobs with the same key are compared. */
   traceparent: string | undefined;
 }>;
 
 const NAME = /^[A-Za-z0-9_.-]{1,100}$/;
 
-/** Throws PermanentError `INVALID_JOB` or `LIMIT_EXCEEDED`, naming the field. Nothing is written for any of them then. */
+/** Validates all jobs. Throws PermanentError `INVALID_JOB` or `LIMIT_EXCEEDED`, naming the invalid field. */
 export function checkJobs(jobs: readonly NewJob[]): readonly CheckedJob[] {
   const given: unknown = jobs;
-  if (!Array.isArray(given)) throw invalid('jobs', given, 'a list of jobs');
+  if (!Array.isArray(given)) throw invalid('jobs', given, 'an array of jobs');
   if (jobs.length > JOB_LIMITS.batch) throw tooLarge('jobs', `${jobs.length} jobs`, `${JOB_LIMITS.batch}`);
   const traceparent = activeTraceparent();
   return jobs.map((job, index) => checkJob(`jobs[${index}]`, job, traceparent));
@@ -148,22 +155,28 @@ export function checkJobs(jobs: readonly NewJob[]): readonly CheckedJob[] {
 
 function checkJob(path: string, job: NewJob, traceparent: string | undefined): CheckedJob {
   const given: unknown = job;
-  if (typeof given !== 'object' || given === null) throw invalid(path, given, 'role, kind and payload');
+  if (typeof given !== 'object' || given === null)
+    throw invalid(path, given, 'an object with role, kind and payload');
   const { role, kind, payload, key, limitKey, priority = DEFAULT_PRIORITY, after, at } = job;
   const { maxAttempts = DEFAULT_ATTEMPTS } = job;
   for (const name of Object.keys(job)) {
-    if (!KNOWN.has(name)) throw new PermanentError('INVALID_JOB', `${path}.${name} is no part of a job`);
+    if (!KNOWN.has(name))
+      throw new PermanentError(
+        'INVALID_JOB',
+        `${path}.${name} is not a job field. Known fields: ${[...KNOWN].join(', ')}.`,
+      );
   }
   checkName(`${path}.role`, role);
   checkName(`${path}.kind`, kind);
   checkPayload(`${path}.payload`, payload);
   if (key !== undefined) checkKey(`${path}.key`, key, JOB_LIMITS.keyBytes);
   if (limitKey !== undefined) checkKey(`${path}.limitKey`, limitKey, JOB_LIMITS.limitKeyBytes);
-  if (!PRIORITIES.includes(priority)) throw invalid(`${path}.priority`, priority, '0 to 9');
+  if (!PRIORITIES.includes(priority)) throw invalid(`${path}.priority`, priority, 'an integer from 0 to 9');
   if (!Number.isSafeInteger(maxAttempts) || maxAttempts < 1 || maxAttempts > JOB_LIMITS.maxAttempts) {
-    throw invalid(`${path}.maxAttempts`, maxAttempts, `1 to ${JOB_LIMITS.maxAttempts}`);
+    throw invalid(`${path}.maxAttempts`, maxAttempts, `an integer from 1 to ${JOB_LIMITS.maxAttempts}`);
   }
-  if (after !== undefined && at !== undefined) throw invalid(`${path}.at`, at, 'one of after and at');
+  if (after !== undefined && at !== undefined)
+    throw invalid(`${path}.at`, at, 'no value, because "after" is set');
   const atMs = at === undefined ? undefined : timeOf(`${path}.at`, at);
   const delayMs = after === undefined ? 0 : parseDuration(after);
   if (delayMs === undefined) throw invalid(`${path}.after`, after, DURATION_FORM);
@@ -182,26 +195,29 @@ const KNOWN: ReadonlySet<string> = new Set([
   'maxAttempts',
 ] satisfies readonly (keyof NewJob)[]);
 
-/** Throws PermanentError for what is no name of a role or a kind. */
+/** Throws PermanentError for an invalid role or kind name. */
 export function checkName(path: string, name: unknown): void {
   if (typeof name === 'string' && NAME.test(name)) return;
-  throw invalid(path, name, `1 to ${JOB_LIMITS.nameCharacters} letters, digits, "_", "-" or "."`);
+  throw invalid(
+    path,
+    name,
+    `1 to ${JOB_LIMITS.nameCharacters} letters, digits, underscores, hyphens or dots`,
+  );
 }
 
-/** A positive number that a bigint of Postgres can hold. */
+/** A job ID is a positive integer that fits a Postgres bigint. */
 export const isJobId = (id: string): boolean => /^[1-9]\d{0,18}$/.test(id) && BigInt(id) < 2n ** 63n;
 
 function checkKey(path: string, key: unknown, most: number): void {
   if (typeof key !== 'string' || key === '' || !key.isWellFormed() || key.includes('\0')) {
-    throw invalid(path, key, 'a well-formed text without U+0000');
+    throw invalid(path, key, 'a non-empty, well-formed string without U+0000');
   }
   const size = byteLength(key);
   if (size > most) throw tooLarge(path, `${size} bytes`, `${most} bytes`);
 }
 
 function checkPayload(path: string, payload: unknown): void {
-  if (payload === undefined || payload instanceof Promise)
-    throw invalid(path, payload, 'a value that JSON can hold');
+  if (payload === undefined || payload instanceof Promise) throw invalid(path, payload, 'a JSON value');
   let text: string;
   try {
     text = encodeJson(payload, path);
@@ -210,11 +226,18 @@ function checkPayload(path: string, payload: unknown): void {
   }
   // jsonb refuses U+0000 and half a surrogate pair: https://www.postgresql.org/docs/current/datatype-json.html
   if (/(?<!\\)(?:\\\\)*\\u(?:0000|d[89a-f])/i.test(text)) {
-    throw new PermanentError('INVALID_JOB', `${path} holds U+0000 or half a surrogate pair`);
+    throw new PermanentError(
+      'INVALID_JOB',
+      `${path} contains U+0000 or an unpaired surrogate. Remove it, or encode the string as base64.`,
+    );
   }
   const size = byteLength(text);
   if (size <= JOB_LIMITS.payloadBytes) return;
-  throw tooLarge(path, `${size} bytes`, `${JOB_LIMITS.payloadBytes} bytes, or a reference to what is stored`);
+  throw tooLarge(
+    path,
+    `${size} bytes`,
+    `${JOB_LIMITS.payloadBytes} bytes. Store larger data elsewhere and enqueue a reference`,
+  );
 }
 
 function timeOf(path: string, at: unknown): number {
@@ -226,6 +249,6 @@ function timeOf(path: string, at: unknown): number {
 const LAST_MS = Date.UTC(9_999, 11, 31);
 
 const invalid = (path: string, value: unknown, accepted: string): PermanentError =>
-  new PermanentError('INVALID_JOB', `${path} is ${shownValue(value)}; accepted: ${accepted}`);
+  new PermanentError('INVALID_JOB', `${path} is ${shownValue(value)}. Expected: ${accepted}.`);
 const tooLarge = (path: string, size: string, accepted: string): PermanentError =>
-  new PermanentError('LIMIT_EXCEEDED', `${path} has ${size}; accepted: at most ${accepted}`);
+  new PermanentError('LIMIT_EXCEEDED', `${path} has ${size}. The limit is ${accepted}.`);

@@ -1,6 +1,4 @@
-/**
- * The queue as programs see it: enqueue in a transaction of one's own, and look after what is there.
- */
+/** The queue API for programs: enqueue jobs in your own transaction, and manage existing jobs. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { toMilliseconds, type Duration } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
@@ -21,41 +19,46 @@ import { measureEnqueued } from './measures.ts';
 import { coalesced } from './wake.ts';
 
 export type JobsOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** The shortest time between two wake-ups of a role by this process (default `100ms`, from `0ms`). */
+  /** The minimum time between this process's wake-ups for one role (default `100ms`, at least `0ms`). */
   wakeEvery?: Duration;
 }>;
 
 type DeadQuery = Readonly<{ role?: string; limit?: number; after?: string }>;
 
-/** What a program or an operator does with jobs. Workers run them. */
+/** Enqueues and manages jobs. Use `worker` to run them. */
 export type Jobs<Tx> = Readonly<{
   /**
-   * Writes jobs in the caller's transaction: they are there with its commit, or not at all. Answers for each what became of
-   * it; `repeated` is a success, `conflict` has written nothing for that job. A commit of unknown outcome is tried again:
-   * with a key the answer is `repeated`, without one there may be two jobs. Rejects with PermanentError `INVALID_JOB` or
-   * `LIMIT_EXCEEDED` before anything is written.
+   * Writes jobs in your transaction and returns one result per job. `repeated` means that the same job already exists,
+   * and `conflict` that its key belongs to a different job. If your commit's outcome is unknown, repeating it is safe
+   * only for jobs with a key. Rejects with PermanentError `INVALID_JOB` or `LIMIT_EXCEEDED` before writing anything.
    */
   enqueue(tx: Tx, jobs: readonly NewJob[]): Promise<readonly Enqueued[]>;
-  /** As `enqueue`, in a commit of its own. Rejects with STORE_UNAVAILABLE, too: tried again, a key answers `repeated`. */
+  /**
+   * Like `enqueue`, in a transaction of its own. If it rejects with `STORE_UNAVAILABLE`, the jobs may have been
+   * written.
+   */
   submit(jobs: readonly NewJob[]): Promise<readonly Enqueued[]>;
   /**
-   * After the commit: workers of the role look at once instead of within their poll. At most one a role in `wakeEvery`, the
-   * last one included. A hint: never rejects, and nothing is lost without it.
+   * Tells the role's workers to check for jobs now instead of at their next poll. Call it after your commit. Calls
+   * within `wakeEvery` are combined. It ignores store errors, because workers also poll.
    */
   wake(role: string): Promise<void>;
-  /** `requested`: it runs, and its signal is aborted within a third of its lease. `tooLate`: it has ended, or never was. */
+  /**
+   * Cancels a job. Returns `cancelled` if it was not running, and `tooLate` if it has ended or does not exist. For a
+   * running job it returns `requested`, and the handler's signal aborts at the next lease renewal.
+   */
   cancel(id: string): Promise<'cancelled' | 'requested' | 'tooLate'>;
-  /** Newest first; at most 1,000 a page. */
+  /** Lists dead jobs, newest first. `limit` defaults to 100 and is at most 1,000. */
   dead(query?: DeadQuery): Promise<DeadPage>;
-  /** Dead jobs run again, as new but under their ID and key. Answers how many were dead. */
+  /** Retries dead jobs with the same ID and key and a fresh attempt count. Returns how many of the IDs were dead. */
   relaunch(ids: readonly string[]): Promise<number>;
-  /** Dead jobs are gone for good. Answers how many were dead. */
+  /** Deletes dead jobs permanently. Returns how many of the IDs were dead. */
   discard(ids: readonly string[]): Promise<number>;
   /** Another name for `counts`. */
   look(role?: string): Promise<Depths>;
-  /** Whether the queue keeps up, by the database's own figures. */
+  /** Checks whether workers are keeping up, using measurements from the database. */
   health(options?: HealthOptions): Promise<Health>;
   /** Another name for `deleteExpired`. */
   tidy(): Promise<Tidied>;
@@ -74,7 +77,7 @@ const PAGE = 100;
 const MOST_PAGE = 1_000;
 
 /**
- * Throws ConfigError for an option that is not valid.
+ * Creates the queue API for a job store. Throws ConfigError for an invalid option.
  *
  * @example
  * const ingest = jobs(jobStore);
@@ -148,10 +151,10 @@ const EXAMPLE = 'a job store, for example postgresJobs(pool)';
 
 function checkId(id: unknown): string {
   if (typeof id === 'string' && isJobId(id)) return id;
-  throw new PermanentError('INVALID_JOB', 'the ID of a job is a text of digits, from 1 to 2^63 - 1');
+  throw new PermanentError('INVALID_JOB', 'A job ID must be a string of digits, from 1 to 2^63 - 1.');
 }
 
 function checkIds(ids: readonly string[]): readonly string[] {
-  listOf(text, 'a list of IDs')('ids', ids);
+  listOf(text, 'an array of job IDs')('ids', ids);
   return ids.map(checkId);
 }

@@ -1,10 +1,9 @@
 /**
- * Limits of a role: how many of its jobs run at a time and how many start in a period, of all of them and of those with one
- * `limitKey`, over all workers. A claim takes no more than the limits leave room for, and counts what every claim before it
- * has taken: claims of such a role are made one after the other.
+ * Concurrency and rate limits for a role, across all workers. Claims for a limited role are serialized, so each one
+ * counts all earlier claims.
  *
- * A job counts as running until its end is stored: one whose process died until its lease is judged. A claim counts as a
- * start, also where the job is given back before its handler begins.
+ * A job counts as running until its end is stored or its expired lease is handled. Every claim counts as a start, even
+ * if the job is released before its handler begins.
  */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
@@ -13,14 +12,21 @@ import { type JobRecord, rankOf } from './decide.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
 
 type Rate = Readonly<{
-  /** A whole number from 1 to 100,000. */
+  /** The maximum number of starts, from 1 to 100,000. */
   most: number;
-  /** From `1s` to `24h`. In no time of this length, wherever it begins, are there more starts. */
+  /**
+   * The length of the sliding period, from `1s` to `24h`. Each claim reads all starts in the period, so keep it short
+   * for a busy role.
+   */
   per: Duration;
 }>;
 
 /**
- * The same in each worker of the role: a worker without limits asks for none.
+ * Limits for one role across all workers. Give every worker of the role the same limits, because a worker without
+ * limits ignores them.
+ *
+ * With per-key limits, give every job a `limitKey`. Postgres looks for jobs without one only among the oldest 100 of
+ * each priority.
  *
  * @example
  * worker(jobStore, {
@@ -32,17 +38,17 @@ type Rate = Readonly<{
  * });
  */
 export type RoleLimits = Readonly<{
-  /** Jobs of the role that run at a time (default: no limit; from 1 to 100,000). */
+  /** The maximum number of running jobs (default: no limit, from 1 to 100,000). */
   running?: number;
-  /** Jobs with one `limitKey` that run at a time (default: no limit; from 1 to 100,000). */
+  /** The maximum number of running jobs per `limitKey` (default: no limit, from 1 to 100,000). */
   runningPerKey?: number;
-  /** Jobs of the role that start in a period (default: no limit). */
+  /** The maximum number of starts per period (default: no limit). */
   starts?: Rate;
-  /** Jobs with one `limitKey` that start in a period (default: no limit). */
+  /** The maximum number of starts per period and `limitKey` (default: no limit). */
   startsPerKey?: Rate;
 }>;
 
-/** Of a limit of starts. */
+/** The longest period that a rate limit can have. */
 export const LONGEST_PERIOD_MS = 86_400_000;
 
 const MOST = 100_000;
@@ -59,7 +65,7 @@ export const roleLimits: Check = (path, given) => {
   throw refused(path, given, 'at least one of running, runningPerKey, starts and startsPerKey');
 };
 
-/** In milliseconds, of checked ones. */
+/** Converts validated limits to milliseconds. */
 export function limitsOf({ running, runningPerKey, starts, startsPerKey }: RoleLimits): ClaimLimits {
   const inMs = ({ most, per }: Rate) => ({ most, perMs: toMilliseconds(per) });
   return {
@@ -70,15 +76,15 @@ export function limitsOf({ running, runningPerKey, starts, startsPerKey }: RoleL
   };
 }
 
-/** What counts against the limits: of a role, or of one of its keys. */
+/** Current usage, for a role or one of its limit keys. */
 export type Usage = Readonly<{
   running(role: string, key?: string): number;
   started(periodMs: number, role: string, key?: string): number;
 }>;
 
 /**
- * What a claim takes: of the jobs that are ready, by levels as elsewhere, with each key of a limited role as a level of its
- * own, so that no job waits behind those of a key that has no room.
+ * Like `choose`, but within limits. Each limit key has its own levels, so a key at its limit does not hold up other
+ * keys.
  */
 export function chooseWithin(
   records: Iterable<JobRecord>,

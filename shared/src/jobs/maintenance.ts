@@ -101,7 +101,7 @@ export async function maintenance<Tx>(
     if (open.has(task)) return;
     const pass = task().catch((error: unknown) => {
       const fields = { event: 'job_rescue_failed', code: codeOf(error), error: textOf(error) };
-      log.warn('a pass over due jobs failed', fields);
+      log.warn('A job maintenance pass failed and will be retried.', fields);
     });
     open.set(
       task,
@@ -116,7 +116,7 @@ export async function maintenance<Tx>(
     if (stop.aborted) break;
     const blockedMs = clock.monotonic() - wakeAtMs;
     if (blockedMs > ports.shortestLeaseMs / 3) {
-      log.warn('the event loop was blocked: leases could not be renewed', {
+      log.warn('The event loop was blocked, so job leases could not be renewed.', {
         event: 'event_loop_blocked',
         milliseconds: Math.round(blockedMs),
         kinds: [...new Set(ports.runningKinds())].join(' '),

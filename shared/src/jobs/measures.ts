@@ -1,8 +1,8 @@
 /**
- * What is measured and traced of jobs. Attributes of metrics are roles, outcomes and codes: never an ID or a key.
+ * Metrics and spans for jobs. Metric attributes are roles, outcomes and codes, never IDs or keys.
  *
- * The gauges say what `health` judges by, from the database's own figures; each worker takes them once a minute, so that
- * they go on while any worker is there.
+ * The gauges show the measurements that `health` uses. Every worker reads them from the database once a minute, so they
+ * continue while any worker is running.
  */
 import { SpanKind } from '@opentelemetry/api';
 import { ATTRIBUTE } from '../core/attributes.ts';
@@ -15,12 +15,12 @@ import type { Vitals } from './health.ts';
 import type { ClaimedJob, Enqueued, NewJob } from './job.ts';
 import type { JobStore, Rescued } from './job-store.ts';
 
-/** What became of a run: the state of its job, or how it lost it. */
+/** A run's result: the job's new state, or how the run lost the job. */
 type RunOutcome = 'done' | 'dead' | 'cancelled' | 'waiting' | 'ready' | 'running' | 'stolen' | 'lost';
 
 /**
- * One span for a run, as a child of the span that enqueued its job. `work` gets a log that names the trace; `failureOf`
- * answers the code of a run that has not completed its job.
+ * Runs `work` in a child of the span that enqueued the job. `work` receives a log that includes the trace ID.
+ * `failureOf` returns the error code of a failed run.
  */
 export function traceRun<End>(
   { id, role, kind, attempt, traceparent }: ClaimedJob,
@@ -50,7 +50,7 @@ export function measureEnqueued(jobs: readonly NewJob[], answers: readonly Enque
   }
 }
 
-/** By the store's clock, from when the job was ready to its claim. */
+/** Records the time from ready to claimed, by the store's clock. */
 export const measureStart = ({ role, claimedMs, readyMs }: ClaimedJob): void =>
   record('jobPickUp', claimedMs - readyMs, { [ATTR.role]: role });
 
@@ -69,10 +69,10 @@ export function measureRescued({ rescued, dead, cancelled }: Rescued): void {
   }
 }
 
-/** The window of both thresholds. */
+/** The period for the mean backlog and the pick-up percentile. */
 const WINDOW_MS = 3_600_000;
 
-/** Asks nothing of the store where no SDK measures. */
+/** Skips the store query if no metrics SDK is installed. */
 export async function measureVitals<Tx>(store: Pick<JobStore<Tx>, 'vitals'>): Promise<void> {
   if (!isMeasured()) return;
   measured(await store.vitals(WINDOW_MS));
@@ -81,8 +81,8 @@ export async function measureVitals<Tx>(store: Pick<JobStore<Tx>, 'vitals'>): Pr
 function measured({ backlog, meanBacklog, coveredMs, pickUpP95Ms, dead }: Vitals): void {
   gauge('jobBacklog', backlog, {});
   gauge('deadJobs', dead, {});
-  // As in `health`: a mean of a few minutes is none.
+  // As in `health`, the mean is ignored until the samples cover half of the period.
   if (meanBacklog !== undefined && coveredMs >= WINDOW_MS / 2) gauge('meanJobBacklog', meanBacklog, {});
-  // Without a run none is late; a gauge keeps its last value otherwise.
+  // Report 0 if nothing ran, because a gauge would otherwise keep its last value.
   gauge('jobPickUpP95', (pickUpP95Ms ?? 0) / 1_000, {});
 }

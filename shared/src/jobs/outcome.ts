@@ -1,9 +1,9 @@
 /**
- * What a job's handler is given and answers, and what becomes of the job then.
+ * A job handler's context and outcomes, and their effect on the job.
  *
- * The outcomes are those of a message handler: `ack()` is done, `retry()` and whatever is thrown is another run after a
- * pause, `deadLetter()` and a PermanentError is dead at once. What is not the job's own fault (a store that is down, a
- * permission that is missing) uses up none of its attempts.
+ * The outcomes are the same as a message handler's. `ack()` completes the job. `retry()` or a thrown error retries it
+ * with backoff. `deadLetter()` or a PermanentError makes it dead. Failures that the job did not cause, such as a store
+ * outage or a missing permission, use no attempt.
  */
 import { type Duration, parseDuration } from '../core/duration.ts';
 import { codeOf, countsAsAttempt, PermanentError, textOf, TransientError } from '../core/errors.ts';
@@ -15,26 +15,31 @@ import { type Backoff, backoffMs } from './decide.ts';
 import type { ClaimedJob, Completion, Job, JobError, NewJob } from './job.ts';
 import type { Ending } from './job-store.ts';
 
-/** What a handler knows of its run, beside the job. */
+/** The second argument of a job handler. */
 export type JobContext<Tx> = Readonly<{
-  /** Aborted when the lease is lost, `runTimeout` is over, the job is cancelled or the process ends. Compares the clock at each use. */
+  /**
+   * Aborts if the lease is lost, `runTimeout` passes, the job is canceled, or `closeTimeout` passes during a shutdown.
+   */
   signal: AbortSignal;
-  /** Grows with each run of the job: a guard for writes elsewhere. Throws TransientError `LEASE_LOST` once the lease is over. */
+  /**
+   * Increases with every run of the job. Use it to reject stale writes in other systems. Reading it throws
+   * TransientError `LEASE_LOST` after the lease has expired.
+   */
   readonly fencingToken: string;
   log: Log;
-  /** Wall clock, milliseconds since the epoch. */
+  /** Returns the current time in milliseconds since the epoch. */
   now(): number;
-  /** A failure of this run is the end of the job. */
+  /** Whether this is the job's last attempt. */
   isLastTry: boolean;
   /**
-   * The store's transaction, begun with the first call. What is written through it, the completion, its messages and its next
-   * jobs are one commit, refused if the job was taken from this run: one effect. Any outcome but `ack` rolls it back.
-   * Rejects with PermanentError `TRANSACTION_OVER` once the handler has ended.
+   * Returns the job's database transaction, which begins on the first call. Its writes commit together with the job's
+   * completion, and only if this run still owns the job, so they happen exactly once. Any outcome other than `ack`
+   * rolls it back. Rejects with PermanentError `TRANSACTION_OVER` after the handler has returned.
    */
   transaction(): Promise<Tx>;
 }>;
 
-/** `ack` of a job may enqueue the next ones. */
+/** The result of a job handler: a message handler's outcome, or the result of `complete`. */
 export type JobOutcome = Outcome | CompleteOutcome;
 type CompleteOutcome = Extract<Outcome, { kind: 'ack' }> & Readonly<{ enqueue?: readonly NewJob[] }>;
 
@@ -42,8 +47,8 @@ type CompleteOutcome = Extract<Outcome, { kind: 'ack' }> & Readonly<{ enqueue?: 
 export type JobHandler<Tx = unknown> = (job: Job, context: JobContext<Tx>) => Promise<JobOutcome>;
 
 /**
- * An `ack` whose messages and next jobs are committed with the completion: all of it or nothing. Throws ConfigError for
- * what are no lists.
+ * Completes the job. The messages in `publish` and the follow-up jobs in `enqueue` commit together with the completion.
+ * Throws ConfigError if either is not an array of objects.
  *
  * @example
  * return complete({ enqueue: [{ role: 'export', kind: 'pdf', payload: { scene: 42 } }] });
@@ -66,7 +71,7 @@ type FailedJob = Pick<ClaimedJob, 'attempt' | 'uncountedFailures'>;
 export const retryDelayMs = (job: FailedJob, backoff: Backoff, random: number): number =>
   backoffMs(job.attempt + (job.uncountedFailures ?? 0), backoff, random);
 
-/** What the outcome makes of the job. `random` is from 0 to 1. */
+/** Converts a handler's outcome into the run's ending. `random` is from 0 to 1. */
 export function endOf(
   outcome: JobOutcome,
   job: FailedJob,
@@ -91,22 +96,24 @@ export function endOf(
   }
 }
 
-/** Ten years: any store can add it to its time. */
+/** Ten years, which every store can add to the current time. */
 const LONGEST_PAUSE_MS = 3_650 * 86_400_000;
 
-/** Undefined also for a pause that is none (`1.5s`, NaN): the job then gets its role's backoff. */
+/**
+ * Returns the delay that the handler asked for. If it is missing or invalid (`1.5s`, NaN), the role's backoff applies.
+ */
 function askedMs(error: unknown, after: Duration | undefined): number | undefined {
   const ofError = error instanceof TransientError ? error.retryAfterMs : undefined;
   const asked = after === undefined ? ofError : parseDuration(after);
   return asked !== undefined && asked >= 0 && asked <= LONGEST_PAUSE_MS ? Math.ceil(asked) : undefined;
 }
 
-/** The outcome of a handler that may throw, or answer anything. */
+/** Runs a handler and converts a thrown error or an invalid return value into an outcome. */
 export async function outcomeOfRun(run: () => Promise<unknown>): Promise<JobOutcome> {
   try {
     const outcome: unknown = await run();
     if (isOutcome(outcome)) return outcome;
-    const text = `the handler answered with ${outcome === null ? 'null' : typeof outcome}; accepted: an outcome, for example ack()`;
+    const text = `The job handler returned ${outcome === null ? 'null' : typeof outcome}. Return an outcome, such as ack().`;
     return outcomeOf(new TransientError('NO_OUTCOME', text));
   } catch (error) {
     return outcomeOf(error);
@@ -125,7 +132,7 @@ export const jobError = (error: unknown): JobError => ({
   text: toStorable(textOf(error), TEXT_CHARACTERS),
 });
 
-/** What a refusal of the database makes of the job: an error that can never go away ends it. */
+/** Converts a rejected completion into an ending. A PermanentError makes the job dead. */
 export const endOfRefusal = (error: unknown, job: FailedJob, backoff: Backoff, random: number): Ending => {
   if (error instanceof PermanentError) return { kind: 'dead', error: jobError(error) };
   const delayMs = retryDelayMs(job, backoff, random);

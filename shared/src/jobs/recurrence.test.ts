@@ -90,7 +90,7 @@ test('what is no recurrence is refused at the start, with its path', () => {
     [{ payload: undefined }, /^recurring\.nightly\.payload/],
     [
       { payload: 'x'.repeat(9_000) },
-      /^recurring\.nightly\.payload is no payload\. Expected: JSON of at most 8192/,
+      /^recurring\.nightly\.payload is invalid\. Expected: JSON of at most 8192/,
     ],
     [{ payload: throwing }, /no day/],
     [{ priority: 10 }, /^recurring\.nightly\.priority/],

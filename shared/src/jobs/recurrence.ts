@@ -1,8 +1,8 @@
 /**
- * A recurring job: at which due times it is made, and what becomes of due times at which no worker was there.
+ * Validates recurring jobs and decides which due times get a job, including missed ones.
  *
- * The identity of each job is the recurrence and the due time (`keyOf`). A recurrence begins with the first worker that knows
- * it: what lies before that was not missed. Another expression or time zone begins anew in the same way.
+ * Each job's key contains the recurrence and the due time (`keyOf`). A recurrence starts when a worker first declares
+ * it, so earlier times do not count as missed. Changing the expression or time zone starts a new recurrence.
  */
 import { refused, refusedAs, textOf } from '../core/errors.ts';
 import { callable, type Check, checkOptions, oneOf, required, text, whole } from '../core/options.ts';
@@ -11,7 +11,11 @@ import { checkJobs, checkName, JOB_LIMITS, type Json, type NewJob, type Priority
 import type { RecurrenceId } from './job-store.ts';
 
 /**
- * An option of a worker. Wrong values are ConfigError `INVALID_OPTION` at its start.
+ * A job that workers enqueue on a cron schedule. Each due time creates one job, however many workers declare it. If a
+ * value is invalid, `worker` throws ConfigError `INVALID_OPTION`.
+ *
+ * A recurrence that you remove and later restore continues where it stopped. In Postgres, delete its row from
+ * `job_recurrence` to start over.
  *
  * @example
  * const nightly = {
@@ -25,23 +29,30 @@ import type { RecurrenceId } from './job-store.ts';
  */
 export type Recurrence = Readonly<{
   /**
-   * Minute, hour, day of the month, month, day of the week; with six fields seconds come first. Names, lists, ranges, steps,
-   * `L`, `W`, `#` and nicknames such as `@daily` are understood. Of two restricted days either one fires.
+   * Five fields (minute, hour, day of month, month, day of week), or six with seconds first. It supports names, lists,
+   * ranges, steps, `L`, `W`, `#` and shortcuts such as `@daily`. If both day fields are restricted, a match on either
+   * one fires.
+   *
+   * A fixed time of day fires once on days when daylight saving time starts or ends. An interval such as every 30
+   * minutes follows elapsed time.
    */
   cron: string;
-  /** A time zone of IANA (default UTC). */
+  /** An IANA time zone name (default UTC). */
   timeZone?: string;
   /**
-   * What becomes of due times that are seen more than a minute late: none is made (`skip`), the newest alone, unless one is
-   * on time (`one`, the default), or each of the newest `missedLimit` (`all`). Those older than 7 days are made by none.
+   * How to handle due times that no worker saw within a minute. `skip` drops them. `one` (the default) runs only the
+   * newest, unless a later time is on schedule. `all` runs the newest `missedLimit`. Times older than 7 days never run.
    */
   missed?: 'skip' | 'one' | 'all';
-  /** Missed due times that are made at once at most (default 100, from 1 to 1,000): of more the newest. */
+  /** The maximum number of missed times that `all` runs (default 100, from 1 to 1,000). */
   missedLimit?: number;
-  /** Of the job, as in NewJob. */
+  /** `role`, `kind`, `priority` and `maxAttempts` work as in `NewJob`. */
   role: string;
   kind: string;
-  /** JSON, or a function that answers it for a due time. It is called once when the worker starts, and for each job. */
+  /**
+   * The payload, or a function that returns it for a due time. The function is also called once at startup to validate
+   * its result.
+   */
   payload: Json | ((dueTime: Date) => Json);
   priority?: Priority;
   maxAttempts?: number;
@@ -52,31 +63,31 @@ export type CheckedRecurrence = Readonly<{
   dueTimes: DueTimes;
   missed: 'skip' | 'one' | 'all';
   missedLimit: number;
-  /** Throws what the caller's `payload` throws. */
+  /** Builds the job for a due time. Lets errors from the `payload` function through. */
   jobAt(ms: number): NewJob;
 }>;
 
-/** Up to which due time all is decided, and the due times whose jobs are made, the oldest first. */
+/** The recurrence's new progress, and the due times that get a job, oldest first. */
 export type Due = Readonly<{ toMs: number; dueTimes: readonly number[] }>;
 
-/** A due time that is seen so long after it is on time: a worker looks each second, and may be restarted in between. */
+/** A due time counts as missed after this long. The margin allows for polling and worker restarts. */
 export const ON_TIME_MS = 60_000;
-/** As long as the key of an ended job is kept: a job that was made before, by whatever worker, is known by its key. */
+/** Matches the key retention, because only keys prevent a due time from running twice. */
 const OLDEST_MS = 7 * 86_400_000;
 
-/** What a worker decides by: replaced one at a time where a test wants to see that a rule is needed. */
+/** The recurrence rules. Mutation tests replace one at a time to show that it is needed. */
 export type RecurrenceRules = Readonly<{ dueOf: typeof dueOf; keyOf: typeof keyOf }>;
 export const RECURRENCE_RULES: RecurrenceRules = { dueOf, keyOf };
 
-/** The key of the job of a due time. */
+/** Returns the job key for a due time. */
 export function keyOf({ role, name }: RecurrenceId, ms: number): string {
   return `recurring ${role} ${name} ${new Date(ms).toISOString()}`;
 }
 
-/** Whether what was decided of a recurrence since `fromMs` may be stored, where the store has it decided up to `madeMs`. */
+/** A decision may be stored only if the stored progress is still the value that it was based on. */
 export const mayDecide = (madeMs: number | undefined, fromMs: number): boolean => madeMs === fromMs;
 
-/** Undefined: no due time since the last one that was decided about. */
+/** Returns undefined if no due time has passed since `madeMs`. */
 export function dueOf(
   { dueTimes, missed, missedLimit }: Pick<CheckedRecurrence, 'dueTimes' | 'missed' | 'missedLimit'>,
   madeMs: number,
@@ -96,7 +107,7 @@ export function dueOf(
   return { toMs, dueTimes: due.toReversed() };
 }
 
-/** How many late due times are made beside those on time. */
+/** Returns how many missed due times get a job. */
 function lateOnes(missed: CheckedRecurrence['missed'], limit: number, onTime: number): number {
   switch (missed) {
     case 'skip':
@@ -111,10 +122,10 @@ function lateOnes(missed: CheckedRecurrence['missed'], limit: number, onTime: nu
 /** Throws ConfigError `INVALID_OPTION`. */
 export function checkRecurrences(path: string, given: unknown): readonly CheckedRecurrence[] {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw refused(path, given, 'an object with a recurrence for each name');
+    throw refused(path, given, 'an object that maps names to recurring jobs');
   }
   return Object.entries(given).map(([name, recurrence]: [string, Recurrence]) => {
-    jobName('the name of a recurrence', name);
+    jobName('The name of a recurring job', name);
     return checkRecurrence(`${path}.${name}`, name, recurrence);
   });
 }
@@ -149,8 +160,8 @@ function checkRecurrence(path: string, name: string, given: Recurrence): Checked
   try {
     checkJobs([jobAt(dueTimes.after(Date.UTC(2030, 0)) ?? 0)]);
   } catch (error) {
-    const accepted = `JSON of at most ${JOB_LIMITS.payloadBytes} bytes for each due time (${textOf(error)})`;
-    throw refusedAs(`${path}.payload`, 'no payload', accepted);
+    const accepted = `JSON of at most ${JOB_LIMITS.payloadBytes} bytes for each due time. Cause: ${textOf(error).replace(/\.$/, '')}`;
+    throw refusedAs(`${path}.payload`, 'invalid', accepted);
   }
   return { id, dueTimes, missed, missedLimit, jobAt };
 }
@@ -163,7 +174,7 @@ const jobName: Check = (path, value) => {
   try {
     checkName(path, value);
   } catch {
-    const characters = `1 to ${JOB_LIMITS.nameCharacters} letters, digits, "_", "-" or "."`;
+    const characters = `1 to ${JOB_LIMITS.nameCharacters} letters, digits, underscores, hyphens or dots`;
     throw refused(path, value, characters);
   }
 };

@@ -1,12 +1,11 @@
 /**
- * Makes recurring jobs: one for each due time, however many workers look and whichever of them die.
+ * Enqueues recurring jobs: one per due time, however many workers run and whichever of them crash.
  *
- * The store keeps up to which due time each recurrence is decided. A worker asks for that and for the store's time, decides
- * what is due, and writes the jobs and the new due time in one commit, which changes nothing where another worker was there
- * first. A crash before the commit leaves it to any worker; after it there is nothing left to do. Should the store's memory
- * of a recurrence be gone, or two expressions name one due time, then the job's key is taken.
+ * The store records each recurrence's last processed due time. A worker reads it with the store's time, and then
+ * commits the due jobs and the new progress together. The commit changes nothing if another worker was first. Job keys
+ * also prevent duplicates if the progress is lost or two expressions share a due time.
  *
- * No worker's clock decides: it only says when to ask again.
+ * A worker's own clock only decides when it next asks the store.
  */
 import { type Growth, pauseAfter } from '../async/backoff.ts';
 import type { Clock } from '../core/clock.ts';
@@ -17,15 +16,15 @@ import type { JobStore } from './job-store.ts';
 import { type CheckedRecurrence, ON_TIME_MS, type RecurrenceRules } from './recurrence.ts';
 
 export type Recurring = Readonly<{
-  /** Makes what is due, where it is time to look. Answers the roles that have new jobs. Never rejects. */
+  /** Enqueues the due jobs if it is time to check. Returns the roles that have new jobs. Never rejects. */
   pass(): Promise<ReadonlySet<string>>;
 }>;
 
 type Ports = Readonly<{ clock: Clock; log: Log }>;
 
-/** The store's time is asked for at least so often: until then this process measures how much of it has passed. */
+/** The store's time is read at least this often. In between, the local clock estimates it. */
 const LOOK_EVERY_MS = 60_000;
-/** Short enough that what comes next is on time all the same. */
+/** The backoff is short enough that the next due time does not count as missed. */
 const PAUSES: Growth = { minMs: 1_000, maxMs: 10_000 };
 
 export function recurringJobs<Tx>(
@@ -37,7 +36,7 @@ export function recurringJobs<Tx>(
   let lookAtMs = list.length === 0 ? Infinity : -Infinity;
   let failures = 0;
 
-  /** Whether jobs were made. Rejects with what the store, or the caller's payload, says. */
+  /** Returns whether any jobs were enqueued. Rejects with errors from the store or the `payload` function. */
   const make = async (one: CheckedRecurrence, madeMs: number, nowMs: number): Promise<boolean> => {
     const due = rules.dueOf(one, madeMs, nowMs);
     if (due === undefined) return false;
@@ -53,14 +52,15 @@ export function recurringJobs<Tx>(
       }
     });
     if (errors.length > 0) {
-      // All due times stay undecided, so that the next look asks again. Their keys keep these jobs from being made twice.
+      // The progress does not advance, so the next check retries every due time. Keys keep these jobs from being
+      // duplicated.
       if (jobs.length > 0) await store.recur({ id: one.id, fromMs: madeMs, toMs: madeMs, jobs });
       throw errors[0];
     }
     const isMade = await store.recur({ id: one.id, fromMs: madeMs, toMs: due.toMs, jobs });
     const oldestMs = one.dueTimes.after(madeMs) ?? nowMs;
     if (isMade && oldestMs <= nowMs - ON_TIME_MS) {
-      log.warn('due times of a recurring job were missed', {
+      log.warn('A recurring job missed at least one scheduled time.', {
         event: 'job_recurrence_missed',
         recurrence: one.id.name,
         since: new Date(oldestMs).toISOString(),
@@ -71,7 +71,7 @@ export function recurringJobs<Tx>(
   };
 
   const reportFailure = (recurrence: string, error: unknown): void =>
-    log.warn('a recurring job could not be made', {
+    log.warn('Could not enqueue a recurring job.', {
       event: 'job_recurrence_failed',
       recurrence,
       code: codeOf(error),
@@ -81,7 +81,7 @@ export function recurringJobs<Tx>(
   const look = async (roles: Set<string>): Promise<void> => {
     const sentMs = clock.monotonic();
     const ofAll = await store.recurrences(list.map(({ id }) => id)).catch((error: unknown) => {
-      // One role that the account may not work fails the question for all, so the worker asks for each alone.
+      // One forbidden role fails the combined query, so the worker then queries each recurrence separately.
       if (codeOf(error) === 'STORE_DENIED') return undefined;
       throw error;
     });
@@ -95,7 +95,7 @@ export function recurringJobs<Tx>(
         waitMs = Math.min(waitMs, made === undefined ? 0 : (one.dueTimes.after(nowMs) ?? Infinity) - nowMs);
         if (made !== undefined && (await make(one, made, nowMs))) roles.add(one.id.role);
       } catch (error) {
-        // The others would wait for the store in vain, and leases with them.
+        // The remaining recurrences would only wait for the same unavailable store.
         if (codeOf(error) === 'STORE_UNAVAILABLE') throw error;
         isFailed = true;
         reportFailure(one.id.name, error);

@@ -1,4 +1,4 @@
-/** What a worker logs of jobs. */
+/** The log lines that a worker writes about its jobs. */
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { CRASHED } from './decide.ts';
@@ -13,7 +13,7 @@ const fieldsOf = ({ id, role, kind, attempt }: LoggedJob) => ({ job: id, role, k
 /** The job was taken over and may have been done twice. */
 export function reportStolen(log: Log, job: ClaimedJob): void {
   measureEnd(job, 'stolen');
-  log.warn('a job was taken from its run before its end was stored', {
+  log.warn('A run no longer owned its job when it stored its result. The job may run twice.', {
     event: 'job_stolen',
     ...fieldsOf(job),
   });
@@ -21,7 +21,10 @@ export function reportStolen(log: Log, job: ClaimedJob): void {
 
 export function reportLostLease(log: Log, job: ClaimedJob): void {
   measureEnd(job, 'lost');
-  log.warn('a run has lost its lease and was dropped', { event: 'job_lease_lost', ...fieldsOf(job) });
+  log.warn('A job lost its lease, so the result of this run was discarded.', {
+    event: 'job_lease_lost',
+    ...fieldsOf(job),
+  });
 }
 
 export function reportSettled(
@@ -33,20 +36,30 @@ export function reportSettled(
   const fields = { ...fieldsOf(job), state: answer.state };
   measureEnd(job, answer.state, 'error' in ending ? ending.error.code : undefined);
   const error = 'error' in ending ? { code: ending.error.code, error: ending.error.text } : {};
-  if (answer.state === 'dead') log.error('a job is dead', { event: 'job_dead', ...fields, ...error });
+  if (answer.state === 'dead')
+    log.error('A job is dead and will not be retried automatically.', {
+      event: 'job_dead',
+      ...fields,
+      ...error,
+    });
   else if (ending.kind === 'failed')
-    log.warn('a run has failed', { event: 'job_failed', ...fields, ...error });
-  else log.debug?.('a run has ended', { event: 'job_ended', ...fields });
+    log.warn('A job run failed.', { event: 'job_failed', ...fields, ...error });
+  else log.debug?.('A job run ended.', { event: 'job_ended', ...fields });
 }
 
-/** This worker judged an expired lease, and the job has no attempts left. */
+/** This worker found an expired lease, and the job has reached its attempt or crash limit. */
 export function reportCrashed(log: Log, job?: LoggedJob): void {
   const reason = { code: CRASHED.code, error: CRASHED.text };
-  log.error('a job is dead', { event: 'job_dead', ...(job && fieldsOf(job)), state: 'dead', ...reason });
+  log.error('A job is dead and will not be retried automatically.', {
+    event: 'job_dead',
+    ...(job && fieldsOf(job)),
+    state: 'dead',
+    ...reason,
+  });
 }
 
 export function reportRefused(log: Log, job: ClaimedJob, error: unknown): void {
-  log.error('the store does not take the end of a job', {
+  log.error("The store rejected a job's result.", {
     event: 'job_refused',
     job: job.id,
     error: textOf(error),
@@ -54,7 +67,7 @@ export function reportRefused(log: Log, job: ClaimedJob, error: unknown): void {
 }
 
 export function reportUnanswered(log: Log, error: unknown): void {
-  log.warn('the job store did not answer', {
+  log.warn('A call to the job store failed.', {
     event: 'job_store_unavailable',
     code: codeOf(error),
     error: textOf(error),

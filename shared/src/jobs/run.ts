@@ -1,10 +1,10 @@
 /**
- * One run of a job: its handler, under a lease that is counted from the sending of the claim or of the last confirmed
- * renewal, on this process's own clocks.
+ * Runs a job's handler once, under a lease. The lease is measured on the local clock, from when the claim or the last
+ * confirmed renewal was sent.
  *
- * A run ends in one way: with its outcome, or with the reason for which its signal was aborted. After the end of its lease
- * nothing more is sent for it: what it has done may be done again, and the store says so by a crash. A handler that goes on
- * after the abort keeps no slot; its token is old.
+ * A run ends with the handler's outcome or with the reason for its abort. After the lease has expired, the outcome is
+ * dropped and the job may run again. A handler that ignores the abort no longer occupies a slot, and its fencing token
+ * is stale.
  */
 import { type Clock, elapsedMs, type Moment, sleep } from '../core/clock.ts';
 import { deadlineSignal } from '../async/deadline-signal.ts';
@@ -50,11 +50,11 @@ export type RunPorts<Tx> = Readonly<{
   random: () => number;
 }>;
 
-/** How a run has ended, for the worker. */
+/** How a run ended. */
 export type RunEnd = Readonly<
-  /** To be sent to the store. */
+  /** The worker still has to send this ending to the store. */
   | { kind: 'settle'; ending: Ending }
-  /** The store has answered already. `next` are the jobs of the completion. */
+  /** The store has already responded. `next` is the completion's follow-up jobs. */
   | { kind: 'settled'; answer: Settled; next: Completion['enqueue'] }
   /** The lease is lost. */
   | { kind: 'dropped' }
@@ -64,15 +64,18 @@ export type Run = Readonly<{
   job: ClaimedJob;
   held: HeldJob;
   leaseMs: number;
-  /** When to renew next, on the monotonic clock; Infinity while nothing is to be renewed. */
+  /** When to renew next, on the monotonic clock. Infinity if no renewal is needed. */
   renewAtMs(): number;
   /** When the claim or the last confirmed renewal was sent, on the monotonic clock. */
   confirmedMs(): number;
-  /** A renewal that was sent then was confirmed. */
+  /** Records that the renewal sent at this moment was confirmed. */
   renewed(sent: Moment): void;
-  /** The job was taken over, cancelled, or the process ends. */
+  /** Aborts the run because the lease was lost, the job was canceled or the worker is stopping. */
   abort(reason: Abort): void;
-  /** Its handler has not returned, also after an abort. False from its `runTimeout` on, because some never return. */
+  /**
+   * Whether the handler is still running, even after an abort. It is false after `runTimeout`, because some handlers
+   * never return.
+   */
   isWorking(): boolean;
   /** Never rejects. */
   ended: Promise<RunEnd>;
@@ -80,17 +83,17 @@ export type Run = Readonly<{
 
 type Abort = 'LEASE_LOST' | 'CANCELLED' | 'STOPPING' | 'RUN_TOO_LONG';
 
-/** What a handler may still say after its signal was aborted because the process ends. */
+/** How long a handler may still return `ack` after a shutdown has aborted its signal. */
 const LAST_WORD_MS = 1_000;
 const COMMIT_PAUSE_MS = 500;
 /** The job is settled after its rollback, so a hung rollback must not use up the time that a stopping worker has left. */
 const MAX_ROLLBACK_MS = 5_000;
 
 const TEXTS: Readonly<Record<Abort, string>> = {
-  LEASE_LOST: 'the lease is over: the job may be run elsewhere',
-  CANCELLED: 'the job was cancelled',
-  STOPPING: 'the process ends',
-  RUN_TOO_LONG: 'the run took longer than its runTimeout',
+  LEASE_LOST: 'The lease has expired, so another worker may run the job.',
+  CANCELLED: 'The job was canceled.',
+  STOPPING: 'The worker is stopping.',
+  RUN_TOO_LONG: "The job ran longer than its role's runTimeout.",
 };
 
 const reasonFor = (abort: Abort): TransientError =>
@@ -120,7 +123,7 @@ export function startRun<Tx>(
     () => reasonFor('LEASE_LOST'),
     isExpired,
   );
-  // Most handlers never ask for their signal, which is the dearest part of a run: what waits for its end asks the guard.
+  // An AbortSignal is the most expensive part of a run and most handlers never use it, so the guard creates it lazily.
   const aborted = Promise.withResolvers<'aborted'>();
   const abort = (reason: Abort): void => {
     guard.abort(reasonFor(reason));
@@ -153,7 +156,11 @@ export function startRun<Tx>(
     async transaction() {
       guard.signal.throwIfAborted();
       // The run would neither commit nor roll back a transaction that begins now.
-      if (hasAnswered) throw new PermanentError('TRANSACTION_OVER', 'the handler of the job has ended');
+      if (hasAnswered)
+        throw new PermanentError(
+          'TRANSACTION_OVER',
+          'transaction() was called after the job handler had returned. Await it inside the handler.',
+        );
       opened ??= begin();
       return (await opened).tx;
     },
@@ -185,7 +192,7 @@ export function startRun<Tx>(
         return { kind: 'settle', ending: endOfRefusal(answer.error, job, backoff, random()) };
       } catch (error) {
         const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
-        jobLog.warn('the completion of a job was not confirmed', {
+        jobLog.warn("The store did not confirm a job's completion.", {
           event: 'job_commit_unknown',
           code: codeOf(error),
           error: textOf(error),
@@ -195,7 +202,7 @@ export function startRun<Tx>(
           // If the commit was applied after all, the store responds to this settlement with `already`.
           await rollback();
           const delayMs = retryDelayMs(job, backoff, random());
-          const cause = isUnknown ? storeUnavailable('the outcome of the commit is unknown', error) : error;
+          const cause = isUnknown ? storeUnavailable('The outcome of the commit is unknown.', error) : error;
           return {
             kind: 'settle',
             ending: { kind: 'failed', error: jobError(cause), delayMs, counts: false },
@@ -244,7 +251,7 @@ export function startRun<Tx>(
     });
     void working.then(() => (worksUntilMs = -Infinity));
     const first = await Promise.race([working, aborted.promise]);
-    // After a stall the handler's answer may be read before the timer of its deadline.
+    // After a stall, the handler's result may arrive before the lease timer fires.
     return first === 'aborted' || guard.isAborted() ? afterAbort(working) : finish(first);
   };
   const over = async (): Promise<RunEnd> => {
@@ -291,16 +298,16 @@ async function beginInTime<Tx>(
   }
 }
 
-/** Below the 1,040,000 bytes of a row of an outbox, so that a trace never makes a message too large. */
+/** Below the outbox's row limit of 1,040,000 bytes, so that adding trace context never makes a message too large. */
 const TRACED_MESSAGE_BYTES = 1_000_000;
 
-/** The messages carry the run's trace on. */
+/** Adds the run's trace context to the outgoing messages. */
 function traced(completion: Completion): Completion {
   try {
     const publish = completion.publish.map((message) => withTraceContext(message, {}, TRACED_MESSAGE_BYTES));
     return { ...completion, publish };
   } catch {
-    // A malformed message: the outbox refuses it and says why.
+    // The message is malformed. The outbox will reject it with a better error.
     return completion;
   }
 }
@@ -310,6 +317,9 @@ function failureOf(end: RunEnd): string | undefined {
   return end.kind === 'dropped' || end.answer.kind === 'stolen' ? 'LEASE_LOST' : undefined;
 }
 
-/** A deployment's fault: another version of the worker may have it, so the job waits. */
+/** Another version of the worker may have the handler, so this error uses no attempt. */
 const noHandler = ({ role, kind }: ClaimedJob): ConfigError =>
-  new ConfigError('HANDLER_MISSING', `role ${role} has no handler for kind ${kind}`);
+  new ConfigError(
+    'HANDLER_MISSING',
+    `Role ${role} has no handler for kind ${kind}. Add one to the role's "handle" option.`,
+  );

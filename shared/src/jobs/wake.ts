@@ -1,10 +1,10 @@
 /**
- * Wake-ups that come often, as few calls: the first at once, and one more after the pause for all that came meanwhile. The
- * last one of a burst is always sent, so that what was committed before it is seen. What fails is left to the poll.
+ * Coalesces frequent wake-ups. The first is sent at once, and all that arrive during the following pause are sent as
+ * one. The last wake-up of a burst is therefore never dropped. Failures are ignored, because workers also poll.
  */
 import { type Clock, sleep } from '../core/clock.ts';
 
-/** A wake-up resolves when one that was sent after it is answered, or has failed. Never rejects. */
+/** The returned function resolves once a wake-up that covers the call has succeeded or failed. It never rejects. */
 export function coalesced(
   clock: Clock,
   pauseMs: number,

@@ -1,6 +1,4 @@
-/**
- * The options of a worker, checked and in milliseconds.
- */
+/** Validates a worker's options, applies the defaults and converts durations to milliseconds. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
@@ -30,47 +28,50 @@ import type { RunSettings } from './run.ts';
 
 /** How a worker runs the jobs of one role. */
 export type RoleOptions<Tx = unknown> = Readonly<{
-  /** How long a claim holds without a renewal (default 30s, at least 1s); it is renewed after each third of it. */
+  /**
+   * How long a job stays claimed without a renewal (default `30s`, at least `1s`). The worker renews it three times per
+   * lease.
+   */
   lease?: Duration;
-  /** How long one run may take (at least `1ms`). After it the run is aborted and counts as failed (`RUN_TOO_LONG`). */
+  /** The time limit for one run (at least `1ms`). A longer run is aborted and uses an attempt (`RUN_TOO_LONG`). */
   runTimeout: Duration;
-  /** Pauses after failures in a row (default `10s` to `10m`). */
+  /** The exponential backoff between failed runs (default `10s` to `10m`). */
   retry?: RetryPauses;
   /**
    * Whether a failure of a service that the handler calls uses an attempt: HTTP 401, 403, 502 and 503, their gRPC
    * equivalents, and network errors (default false). Set it if the service may never recover, such as a customer's webhook.
    */
   countRemoteFailures?: boolean;
-  /** How many of its jobs run at a time and start in a period, over all workers (default: no limits). */
+  /** Concurrency and rate limits across all workers (default: none). */
   limits?: RoleLimits;
-  /** One handler for each kind. A job of another kind waits (`HANDLER_MISSING`), without losing an attempt. */
+  /** One handler per job kind. A job of any other kind is retried with `HANDLER_MISSING` and uses no attempt. */
   handle: Readonly<Record<string, JobHandler<Tx>>>;
 }>;
 
 export type WorkerOptions = Readonly<{
-  /** Jobs at once (default 1, at most 1,000). Nothing is fetched ahead; a crash costs each job in flight an attempt. */
+  /** How many jobs run at once (default 1, at most 1,000). If the process crashes, each running job uses an attempt. */
   concurrency?: number;
   /**
-   * After `stop` or SIGTERM runs have so long before they are aborted and their jobs released (default `25s`, at least
-   * `0ms`).
+   * How long running jobs may continue after `stop` or SIGTERM (default `25s`, at least `0ms`). They are then aborted
+   * and released to other workers.
    */
   closeTimeout?: Duration;
-  /** Between two looks for jobs while there are none (default 1s, from 10ms); up to a fifth more or less, by chance. */
+  /** How often an idle worker checks for jobs, with 20% jitter (default `1s`, at least `10ms`). */
   poll?: Duration;
-  /** A job goes before one of the next priority that became ready so much later (default 1m). `off`: strictly by priority. */
-  ageing?: Duration | 'off';
   /**
-   * Jobs that are made at the due times of a cron expression, by name (default: none): one for each due time, whatever workers
-   * have them too. Their roles may be worked elsewhere.
+   * Waiting this long counts as one extra priority level (default `1m`). `off` makes priorities strict. Raise it if a
+   * long backfill delays more urgent jobs.
    */
+  ageing?: Duration | 'off';
+  /** Jobs to enqueue on a cron schedule, keyed by name (default: none). Their roles may be run by other workers. */
   recurring?: Readonly<Record<string, Recurrence>>;
-  /** Stops by itself on SIGTERM; a second one ends the wait (default true). */
+  /** Whether SIGTERM stops the worker (default true). A second SIGTERM aborts the running jobs at once. */
   drainOnSigterm?: boolean;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors to standard error. */
   log?: Log;
-  /** From 0 to 1 (default: Math.random). */
+  /** Returns a number from 0 to 1, for jitter (default: `Math.random`). */
   random?: () => number;
 }>;
 
@@ -143,7 +144,7 @@ function roleSettings<Tx>(role: string, given: RoleOptions<Tx>) {
   try {
     checkName(path, role);
   } catch {
-    throw refused('the name of a role', role, 'letters, digits, "_", "-" or "."');
+    throw refused('The role name', role, '1 to 100 letters, digits, underscores, hyphens or dots');
   }
   checkOptions<RoleOptions<Tx>>(
     given,

@@ -487,7 +487,7 @@ test('a worker refuses options that it does not have', () => {
     [{ r: { ...role, lease: '10ms' } }, {}, /^roles\.r\.lease is "10ms"\. Expected: at least 1s/],
     [{ r: { ...role, handle: { k: 1 } } }, {}, /^roles\.r\.handle\.k is 1/],
     [{ r: { ...role, retri: {} } }, {}, /^Unknown option "roles\.r\.retri"\. Did you mean "retry"/],
-    [{ 'no role': role }, {}, /^the name of a role is "no role"/],
+    [{ 'no role': role }, {}, /^The role name is "no role"/],
     [{ r: { ...role, limits: { running: 0 } } }, {}, /^roles\.r\.limits\.running is 0/],
     [{ r: role }, { concurrency: 0 }, /^concurrency is 0/],
     [

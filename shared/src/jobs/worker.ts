@@ -63,7 +63,7 @@ type WorkerState = Readonly<
 >;
 
 /**
- * Starts at once. Throws ConfigError for an option that is not valid.
+ * Starts a worker that claims and runs the jobs of the given roles. Throws ConfigError for an invalid option.
  *
  * @example
  * const running = worker(jobStore, {

@@ -1,6 +1,4 @@
-/**
- * What a claim of the job store in memory takes, and what of it counts against limits afterwards.
- */
+/** Chooses the jobs for a claim in the in-memory store, and records the starts that count against rate limits. */
 import type { choose, JobRecord } from '../decide.ts';
 import type { ClaimQuery } from '../job-store.ts';
 import { type chooseWithin, LONGEST_PERIOD_MS, type Usage } from '../limits.ts';
@@ -8,7 +6,7 @@ import { drop, type JobTable, type Start } from './table.ts';
 
 type Rules = Readonly<{ choose: typeof choose; chooseWithin: typeof chooseWithin }>;
 
-/** In one turn of the event loop with the claim. */
+/** The caller must claim the returned jobs synchronously. */
 export function chosen(
   rules: Rules,
   table: JobTable,
@@ -26,7 +24,7 @@ export function chosen(
   return taken;
 }
 
-/** What counts against limits now. */
+/** The current usage of each role and limit key. */
 const usageOf = (table: JobTable, nowMs: number): Usage => ({
   running: (role, key) => {
     const counts = (one: JobRecord): boolean =>

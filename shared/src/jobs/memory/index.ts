@@ -1,9 +1,8 @@
 /**
- * The job store in this process's memory: for tests, and for handlers that are tried out. It keeps to what the port
- * promises, on the clock that it is given. Nothing survives the process.
+ * An in-memory job store for tests. It follows the same contract as the database stores, on an injectable clock.
  *
- * Transactions are as READ COMMITTED has them: what is written is visible after the commit, the last commit wins, and a
- * key that another transaction is writing is waited for.
+ * Transactions behave like READ COMMITTED: writes become visible at the commit, the last commit wins, and a writer
+ * waits for a key that another transaction is writing.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { anything, callable, checkOptions, clock as aClock } from '../../core/options.ts';
@@ -39,29 +38,32 @@ import { mayDecide } from '../recurrence.ts';
 
 export type { MemoryJobTransaction } from './writes.ts';
 
-/** A store of jobs in memory, for tests. */
+/** An in-memory job store for tests. */
 export type MemoryJobs = JobStore<MemoryJobTransaction> &
   Readonly<{
-    /** A transaction of the caller's: what `work` writes and enqueues is committed together, or not at all if it throws. */
+    /** Runs `work` in a transaction. Its writes and jobs commit together, or are discarded if it throws. */
     transact<Result>(work: (tx: MemoryJobTransaction) => Promise<Result>): Promise<Result>;
-    /** What is committed of the caller's own values. */
+    /** Returns the committed value that a transaction has set under this ID. */
     peek(id: string): unknown;
-    /** Messages of completed jobs, as rows of the outbox. */
+    /** Returns the messages that completed jobs have published, as outbox rows. */
     rows(): readonly MemoryRow[];
   }>;
 
 export type MemoryJobsOptions = Readonly<{
-  /** The store's clock (default: the system's). */
+  /** The store's clock (default: the system clock). */
   clock?: Clock;
-  /** Every request passes through it: where a test loses, delays or repeats one (default: nothing goes wrong). */
+  /** Intercepts every request, so that a test can drop, delay or repeat it (default: no faults). */
   network?: Network;
-  /** Shared by the stores of several processes (default: a new one). */
+  /** The data, which several simulated processes can share (default: a new table). */
   table?: JobTable;
-  /** When the store started, milliseconds since the epoch (default: long ago): a minute after it leases are judged. */
+  /**
+   * Returns when the store started, in milliseconds since the epoch (default: long ago). Expired leases are ignored for
+   * the first minute.
+   */
   startedMs?: () => number;
 }>;
 
-/** What the store decides by: replaced one at a time where a test wants to see that a rule is needed. */
+/** The store's rules. Mutation tests replace one at a time to show that it is needed. */
 export type StoreRules = Readonly<{
   choose: typeof choose;
   chooseWithin: typeof chooseWithin;
@@ -86,11 +88,11 @@ export const STORE_RULES: StoreRules = {
   mayDecide,
 };
 
-/** What could not be renewed while the store was away has not crashed. */
+/** The grace period after a start, because workers could not renew leases while the store was down. */
 const AFTER_START_MS = 60_000;
 
 /**
- * Throws ConfigError for an option that is not valid.
+ * Creates an in-memory job store for tests. Throws ConfigError for an invalid option.
  *
  * @example
  * const store = memoryJobs({ clock });
@@ -117,7 +119,7 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
     const change = record && rules.settle(record, held, ending, nowMs);
     return change === undefined ? before(held) : { kind: 'settled', state: apply(table, change, nowMs) };
   };
-  /** What the log, or the job itself, says of a run that has the job no more. */
+  /** Finds out what happened to a run that no longer owns its job. */
   const before = ({ id, token }: HeldJob): Settled => {
     const logged = table.log.find((row) => String(row.id) === id && String(row.token) === token);
     if (logged !== undefined) return { kind: 'already', state: logged.state };
@@ -302,5 +304,5 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
   };
 }
 
-/** A caller that changes its payload does not change the stored job. */
+/** Copies the payload, so that a caller cannot modify the stored job. */
 const copyOf = (record: JobRecord): JobRecord => ({ ...record, payload: structuredClone(record.payload) });

@@ -1,6 +1,4 @@
-/**
- * Recurrences of the job store in memory: up to which due time each is decided.
- */
+/** Tracks the last processed due time of each recurring job in the in-memory store. */
 import type { Clock } from '../../core/clock.ts';
 import type { Network } from '../../outbox/memory/table.ts';
 import type { JobStore, RecurrenceId } from '../job-store.ts';
@@ -16,7 +14,7 @@ export function memoryRecurrences(
   clock: Clock,
   network: Network,
 ): Recurrences {
-  // One request, whatever it writes.
+  // `recur` is one simulated request, so its inner writes bypass the network hook.
   const { open, write, stagedIn, commit, close } = memoryWrites(table, clock, (_request, send) => send());
   const keyOf = ({ role, name, cron }: RecurrenceId): string => JSON.stringify([role, name, cron]);
 

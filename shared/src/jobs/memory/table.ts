@@ -1,7 +1,6 @@
 /**
- * The tables of jobs in memory, shared by the stores of several processes of a test: what is here is committed.
- *
- * Each function changes them in one turn of the event loop, as one commit does.
+ * The committed data of the in-memory job store, which several simulated processes can share. Each function is
+ * synchronous, and so atomic like a commit.
  */
 import { type Change, type JobRecord, relaunch } from '../decide.ts';
 import type { JobError, JobState } from '../job.ts';
@@ -35,17 +34,17 @@ export type JobTable = Readonly<{
   dead: Map<number, DeadRecord>;
   log: LoggedRun[];
   samples: Sample[];
-  /** Claims of roles whose starts are limited. */
+  /** The claims for roles that have rate limits. */
   starts: Start[];
-  /** Up to when each recurrence is decided, by its ID as JSON. */
+  /** Each recurrence's last processed due time, keyed by its ID as JSON. */
   recurrences: Map<string, number>;
-  /** Keys that an open transaction is writing, until its end. */
+  /** The keys that open transactions are writing. Each promise resolves when its transaction ends. */
   locks: Map<string, Promise<void>>;
   listeners: Set<(role?: string) => void>;
-  /** Values of callers' own. */
+  /** The values that callers have set in transactions. */
   values: Map<string, unknown>;
   outbox: Table;
-  /** Each is another. */
+  /** Returns a new job ID. */
   nextId(): number;
 }>;
 
@@ -96,7 +95,7 @@ export function revive(table: JobTable, id: number, nowMs: number): boolean {
   return true;
 }
 
-/** Where the job of a key stands. */
+/** Returns the state of the job that a key points to. */
 export function stateOf(table: JobTable, id: number): JobState {
   const found = table.jobs.get(id);
   if (found !== undefined) return found.state;
@@ -126,7 +125,7 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
   };
 }
 
-/** Removes what matches and answers how much that was. */
+/** Removes the matching items and returns their number. */
 export function drop<Item>(list: Item[], matches: (item: Item) => boolean): number {
   const kept = list.filter((item) => !matches(item));
   const dropped = list.length - kept.length;

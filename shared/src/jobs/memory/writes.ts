@@ -1,6 +1,4 @@
-/**
- * Transactions of the job store in memory: what is staged in them, and jobs that are written through them.
- */
+/** Transactions for the in-memory job store. Values, jobs and keys are staged until the commit. */
 import type { Clock } from '../../core/clock.ts';
 import { PermanentError, storeUnavailable } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -13,11 +11,11 @@ import { type CheckedJob, checkJobs, type Completion, type Enqueued, type Json }
 import { type HeldJob, type JobWriter, keyConflict, type Settled } from '../job-store.ts';
 import { type JobTable, type KeyRecord, stateOf } from './table.ts';
 
-/** A transaction of `memoryJobs`, with values by ID in place of your tables. */
+/** A `memoryJobs` transaction. It offers a key-value store in place of your own tables. */
 export type MemoryJobTransaction = Readonly<{
-  /** What is committed, or set in this transaction; undefined when there is none. */
+  /** Returns the value set in this transaction, or else the committed value, or else undefined. */
   get(id: string): Promise<unknown>;
-  /** Visible to others after the commit. */
+  /** Sets a value, which other transactions see after the commit. */
   set(id: string, value: unknown): void;
 }>;
 
@@ -25,18 +23,18 @@ export type Staged = Readonly<{
   values: Map<string, unknown>;
   jobs: Map<number, JobRecord>;
   keys: Map<string, KeyRecord>;
-  /** For each key that the transaction has locked, also where it wrote no job for it. */
+  /** Releases each key that the transaction has locked, including keys for which it wrote no job. */
   unlock: Map<string, () => void>;
 }>;
 
 export type MemoryWrites = JobWriter<MemoryJobTransaction> &
   Readonly<{
     open(): MemoryJobTransaction;
-    /** Throws for a transaction that is over, or of another store. */
+    /** Throws if the transaction has ended or belongs to another store. */
     stagedIn(tx: MemoryJobTransaction): Staged;
-    /** In one turn of the event loop. */
+    /** Applies the staged writes synchronously. */
     commit(staged: Staged): void;
-    /** Other transactions may write its keys from now on. */
+    /** Ends the transaction and releases its keys. */
     close(tx: MemoryJobTransaction): void;
   }>;
 
@@ -46,7 +44,10 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   const stagedIn = (tx: MemoryJobTransaction): Staged => {
     const found = typeof tx === 'object' && tx !== null ? opened.get(tx) : undefined;
     if (found === undefined)
-      throw new PermanentError('INVALID_JOB', 'tx is no open transaction of this store');
+      throw new PermanentError(
+        'INVALID_JOB',
+        'tx is not an open transaction of this store. Use store.transact().',
+      );
     return found;
   };
 
@@ -56,7 +57,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     if (staged.unlock.has(key)) return;
     for (let held = table.locks.get(key); held !== undefined; held = table.locks.get(key)) {
       await held;
-      // The transaction may have ended meanwhile, or another of its writes may have waited beside this one.
+      // Meanwhile the transaction may have ended, or another of its writes may have taken the lock.
       if (stagedIn(tx).unlock.has(key)) return;
     }
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -115,7 +116,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
         const found = table.keys.get(key);
         const isOthers = found !== undefined && found.jobId !== jobId;
         if (isOthers && (found.expiresMs ?? Infinity) > clock.now())
-          throw storeUnavailable('the transaction is over');
+          throw storeUnavailable('The transaction has already ended.');
       }
       for (const [id, value] of values) table.values.set(id, value);
       for (const [id, job] of jobs) table.jobs.set(id, job);
@@ -124,7 +125,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     async write(tx, jobs) {
       const checked = checkJobs(jobs);
       stagedIn(tx);
-      // In the order of keys, so that two batches never wait for each other.
+      // Keys are locked in sorted order, so that two batches cannot deadlock.
       const sorted = [...checked.entries()].toSorted(([, one], [, other]) =>
         (one.key ?? '') < (other.key ?? '') ? -1 : 1,
       );
@@ -137,10 +138,10 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   };
 }
 
-/** As Firestore's, so that a test finds what would not fit there. */
+/** The same limit as Firestore's outbox, so that tests catch oversized messages. */
 const MAX_MESSAGE_BYTES = 1_040_000;
 
-/** The next jobs and the messages of a completion, or why it cannot be committed. */
+/** Stages a completion's follow-up jobs and returns its outbox rows, or the reason why it cannot commit. */
 export async function prepared(
   { write }: JobWriter<MemoryJobTransaction>,
   tx: MemoryJobTransaction,

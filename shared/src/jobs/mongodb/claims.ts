@@ -1,11 +1,12 @@
 /**
- * Claims in MongoDB: the store reads the head of each level from an index, chooses by the rules of `decide.ts` and `limits.ts`,
- * and writes each chosen job if it is unchanged. A worker that loses a job to another one chooses again.
+ * Claims jobs in MongoDB. The store reads the oldest job of each level from an index, chooses with `decide.ts` and
+ * `limits.ts`, and writes each chosen job if it is unchanged. If another worker wins a job, the store chooses again.
  *
- * A claim within limits is a transaction that also counts itself in a document of the role. It commits only if no other claim of
- * the role has committed since it counted what runs.
+ * A claim within limits is a transaction that also increments the role's counter. It commits only if no other claim for
+ * the role has committed since it read the usage.
  *
- * A claim sends no write after its deadline: the worker may have asked by then what it has claimed, and would never run the rest.
+ * A claim sends no write after its deadline. By then the worker may have asked which jobs it claimed, and would never
+ * run later ones.
  */
 import type { ClientSession } from 'mongodb';
 import { choose, type Claim, claim, claimedJob } from '../decide.ts';
@@ -17,10 +18,10 @@ import { documentOf, type JobDocument, recordOf } from './documents.ts';
 
 type Claimer = Omit<Claim, 'leaseMs'>;
 type Role = ClaimQuery['roles'][number];
-/** A job as it was read, and as its claim makes it. */
+/** A job before and after its claim. */
 type Taking = Readonly<{ seen: JobDocument; next: JobDocument }>;
 
-/** A worker that loses so often in a row leaves the rest to its next poll. */
+/** After losing this many races in a row, the worker waits for its next poll. */
 const ROUNDS = 8;
 
 export async function claimJobs(
@@ -67,7 +68,7 @@ async function claimWithin(
 ): Promise<readonly ClaimedJob[]> {
   const limited = query.roles.filter(({ limits }) => limits !== undefined);
   const counterOf = ({ role }: Role): string => `claims ${role}`;
-  // Read before the usage: a claim that the usage lacks has moved its counter by the time of the transaction.
+  // Read the counters first. Any claim that the usage misses will then have changed its counter.
   const counters = await db.numbers.find({ _id: { $in: limited.map(counterOf) } }).toArray();
   const usage = await usageOf(db, limited);
   const chosen = await chosenOf(db, by, query, usage);
@@ -78,7 +79,7 @@ async function claimWithin(
   const committed = await db.transact(async (session) => {
     for (const role of limited.filter((one) => chosen.some(({ seen }) => seen.role === one.role))) {
       const counted = counters.find(({ _id }) => _id === counterOf(role)) ?? { _id: counterOf(role), n: 0 };
-      // A counter that has moved matches nothing, and the insert in its place fails as a duplicate.
+      // A changed counter does not match, so the upsert fails with a duplicate key.
       await db.numbers.updateOne(counted, { $inc: { n: 1 } }, { session, upsert: true });
     }
     const claimed: ClaimedJob[] = [];
@@ -102,7 +103,10 @@ async function take(db: Database, deadline: Deadline, { seen, next }: Taking, se
   return (await db.replace(seen, next, session)) ? [claimedJob(recordOf(next))] : [];
 }
 
-/** Reads the heads of all levels, and then only as many jobs as the claim has room for. Without `usage` no role has limits. */
+/**
+ * Reads the oldest job of each level, and then only as many jobs as the claim can take. `usage` is absent if no role
+ * has limits.
+ */
 async function chosenOf(
   db: Database,
   by: Claimer,
@@ -146,13 +150,13 @@ async function chosenOf(
 }
 
 /**
- * The server answers this with one seek for each level, however long the levels are:
+ * The server runs this with one index seek per level, however long the levels are:
  * https://www.mongodb.com/docs/manual/reference/operator/aggregation/group/#performance-optimizations
  */
 async function headsOf(db: Database, { role, limits }: Role): Promise<readonly JobDocument[]> {
   const field = fieldOf(limits);
   const levels = db.jobs.aggregate<{ head: JobDocument }>([
-    // Levels begin with their role and a blank, and "!" follows the blank.
+    // A level starts with its role and a space, and "!" sorts just after the space.
     { $match: { [field]: { $gt: `${role} `, $lt: `${role}!` } } },
     { $sort: { [field]: 1, runAtMs: 1, _id: 1 } },
     { $group: { _id: `$${field}`, head: { $first: '$$ROOT' } } },

@@ -1,9 +1,9 @@
 /**
- * How the store of jobs talks to MongoDB: it reads from the primary, and a write counts once a majority has it in its journal,
- * whatever the caller's client is set to. A call that takes too long is abandoned, and may still be applied. Each request
- * also has its own time limit (requests.ts).
+ * The job store's access to MongoDB. It reads from the primary and waits for a majority to journal each write, whatever
+ * the client's settings are. A call that times out is abandoned and may still be applied. Each request also has its own
+ * timeout (requests.ts).
  *
- * Only types are imported from the driver: errors are told apart by their codes and labels.
+ * Only types are imported from the driver, so errors are recognized by their codes and labels.
  */
 import type { ClientSession, Collection, Db, DbOptions, MongoError } from 'mongodb';
 import { retryMomentary } from '../../async/backoff.ts';
@@ -42,15 +42,15 @@ export type Database = LimitedCollections &
   Readonly<{
     /** The primary's time in milliseconds since the epoch, and the ID of its election. */
     primary(): Promise<Readonly<{ nowMs: number; election: string }>>;
-    /** Rejects with STORE_UNAVAILABLE when the time of a call is over. */
+    /** Runs `work`, and rejects with `STORE_UNAVAILABLE` after the call timeout. */
     inTime<Result>(what: string, work: () => Promise<Result>): Promise<Result>;
-    /** The time of a call that begins now. */
+    /** Returns the deadline for a call that starts now. */
     deadline(): Deadline;
     /** Writes `next` if the job is still as it was `seen`. */
     replace(seen: JobDocument, next: JobDocument, session?: ClientSession): Promise<boolean>;
     /**
-     * Writes what `decide` makes of a job, and decides again where another write came first. Answers the document as it is
-     * afterwards, and whether this call wrote it.
+     * Writes the result of `decide`, and retries if another write came first. Returns the latest document and whether
+     * this call wrote it.
      */
     change(
       seen: JobDocument | null,
@@ -61,16 +61,16 @@ export type Database = LimitedCollections &
         { document: JobDocument; isChanged: true } | { document: JobDocument | null; isChanged: false }
       >
     >;
-    /** A session with a transaction. The caller ends it, which rolls back what is not committed. */
+    /** Starts a session with a transaction. The caller must end the session, which rolls back uncommitted writes. */
     begin(): ClientSession;
-    /** Runs `work` within the time of a call and then ends the session, also if `work` still waits for a lost commit. */
+    /** Runs `work` within the call timeout and then ends the session, even if `work` is still waiting for a commit. */
     finish<Result>(session: ClientSession, work: () => Promise<Result>): Promise<Result>;
     transact<Result>(work: (session: ClientSession) => Promise<Result>): Promise<Result>;
-    /** Calls `work` again while other transactions are in its way, for at most `forMs` (default: the time of a call). */
+    /** Retries `work` after write conflicts, for at most `forMs` (default: the call timeout). */
     retried<Result>(work: () => Promise<Result>, forMs?: number): Promise<Result>;
   }>;
 
-/** How long a part of an exchange waits for other transactions: the worker's renewals wait behind it. */
+/** How long one part of an exchange retries conflicts. It is short because the worker's renewals wait for it. */
 export const CONTENTION_MS = 500;
 
 const DURABLE = {
@@ -103,7 +103,7 @@ export function databaseOf(
   ) as unknown as LimitedCollections;
   const inTime: Database['inTime'] = (what, work) =>
     withTimeLimit(clock, limitMs, work, () =>
-      storeUnavailable(`MongoDB: no answer to ${what} within ${limitMs} ms`),
+      storeUnavailable(`MongoDB did not respond to ${what} within ${limitMs} ms.`),
     );
 
   // Outside of a transaction a write waits for a transaction that has the document, and holds a connection meanwhile.
@@ -135,7 +135,7 @@ export function databaseOf(
         isHalfOver: () => clock.monotonic() - beganMs >= limitMs / 2,
         throwIfOver() {
           if (clock.monotonic() - beganMs >= limitMs)
-            throw storeUnavailable(`MongoDB: a call took more than ${limitMs} ms`);
+            throw storeUnavailable(`A MongoDB call took more than ${limitMs} ms.`);
         },
       };
     },
@@ -147,10 +147,10 @@ export function databaseOf(
         throw refusedAs(
           'db',
           'on a standalone server or a sharded cluster',
-          'a replica set, also of one member',
+          'a replica set, which may have one member',
         );
       if (hello['isWritablePrimary'] !== true)
-        throw storeUnavailable('MongoDB: the server is not the primary');
+        throw storeUnavailable('The MongoDB server is not the primary.');
       return { nowMs: Number(hello['localTime']), election: String(hello['electionId']) };
     },
     async change(seen, decide, session) {
@@ -182,7 +182,7 @@ export function databaseOf(
   };
 }
 
-/** Answers in the order of `items`. */
+/** Maps with bounded concurrency and returns the results in the order of `items`. */
 export async function mapAtOnce<Item, Answer>(
   items: readonly Item[],
   work: (item: Item) => Promise<Answer>,
@@ -211,7 +211,7 @@ const hasCode = (error: unknown, ...codes: readonly unknown[]): boolean =>
 /** The server has aborted the transaction: it was open for too long, one of its requests failed, or the primary changed. */
 export const isAborted = (error: unknown): boolean => hasCode(error, CODE.noSuchTransaction);
 
-/** By this label the driver says that the same transaction may succeed when it runs again. */
+/** The driver sets this label if retrying the transaction may succeed. */
 export const isTransient = (error: unknown): boolean =>
   (error as Partial<MongoError> | null | undefined)?.hasErrorLabel?.('TransientTransactionError') === true;
 
@@ -221,7 +221,7 @@ export const isDuplicate = (error: unknown): boolean => hasCode(error, CODE.dupl
 export const isContention = (error: unknown): boolean =>
   hasCode(error, CODE.writeConflict, CODE.lockTimeout, CODE.duplicateKey);
 
-/** Errors of the library stay as they are. Of an error that is not listed, the outcome is unknown. */
+/** Converts driver errors to library errors. An unrecognized error means that the outcome is unknown. */
 export function translate(what: string, error: unknown): Error {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
@@ -231,7 +231,7 @@ export function translate(what: string, error: unknown): Error {
   return storeUnavailable(text, error);
 }
 
-/** The same methods, each of which waits for `ready`, has a time limit and rejects with the errors of this library. */
+/** Wraps each method so that it waits for `ready`, has a timeout and rejects with library errors. */
 export function translating<
   Methods extends Readonly<Record<string, (...given: never[]) => Promise<unknown>>>,
 >({ inTime }: Database, ready: () => Promise<unknown>, methods: Methods): Methods {

@@ -1,6 +1,6 @@
 /**
- * Jobs as documents of MongoDB. One document holds a job from its enqueue until 14 days after its end, with its key and its
- * ends. So every change of state is a write of one document, which is atomic without a transaction.
+ * The stored form of jobs in MongoDB. One document holds a job, its key and its history until 14 days after the job
+ * ends. Every state change therefore writes one document, which is atomic without a transaction.
  */
 import { randomUUID } from 'node:crypto';
 import type { Db, IndexDescription } from 'mongodb';
@@ -22,17 +22,17 @@ export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
     /** Changes with each write, and each write is conditional on it. */
     revision: string;
     state: JobState | 'discarded';
-    /** As JSON text, which comes back as it was written. Absent once the job can never run again. */
+    /** A JSON string, so that any payload round-trips exactly. Absent once the job can never run again. */
     payload: string | undefined;
     fingerprint: string | undefined;
-    /** The queue in which a ready job stands: of its role and priority, and the same for its limit key alone. */
+    /** The index keys of a ready job. `level` is its role and priority, and `keyLevel` adds its limit key. */
     level?: string | undefined;
     keyLevel?: string | undefined;
-    /** Of a running job: the ID of its lease. */
+    /** For a running job: the ID of its lease document. */
     run?: string | undefined;
-    /** Of a running job: the election of the primary that granted its claim. */
+    /** For a running job: the election ID of the primary that granted its claim. */
     election?: string | undefined;
-    /** Oldest first: a job that was relaunched has several. */
+    /** Oldest first. A retried dead job has several entries. */
     ends: readonly End[];
     finishedMs?: number | undefined;
     keyUntilMs?: number | undefined;
@@ -42,11 +42,14 @@ export type Collections = ReturnType<typeof collectionsOf>;
 
 export const collectionsOf = (db: Db, name: string) => ({
   jobs: db.collection<JobDocument>(name),
-  /** Of runs that were renewed or rescued, or that ended blamelessly while a transaction locked their job (`isReleased`). */
+  /**
+   * Leases of runs that were renewed or rescued, or that were released while a transaction locked their job
+   * (`isReleased`).
+   */
   leases: db.collection<{ _id: string; untilMs: number; isRevoked?: true; isReleased?: true }>(
     `${name}_lease`,
   ),
-  /** Claims of roles whose starts are limited. */
+  /** The claims for roles that have rate limits. */
   starts: db.collection<{ role: string; limitKey: string | undefined; atMs: number }>(`${name}_start`),
   /** `_id` is the minute, in milliseconds since the epoch. */
   samples: db.collection<{ _id: number; backlog: number }>(`${name}_sample`),
@@ -59,7 +62,7 @@ export const collectionsOf = (db: Db, name: string) => ({
 
 export const DOCUMENTS_VERSION = 1;
 
-/** Named by queries that sort by ID, which the server might otherwise answer by a walk over all finished jobs. */
+/** A hint for queries that sort by ID. Without it, the server might scan all finished jobs. */
 export const BY_STATE = { state: 1, role: 1, _id: 1 } as const;
 
 /** Partial, because a client with the strict Stable API cannot use sparse indexes. Those have the default names. */
@@ -81,7 +84,7 @@ export const JOB_INDEXES: readonly IndexDescription[] = [
 ];
 
 export const UNFINISHED: readonly JobRecord['state'][] = ['ready', 'running', 'waiting'];
-/** Ends that a document keeps, so that relaunches cannot grow it without a limit. */
+/** The maximum history entries per document, so that retries cannot grow it without limit. */
 const MOST_ENDS = 100;
 
 export const suspectLevel = (role: string, priority: number): string => `${role} suspect ${priority}`;
@@ -89,7 +92,7 @@ export const runOf = ({ id, token }: HeldJob): string => `${id} ${token}`;
 export const isUnfinished = ({ state }: JobDocument): boolean => UNFINISHED.some((one) => one === state);
 export const stateOf = ({ state }: JobDocument): JobState => (state === 'discarded' ? 'dead' : state);
 
-/** The record of a job that has ended is `waiting`, so no run holds it. */
+/** An ended job is mapped to `waiting`, so that no run appears to own it. */
 export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument): JobRecord {
   const unfinished = UNFINISHED.find((one) => one === state) ?? 'waiting';
   return { ...rest, id: _id, state: unfinished, payload: JSON.parse(payload) as Json };
@@ -135,7 +138,7 @@ export const retired = (document: JobDocument, nowMs: number): JobDocument => ({
   keyUntilMs: document.key === undefined ? undefined : nowMs + KEY_RETENTION_MS,
 });
 
-/** What a document says of a run that no longer holds its job. */
+/** Finds out what happened to a run that no longer owns its job. */
 export function settledBefore(document: JobDocument | null, { token }: HeldJob): Settled {
   const end = document?.ends.find((one) => String(one.token) === token);
   if (end !== undefined) return { kind: 'already', state: end.outcome };

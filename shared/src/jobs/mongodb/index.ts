@@ -1,9 +1,9 @@
 /**
- * Jobs in a replica set of MongoDB, in collections beside the caller's own data.
+ * Stores jobs in a MongoDB replica set, next to the caller's own collections.
  *
- * The store reads a job and the primary's clock, decides by the rules of `decide.ts`, and writes the job if it is unchanged. An
- * exchange is one such write for each job: after a failure a part of it may be applied, and the worker finds out which as it does
- * after any unknown outcome.
+ * The store reads a job and the primary's clock, applies the rules in `decide.ts`, and writes the job if it is
+ * unchanged. An exchange makes one such write per job, so a failed exchange may be partly applied. The worker recovers
+ * as it does after any unknown outcome.
  */
 import type { ClientSession, Db } from 'mongodb';
 import { type Growth, pauseAfter } from '../../async/backoff.ts';
@@ -33,31 +33,34 @@ import { handlerTransaction, recurrencesOf, writeJobs } from './transactions.ts'
 import { watchWakeUps } from './wake-ups.ts';
 
 export type MongodbJobsOptions = Readonly<{
-  /** The collection of the jobs (default `jobs`). The names of six small ones begin with it. */
+  /** The collection for jobs (default `jobs`). Six auxiliary collections use it as their name prefix. */
   collection?: string;
   /**
-   * For handlers that publish: writes their messages to an outbox of your own, in the session that completes the job. Default:
-   * none, and such an outcome is refused (`OUTBOX_MISSING`).
+   * Writes a handler's messages to your own outbox, in the session that completes the job. Without it, a job that
+   * publishes is retried with `OUTBOX_MISSING`.
    */
   outbox?: JobOutboxOf<ClientSession>;
-  /** Bound on one call (default `5s`, at least `1ms`). */
+  /** The timeout for one store call, on the client and the server (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** For how long no lease is judged after a worker has first seen a new or restarted primary (default `60s`, from `0ms`). */
+  /**
+   * How long expired leases are left alone after a worker first sees a new or restarted primary (default `60s`, at
+   * least `0ms`).
+   */
   rescueAfterStart?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
 }>;
 
 const COLLECTION = 'jobs';
-/** Of a migration. */
+/** The timeout for a migration. */
 const MIGRATION_LIMIT_MS = 600_000;
 const LISTEN_PAUSES: Growth = { minMs: 200, maxMs: 30_000 };
 
 /**
- * Makes the collections and their indexes. Any number of processes may call it at once. Rejects with ConfigError for an option
- * that is not valid and for a server that is in no replica set, and with STORE_UNAVAILABLE.
+ * Creates the collections and their indexes. Several processes can call it at once. Rejects with ConfigError for an
+ * invalid option or a server outside a replica set, and with `STORE_UNAVAILABLE` if MongoDB is unreachable.
  *
  * @example
  * await migrateMongodbJobs(new MongoClient('mongodb://localhost/?replicaSet=rs0').db('shop'));
@@ -82,10 +85,15 @@ export async function migrateMongodbJobs(
 }
 
 /**
- * A store for `jobs` and `worker`, whose transaction is a session of the database's client. The client stays the caller's. Throws
- * ConfigError for an option that is not valid; before the migration each call rejects with STORE_NOT_MIGRATED.
+ * Creates a job store in MongoDB. Its transactions are sessions of `db`'s client, which you remain responsible for
+ * closing. Throws ConfigError for an invalid option. Calls reject with `STORE_NOT_MIGRATED` until you run
+ * `migrateMongodbJobs`.
  *
- * `enqueue` rejects with the driver's own errors, by whose labels `withTransaction` knows when to run again.
+ * `enqueue` rejects with the driver's own errors, so that `withTransaction` can retry.
+ *
+ * The driver cannot interrupt a commit, an abort or a handshake, so only your client's settings close those
+ * connections. Set `socketTimeoutMS` above your slowest request. Lower `connectTimeoutMS` and `heartbeatFrequencyMS` to
+ * reconnect sooner after an outage, and set `maxIdleTimeMS` to let the pool shrink.
  *
  * @example
  * const client = new MongoClient('mongodb://localhost/?replicaSet=rs0');
@@ -98,7 +106,7 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
   aDatabase('db', db);
   checkOptions<MongodbJobsOptions>(options, {
     collection: aCollection,
-    outbox: port(['add'], 'an outbox of your own, with add(session, job, messages)'),
+    outbox: port(['add'], 'your own outbox, with the method add(session, job, messages)'),
     callTimeout: durationFrom('1ms'),
     rescueAfterStart: duration,
     clock: aClock,
@@ -109,7 +117,7 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
   const limitMs = Math.ceil(toMilliseconds(callTimeout));
   const own = databaseOf(db, collection, clock, limitMs);
 
-  /** Without its unique index the collection would take a key twice. */
+  /** Checks the migration, because the collection would accept duplicate keys without its unique index. */
   const connect = async (): Promise<void> => {
     // A client whose first connection has failed stays closed until it is told to connect.
     await db.client.connect();
@@ -137,7 +145,11 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
     async write(session, jobs) {
       const checked = checkJobs(jobs);
       if (typeof session?.inTransaction !== 'function' || !session.inTransaction())
-        throw refusedAs('tx', 'in no transaction', 'a session within withTransaction; submit needs none');
+        throw refusedAs(
+          'tx',
+          'not in a transaction',
+          'a session inside withTransaction. To enqueue without a transaction, use submit',
+        );
       await ready();
       return writeJobs(own, session, checked);
     },
@@ -153,7 +165,7 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
           await watchWakeUps(db, own.wakeUps.collectionName, heard, { clock, limitMs, signal });
         } catch (error) {
           if (signal.aborted) return;
-          log.warn('wake-ups do not arrive; jobs are found by polling', {
+          log.warn('The wake-up listener failed. Workers poll for jobs until it reconnects.', {
             event: 'job_listener_broken',
             error: textOf(error),
           });
@@ -164,9 +176,9 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
   };
 }
 
-const aDatabase = port(['collection', 'command'], "a database of mongodb, for example client.db('shop')");
+const aDatabase = port(['collection', 'command'], "a MongoDB database, for example client.db('shop')");
 
 const aCollection: Check = (path, value) => {
   if (typeof value !== 'string' || !/^[A-Za-z_][\w-]{0,62}$/.test(value))
-    throw refused(path, value, 'a letter or "_", and up to 62 letters, digits, "_" or "-"');
+    throw refused(path, value, 'a letter or "_", followed by up to 62 letters, digits, "_" or "-"');
 };

@@ -1,9 +1,9 @@
 /**
- * Runs in MongoDB: renewals, settlements, and the rescue of runs whose lease is over.
+ * Renews leases, settles runs and rescues expired runs in MongoDB.
  *
- * A renewal does not write the job. A transaction of MongoDB fails at a document that has changed since the transaction began, so
- * a handler's transaction would fail at its own renewals. The renewed lease is a document of its own, and a rescue revokes it
- * before it takes the job: of a renewal and a rescue at the same time, one fails.
+ * A MongoDB transaction fails if it writes a document that changed after the transaction began. Renewals therefore
+ * write a separate lease document, so they do not conflict with the handler's transaction. A rescue revokes that
+ * document before it takes the job, so a concurrent renewal and rescue cannot both succeed.
  */
 import type { ClientSession } from 'mongodb';
 import { claimedJob, jobOf, promote, rescue, settle } from '../decide.ts';
@@ -32,7 +32,7 @@ import {
 type Leases = Pick<JobStore<unknown>, 'exchange' | 'adopt' | 'rescue'>;
 
 export function leasesOf(db: Database, afterElectionMs: number): Leases {
-  /** When the first worker saw this primary. The server tells the time of its election to administrators only. */
+  /** When any worker first saw this primary. Only administrators can read the actual election time. */
   let elected: Readonly<{ _id: string; n: number }> | null = null;
   const electedMs = async (election: string, nowMs: number): Promise<number> => {
     const _id = `election ${election}`;
@@ -50,7 +50,8 @@ export function leasesOf(db: Database, afterElectionMs: number): Leases {
       return { ...(await renewAndSettle(db, what)), claimed };
     },
     async adopt(owner, call) {
-      // A read of what a majority has does not wait. This write does, for every claim that the primary applied before it.
+      // A majority read does not wait for pending writes. This write waits until every earlier claim has reached a
+      // majority.
       await db.numbers.updateOne({ _id: 'adoptions' }, { $inc: { n: 1 } }, { upsert: true });
       const options = { sort: { _id: 1 }, hint: BY_STATE, readConcern: { level: 'majority' } } as const;
       const found = await db.jobs.find({ state: 'running', owner, call }, options).toArray();
@@ -99,7 +100,7 @@ async function renewAndSettle(db: Database, what: Exchange): Promise<Omit<Exchan
     const lease = { _id: runOf(held), isRevoked: { $exists: false } };
     const renewal = () =>
       db.leases.updateOne(lease, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
-    // The first insert may also have met an earlier renewal of this run that arrived late.
+    // The first insert may have collided with a delayed earlier renewal of this run, so try twice.
     return (await isApplied(renewal())) || (await isApplied(renewal()))
       ? { kind: 'renewed', cancelAsked: document.cancelAsked }
       : { kind: 'lost' };
@@ -122,9 +123,9 @@ const isDriverFailure = (ending: Ending): ending is Extract<Ending, { kind: 'fai
   ending.kind === 'failed' && ending.error.code.startsWith('Mongo');
 
 /**
- * A failure or a release may follow a commit that never arrived, whose transaction still has the job. A plain write would wait a
- * minute for it, and the worker's renewals with it. A transaction fails at once, and the job is left to the rescue,
- * which counts no crash if the lease is marked as released.
+ * A failure or a release may follow a lost commit whose transaction still locks the job. A plain write would wait a
+ * minute for that lock and hold up the worker's renewals. A transaction fails at once instead. The rescue then handles
+ * the job, and counts no crash if the lease is marked as released.
  */
 async function settleRun(
   db: Database,
@@ -165,7 +166,10 @@ const expiredRuns = (db: Database, nowMs: number, limit: number): Promise<Expire
     ])
     .toArray();
 
-/** Undefined: a renewal or another write came first. After a crash between its two writes, the next pass makes both again. */
+/**
+ * Returns undefined if a renewal or another write came first. After a crash between the two writes, the next pass
+ * repeats both.
+ */
 async function rescueRun(
   db: Database,
   { lease, ...seen }: ExpiredRun,
@@ -193,7 +197,7 @@ async function rescueRun(
   }
 }
 
-/** An upsert whose document is there and fails the condition is refused as a duplicate. */
+/** If the document exists but does not match the filter, the upsert fails with a duplicate key. */
 async function isApplied(upsert: Promise<unknown>): Promise<boolean> {
   try {
     await upsert;

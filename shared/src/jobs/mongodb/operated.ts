@@ -1,4 +1,4 @@
-/** Jobs in MongoDB as the command line and the desk open them: by a URL, and with the views of single jobs. */
+/** Opens a MongoDB job store from a URL, with its read-only views, for the command line and Desk. */
 import type { Db, MongoClient } from 'mongodb';
 import { systemClock } from '../../core/clock.ts';
 import { refusedAs } from '../../core/errors.ts';
@@ -9,13 +9,13 @@ import { viewsOf } from './operations.ts';
 
 const VIEW_LIMIT_MS = 30_000;
 
-/** `path`: the option or variable that has the URL. Throws ConfigError. */
+/** `path` names the option or variable that holds the URL. Throws ConfigError for an invalid URL. */
 export function connect(Client: typeof MongoClient, path: string, url: string): Db {
   try {
     return new Client(url, { appName: 'pubsub-guarantees' }).db();
   } catch {
     // The driver's text may repeat the URL, which has a password.
-    throw refusedAs(path, 'no URL that the driver reads', 'mongodb://user:password@host:27017/database');
+    throw refusedAs(path, 'not a valid MongoDB URL', 'mongodb://user:password@host:27017/database');
   }
 }
 
@@ -25,7 +25,7 @@ export function operatedJobs(db: Db, collection: string) {
   const own = databaseOf(db, collection, systemClock(), VIEW_LIMIT_MS);
   return {
     queue: jobs(store),
-    // MongoDB reads a misspelt collection as an empty one; the store says that it is not migrated.
+    // MongoDB treats a misspelled collection as empty, so a store call first checks that it is migrated.
     views: translating(own, () => store.dead({ limit: 1 }), viewsOf(own)),
     close: () => own.inTime('closing the client', () => db.client.close()),
   };

@@ -1,5 +1,5 @@
 /**
- * What operators ask of jobs in MongoDB: cancellations, dead jobs, counts, health, deletions, and single jobs.
+ * Operator actions and queries for jobs in MongoDB: cancellation, dead jobs, counts, health, cleanup and single jobs.
  */
 import type { Filter, Hint } from 'mongodb';
 import { cancel, CRASHED, jobOf, relaunch } from '../decide.ts';
@@ -28,12 +28,12 @@ type Operations = Pick<
 >;
 type Jobs = Filter<JobDocument>;
 
-/** Documents of one deletion, and deletions of one call. */
+/** The documents per delete, and the deletes per call. */
 const BATCH = 1_000;
 const BATCHES = 20;
-/** The newest runs by which the pick-up time is judged. */
+/** The pick-up time is computed from at most this many recent jobs. */
 const JUDGED_RUNS = 10_000;
-/** After its end a lease is kept for longer than a renewal can be on its way. */
+/** An expired lease is kept for longer than any renewal can be in flight. */
 const LEASE_RETENTION_MS = 86_400_000;
 
 export function operationsOf(db: Database): Operations {

@@ -25,7 +25,7 @@ export function createRequests(db: Db, clock: Clock, limitMs: number): Requests 
   const sendOnce = <Result>(request: Request<Result>, onTimeout?: () => void): Promise<Result> => {
     const timeout = new AbortController();
     const abort = (): Error => {
-      const error = storeUnavailable(`MongoDB did not respond within ${limitMs} ms`);
+      const error = storeUnavailable(`MongoDB did not respond within ${limitMs} ms.`);
       timeout.abort(error);
       onTimeout?.();
       return error;

@@ -1,7 +1,8 @@
 /**
- * What takes a transaction in MongoDB: an enqueue, the jobs of a recurrence, and a completion together with a handler's writes.
+ * The job operations that need a MongoDB transaction: enqueuing, creating recurring jobs, and completing a job with its
+ * handler's writes.
  *
- * MongoDB does not wait for a transaction that writes the same key. It aborts the later one, which then runs again and finds the key.
+ * If two transactions write the same key, MongoDB aborts the later one. Its retry then finds the key.
  */
 import type { ClientSession } from 'mongodb';
 import { ConfigError, PermanentError, TransientError } from '../../core/errors.ts';
@@ -51,13 +52,15 @@ export async function writeJobs(
     if (key !== undefined) holders.set(key, document);
     return { kind: 'enqueued', id: String(record.id) };
   });
-  // In the order of keys, so that of two batches with the same keys one gets through.
+  // Insert in key order, so that one of two batches with the same keys always succeeds.
   const sorted = fresh.toSorted(({ key: one = '' }, { key: other = '' }) => (one < other ? -1 : 1));
   if (sorted.length > 0) await db.jobs.insertMany(sorted, { session });
   return answers;
 }
 
-/** Answers the first. Outside of the transaction, as a sequence is: within it all enqueues would conflict at the counter. */
+/**
+ * Reserves IDs and returns the first. It runs outside the transaction, or all enqueues would conflict on the counter.
+ */
 async function reserveIds(db: Database, count: number): Promise<number> {
   const before = await db.numbers.findOneAndUpdate(
     { _id: 'last ID' },
@@ -132,7 +135,10 @@ export async function handlerTransaction(
 
   const complete = async ({ publish, enqueue }: Completion): Promise<Settled> => {
     if (!session.inTransaction())
-      throw new PermanentError('TRANSACTION_OVER', 'the transaction of the job has ended');
+      throw new PermanentError(
+        'TRANSACTION_OVER',
+        "The job's transaction has already ended. Don't commit or abort it in the handler.",
+      );
     const { nowMs } = await db.primary();
     const seen = await db.jobs.findOne({ _id: Number(held.id) }, { session });
     const change = seen && settle(recordOf(seen), held, { kind: 'done' }, nowMs);
@@ -142,7 +148,8 @@ export async function handlerTransaction(
     );
     if (conflict !== undefined) throw keyConflict(conflict.first);
     if (publish.length > 0) {
-      const text = 'a handler publishes, and the store has no outbox; accepted: mongodbJobs(db, { outbox })';
+      const text =
+        'The handler returned messages to publish, but the store has no outbox. Use mongodbJobs(db, { outbox }).';
       if (outbox === undefined) throw new ConfigError('OUTBOX_MISSING', text);
       try {
         await outbox.add(session, held, publish);
@@ -166,8 +173,9 @@ export async function handlerTransaction(
         return await db.finish(session, () => complete(completion));
       } catch (error) {
         if (isAborted(error) && (await isSamePrimary())) {
-          // This counts as an attempt: a handler that always keeps its transaction for too long must come to an end.
-          const text = 'MongoDB has aborted the transaction of the job; by default it allows 60 s';
+          // This uses an attempt, so a handler whose transaction is always too slow is not retried forever.
+          const text =
+            "MongoDB aborted the job's transaction. Its default limit is 60 s, so call transaction() after any slow work.";
           return {
             kind: 'refused',
             error: new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error }),
@@ -179,7 +187,7 @@ export async function handlerTransaction(
       }
     },
     async rollback() {
-      // The driver refuses a session that has ended, so a handler that goes on writes nothing outside of its transaction.
+      // The driver rejects an ended session, so a handler that keeps running cannot write outside its transaction.
       if (!isCommitting) await db.inTime('a rollback', () => session.endSession()).catch(() => {});
     },
   };

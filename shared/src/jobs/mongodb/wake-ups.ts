@@ -29,7 +29,7 @@ export async function watchWakeUps(
         const { cursor } = await db
           .command(command, { ...options, signal: limited })
           .catch((error: unknown) => {
-            throw limited.aborted ? storeUnavailable('MongoDB: the change stream is silent') : error;
+            throw limited.aborted ? storeUnavailable('The MongoDB change stream stopped responding.') : error;
           });
         return { ...cursor, id: BigInt(cursor.id) };
       });

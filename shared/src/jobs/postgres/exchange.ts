@@ -1,5 +1,6 @@
 /**
- * The exchange of a worker over Postgres: one call of a function for all of it, part by part where the database refuses that.
+ * A worker's exchange with Postgres. One function call carries all renewals, settlements and the claim. If the database
+ * rejects that call, the settlements are sent one by one.
  */
 import { storeUnavailable } from '../../core/errors.ts';
 import { isUnknown, mayRunAgain } from '../../postgres/errors.ts';
@@ -27,10 +28,10 @@ export type ExchangePorts = Readonly<{
 
 export type Talk = (owner: string, call: number, what: Exchange) => Promise<ExchangeAnswer>;
 
-/** The settlements that met their run, by their place in the question. */
+/** The settlements that were applied, with their positions in the request. */
 type Met = readonly Readonly<{ n: number; state: JobState }>[];
 
-/** A settlement meets its job while a cancellation changes it at most so often in a row. */
+/** How often a settlement is retried if it races with a cancellation. */
 const TRIES = 5;
 
 export function exchanging(ports: ExchangePorts): Talk {
@@ -83,7 +84,7 @@ export function exchanging(ports: ExchangePorts): Talk {
     };
   };
 
-  /** Those that met no running row of theirs are asked about: they may have been settled before. */
+  /** Looks up the settlements that matched no running row, because they may have been applied earlier. */
   const settledOf = async (
     settle: readonly Settlement[],
     found: Met,
@@ -100,7 +101,7 @@ export function exchanging(ports: ExchangePorts): Talk {
     );
     for (const [index, [n, settlement]] of open.entries()) {
       const answer = before[index] ?? { kind: 'stolen' };
-      // Still its own: a cancellation came in between.
+      // The run still owns the job, so a cancellation changed the row in between.
       const isMissed = answer.kind === 'already' && answer.state === 'running';
       answers[n] = isMissed && tries > 0 ? await again(settlement, tries - 1) : answer;
     }
@@ -116,7 +117,7 @@ export function exchanging(ports: ExchangePorts): Talk {
     try {
       return await again(settlement, TRIES);
     } catch (error) {
-      // Contention says nothing against the settlement: the worker sends it again.
+      // Contention does not make the settlement invalid, so the worker sends it again.
       if (mayRunAgain(error)) throw error;
       return { kind: 'refused', error };
     }
@@ -127,13 +128,13 @@ export function exchanging(ports: ExchangePorts): Talk {
     try {
       answer = await once(owner, call, what);
     } catch (error) {
-      // A definite error of one part has undone all: each alone, so that the culprit alone fails.
+      // One part failed and rolled back the rest. Send each part separately, so that only the bad one fails.
       if (isUnknown(error) || isLockTimeout(error) || what.settle.length === 0) throw error;
       const settled: Settled[] = [];
       for (const settlement of what.settle) settled.push(await alone(settlement));
       return { ...(await once(owner, call, { ...what, settle: [] })), settled };
     }
-    // The claim is committed. After an error from here on the worker asks what it took.
+    // The claim has committed. After any later error, the worker asks which jobs it claimed.
     return { ...answer, settled: await settledOf(what.settle, answer.settled, TRIES).catch(afterCommit) };
   };
   const skipping = skippingLockedJobs(schema, query, exchange);
@@ -144,10 +145,12 @@ export function exchanging(ports: ExchangePorts): Talk {
 
 /** A lock timeout after the commit must not repeat the exchange, which would claim a second time. */
 function afterCommit(error: unknown): never {
-  throw isLockTimeout(error) ? storeUnavailable('Postgres: a settlement timed out on a lock', error) : error;
+  throw isLockTimeout(error)
+    ? storeUnavailable("Storing a job's result timed out on a Postgres lock.", error)
+    : error;
 }
 
-/** For runs without a running row: in the order of the question. */
+/** Finds out what happened to runs that matched no running row. Results are in the order of `held`. */
 export async function settledBefore(
   schema: string,
   query: Statement,
@@ -165,7 +168,7 @@ export async function settledBefore(
   });
 }
 
-/** Nothing is asked by null. */
+/** The SQL function skips a part whose argument is null. */
 const listOf = (lines: readonly object[]): string | null => (lines.length > 0 ? JSON.stringify(lines) : null);
 
 function lineOf({ held, ending }: Settlement, n: number) {

@@ -1,13 +1,12 @@
 /**
- * The exchange of a worker as functions of the schema: renewals, settlements and a claim are one call, so one round trip and
- * one commit. Each function is the SQL of a rule in `decide.ts`; the contract suite runs over both.
+ * The SQL functions for a worker's exchange. Renewals, settlements and a claim take one round trip and one commit. The
+ * functions mirror the rules in `decide.ts`, and the contract suite tests both.
  *
- * A function's plans are made once for a connection of the server, whatever pooler stands in front of it, where the text of
- * a statement would be parsed and planned with each call. They must hold for an empty table and for one of a million rows:
- * so each function says by itself that tables are read by their indexes, from the first entry that is asked for.
+ * Postgres caches a function's plans per server connection, even behind a pooler. A plan made for an empty table must
+ * still work for a million rows, so the functions force index scans.
  *
- * Times are compared with `statement_timestamp()`, which an index can be asked for, and written by `clock_timestamp()`.
- * Numbers that need 64 bits, and times, are texts and milliseconds in JSON: no setting of the client can change them.
+ * Comparisons use `statement_timestamp()`, which can use an index, and writes use `clock_timestamp()`. Results are
+ * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
  */
 import { quote } from '../../postgres/names.ts';
 import { choosingWithin, startsOf } from './limits.ts';
@@ -25,23 +24,23 @@ export function exchangeFunctions(name: string, version: number): readonly strin
   ];
 }
 
-/** Few rows are asked for, of however many there are. Compiling a plan takes longer than running it. */
+/** Each call reads only a few rows, and JIT compilation would take longer than the query. */
 const BY_INDEX = `set jit = off set enable_seqscan = off set enable_bitmapscan = off`;
-/** Of two lists the second one is never read whole: so one plan serves every call, however many rows there are. */
+/** Forces nested loops, so that one generic plan suits a table of any size. */
 const ONE_BY_ONE = `${BY_INDEX} set enable_hashjoin = off set enable_mergejoin = off set plan_cache_mode = force_generic_plan`;
 
 const MILLISECONDS = `* interval '1 ms'`;
 
 /**
- * Locks the rows of runs that hold their jobs, one lookup each, in the order of their IDs. What is decided about them is another
- * statement, which sees them as they are now: a cancellation in between is seen.
+ * Locks the rows of runs that still own their jobs, with one lookup each. A separate statement then updates them, so it
+ * sees any cancellation that committed in between.
  */
 const heldOf = (s: string, asked: string, columns: string): string => `(select r.*, t.place
     from jsonb_to_recordset(${asked}) as r(n integer, id bigint, token bigint, ${columns}) cross join lateral
       (select t.ctid as place from ${s}.job t where t.id = r.id and t.token = r.token and t.state = 1 for update) t
     order by r.id) h`;
 
-/** `renewals`: n, id, token, lease_ms. Answers n and cancelAsked of each that holds its job. */
+/** `renewals` has the fields n, id, token and lease_ms. Returns n and cancelAsked for each renewed job. */
 const renewFunction = (s: string): string => `
 create or replace function ${s}.renew_jobs(renewals jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
 #variable_conflict use_column
@@ -60,7 +59,7 @@ begin
   return answer;
 end $$`;
 
-/** Whether a settlement ends the job, of its row `t` and its line `s`. */
+/** Whether the settlement `s` ends the job in row `t`. */
 const ENDS = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_asked
   or (s.ending = 'failed' and s.counts and t.attempts >= t.max_attempts))`;
 
@@ -70,7 +69,10 @@ const OUTCOME = `case when s.ending in ('done', 'dead') then s.ending
 const UNCOUNTED_FAILURES = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
         when s.counts then 0 else t.uncounted_failures + 1 end,`;
 
-/** `settlements`: n, id, token, ending, delay_ms, counts, error. Answers n and state of each that holds its job. */
+/**
+ * `settlements` has the fields n, id, token, ending, delay_ms, counts and error. Returns n and state for each settled
+ * job.
+ */
 const settleFunction = (s: string, version: number): string => `
 create or replace function ${s}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
 #variable_conflict use_column
@@ -106,11 +108,11 @@ begin
 end $$`;
 
 /**
- * Levels are the roles of the worker times the priorities. Each has a head, which the index finds at once; levels are
- * taken in the order of their heads, less the ageing of their priority. One suspect is taken where it is before all heads,
- * or where there is room.
+ * A level is one role and priority, and the index finds its oldest job (its head) directly. Levels are claimed in the
+ * order of their heads, adjusted by `ageing_ms`. One suspect is included if it ranks before all heads or a slot is
+ * left.
  *
- * `levels`: role, priority, lease_ms, and the bounds of levels.ts. Answers the jobs, in the order of the claim.
+ * `levels` has the fields role, priority and lease_ms, and the bounds from levels.ts. Returns the jobs in claim order.
  */
 const claimFunction = (s: string, version: number): string => `
 create or replace function ${s}.claim_jobs(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
@@ -161,7 +163,7 @@ begin
   return answer;
 end $$`;
 
-/** \`limited\`: the roles that have limits. What hash joins are for are the keys of a role, which may be thousands. */
+/** `limited` lists the roles that have limits. Hash joins stay enabled, because a role may have thousands of keys. */
 const claimWithinFunction = (s: string, version: number): string => `
 create or replace function ${s}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
   takes_suspect boolean, limited jsonb) returns text language plpgsql volatile ${BY_INDEX} as $$
@@ -177,7 +179,7 @@ end $$`;
 const CLAIM = `state = 1, owner = claimer, call = its_call, attempts = t.attempts + 1, claimed_at = clock_timestamp(),
       token = greatest(t.token + 1, (date_part('epoch', clock_timestamp()) * 1e6)::bigint)`;
 
-/** By a list: where lists may be joined by hashes, a join could read all of the table for few rows. */
+/** Updates by an ID array, because a hash join could scan the whole table for a few rows. */
 const claimingListed = (s: string, version: number): string => `claimed as (update ${s}.job t set ${CLAIM},
       lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${MILLISECONDS}
     where t.id = any (array(select c.id from chosen c))
@@ -186,8 +188,8 @@ const claimingListed = (s: string, version: number): string => `claimed as (upda
 const ANSWER = `select coalesce(json_agg(c.job order by c.ord), '[]') from claimed c into answer;`;
 
 /**
- * Null for what is not asked. The claim comes first: it does not see what is being settled here, and while it waits for
- * others that claim within the same limits, this call has locked no row.
+ * A null argument skips that part. The claim runs first, so it never takes a job that this call settles, and no rows
+ * are locked while it waits for a limited role's lock.
  */
 const exchangeFunction = (s: string): string => `
 create or replace function ${s}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,

@@ -1,8 +1,8 @@
 /**
- * Jobs in Postgres 13 and later, in tables beside the caller's own data.
+ * Stores jobs in Postgres 13 or later, next to the caller's own tables.
  *
- * Each call is one statement and one commit, unnamed and without session state, so that everything but `listen` works
- * through PgBouncer in transaction mode. Plans are kept all the same, by the functions that the statements call. A call has 5 s: then its connection is destroyed and its outcome is unknown.
+ * Statements are unnamed and leave no session state, so everything except `listen` works through PgBouncer in
+ * transaction mode. If a call exceeds `callTimeout`, its connection is destroyed and its outcome is unknown.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
@@ -46,31 +46,43 @@ export { jobOutbox } from './outbox.ts';
 export type { JobOutbox } from './transaction.ts';
 
 export type PostgresJobsOptions = Readonly<{
-  /** Where the tables are (default jobs). */
+  /** The schema that contains the tables (default `jobs`). */
   schema?: string;
-  /** Makes a connection to the server itself, for wake-ups: `() => new Client(options)`. Without it workers poll. */
+  /**
+   * Creates a client for receiving wake-ups, such as `() => new Client(options)`. It must bypass any pooler. Without
+   * it, workers only poll.
+   */
   listen?: () => ListeningClient;
-  /** For handlers that publish. Without one such an outcome is refused (`OUTBOX_MISSING`). */
+  /**
+   * The outbox for messages that handlers publish, from `jobOutbox`. Without it, a job that publishes is retried with
+   * `OUTBOX_MISSING`.
+   */
   outbox?: JobOutbox;
-  /** Bound on one call (default `5s`, at least `1ms`). */
+  /**
+   * The timeout for one store call (default `5s`, at least `1ms`). A job whose commit always takes longer is retried
+   * forever, without using an attempt.
+   */
   callTimeout?: Duration;
-  /** For how long no lease is judged after a server starts or a standby is promoted (default `60s`, from `0ms`). */
+  /**
+   * How long expired leases are left alone after the server starts or a standby is promoted (default `60s`, at least
+   * `0ms`). If your service withholds `pg_walfile_name`, only restarts are detected.
+   */
   rescueAfterStart?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
 }>;
 
 export type MigrateOptions = Readonly<{
-  /** Default jobs. It is made if it is not there. */
+  /** The schema, which is created if it does not exist (default `jobs`). */
   schema?: string;
   /**
-   * Accounts of the database, and the roles that each may work; `*` is every role (default: none). The owner of the
-   * tables sees all.
+   * Maps existing database accounts to the job roles that they may access, or to `*` for all roles (default: none).
+   * Each entry replaces that account's earlier roles. The tables' owner can access every role.
    */
   grants?: Readonly<Record<string, '*' | readonly string[]>>;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
@@ -82,8 +94,8 @@ const MAX_LOCK_WAIT_MS = 1_500;
 const DEFAULT_RUN_LIMITS = { leaseMs: 30_000, runTimeoutMs: 86_400_000 };
 
 /**
- * Makes the tables, or brings them to this version, as the account that is to own them. Any number of processes at once.
- * Rejects with ConfigError for an option that is not valid, and with STORE_UNAVAILABLE.
+ * Creates or upgrades the job tables. Run it as the account that should own them. Several processes can call it at
+ * once. Rejects with ConfigError for an invalid option, and with `STORE_UNAVAILABLE` if Postgres is unreachable.
  *
  * @example
  * await migrate(pool, { schema: 'jobs', grants: { app_export: ['export'] } });
@@ -96,8 +108,10 @@ export async function migrate(pool: PostgresPool, options: MigrateOptions = {}):
 }
 
 /**
- * Throws ConfigError for an option that is not valid. The pool stays the caller's, and needs a connection for the exchange
- * and one for each handler that uses `transaction`.
+ * Creates a job store in Postgres. Throws ConfigError for an invalid option.
+ *
+ * The pool needs one connection per worker and one for each handler that uses `transaction`. You remain responsible for
+ * closing it. A stopped worker keeps its connection for up to 1.5 s, and `pool.end()` waits for that.
  *
  * @example
  * const store = postgresJobs(new Pool(), { listen: () => new Client({ host: 'direct' }) });
@@ -110,7 +124,7 @@ export function postgresJobs(
   checkOptions<PostgresJobsOptions>(options, {
     schema: checkIdentifier,
     listen: callable,
-    outbox: port(['add'], 'an outbox of jobs, for example jobOutbox(postgresOutbox(pool))'),
+    outbox: port(['add'], 'a job outbox, for example jobOutbox(postgresOutbox(pool))'),
     callTimeout: durationFrom('1ms'),
     rescueAfterStart: duration,
     clock: aClock,

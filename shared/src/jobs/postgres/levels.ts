@@ -1,20 +1,17 @@
 /**
- * The levels of a claim: each role with each priority, and below which time a claim need not look.
+ * Builds the levels (role and priority) of a claim, with lower bounds on the time to scan from.
  *
- * Index entries of rows that are gone stand in front of the first live one for as long as any snapshot can see them, and
- * each claim passes over them. Two bounds avoid that:
+ * Index entries of deleted rows remain while any snapshot can see them, and each claim must skip them. Two bounds avoid
+ * that work. After a full claim, `resume` continues after its last job. The SQL function drops this bound if it would
+ * leave a slot empty. After a slow claim, `since` starts each level shortly before its last claimed job.
  *
- * - `resume`: after a full claim, the next one goes on behind its last job. The function drops this bound where it would leave
- *   a slot empty, so it only changes the order within a backlog.
- * - `since`: after a slow claim, the next ones begin at the last job of each level, less a margin.
- *
- * Once in 2 s a claim has neither, and finds what was committed late behind them.
+ * Every 2 s, a claim uses neither bound, so it finds jobs that committed late with an earlier time.
  */
 import type { Clock } from '../../core/clock.ts';
 import { type ClaimedJob, PRIORITIES } from '../job.ts';
 import type { ClaimQuery } from '../job-store.ts';
 
-/** Bounds in seconds since the epoch; undefined: from the first. */
+/** Bounds are seconds since the epoch. Undefined means no bound. */
 type Level = Readonly<{
   role: string;
   priority: number;
@@ -24,9 +21,9 @@ type Level = Readonly<{
 }>;
 
 export type Levels = Readonly<{
-  /** What the next claim asks for, and whether it looks at everything. */
+  /** Returns the levels for the next claim, and whether they are unbounded. */
   next(query: ClaimQuery): Readonly<{ levels: readonly Level[]; isWhole: boolean }>;
-  /** What a claim has found, and how long it took. */
+  /** Records a claim's jobs and duration. */
   found(
     jobs: readonly ClaimedJob[],
     how: Readonly<{ tookMs: number; isWhole: boolean; isFull: boolean }>,
@@ -67,7 +64,7 @@ export function claimLevels(clock: Clock): Levels {
     found(jobs, { tookMs, isWhole, isFull }) {
       lastOfFull = isFull ? jobs.at(-1) : undefined;
       if (tookMs > SLOW_MS) isSlow = true;
-      // A bounded claim is fast because it is bounded, which says nothing of the others.
+      // A fast bounded claim does not show that an unbounded claim would be fast.
       else if (isWhole) isSlow = false;
       for (const { role, priority, readyMs } of jobs) lastMs.set(`${role} ${priority}`, readyMs);
     },

@@ -1,17 +1,17 @@
 /**
- * Limits of roles in Postgres. A claim of a role without limits has nothing of this.
+ * The SQL for role limits. Workers without limits do not use it.
  *
- * A claim of a limited role takes the role's advisory lock, which its commit gives back, and counts under it: a function
- * that is volatile sees what was committed while it waited, where the statement around it does not. Jobs with a `limitKey`
- * stand in an index by key, and each key is a level of its own: those of a key without room are not passed over, they are
- * not looked at. Of each key one level is taken in a claim, the one whose head comes first.
+ * A claim for a limited role takes the role's advisory lock until its commit, and then counts the usage. The count is
+ * in a volatile function, because only that sees what was committed during the wait for the lock. Jobs with a
+ * `limitKey` have a second index, so a claim skips a key at its limit without scanning its jobs. A claim takes only the
+ * best-ranked priority of each key.
  */
 import { quote } from '../../postgres/names.ts';
 import { JOB_LIMITS } from '../job.ts';
 import type { ClaimLimits } from '../job-store.ts';
 import { enqueueFunctions, policyOf } from './tables.ts';
 
-/** Version 3 of the tables: what limits need. The functions that enqueue are made again beside them. */
+/** Schema version 3, which adds limits and recreates the enqueue functions. */
 export function limitTables(name: string): readonly string[] {
   const s = quote(name);
   return [
@@ -19,7 +19,7 @@ export function limitTables(name: string): readonly string[] {
     `alter table ${s}.job add column limit_key ${s}.job_limit_key`,
     `create index job_ready_key on ${s}.job (role, limit_key, priority, run_at, id)
       where state = 0 and crashes = 0 and limit_key is not null`,
-    // Claims of roles whose starts are limited; n of them had one key.
+    // The claims for roles with rate limits. `n` is the number of jobs that one claim took for one key.
     `create table ${s}.job_start (role text not null, limit_key text collate "C", n integer not null,
       at timestamptz not null, expires_at timestamptz not null)`,
     `create index job_start_role on ${s}.job_start (role)`,
@@ -32,7 +32,7 @@ export function limitTables(name: string): readonly string[] {
   ];
 }
 
-/** A limited role, as the statement and its functions read it. */
+/** A role's limits in the form that the SQL functions read. */
 export const limitLine = (role: string, { running, runningPerKey, starts, startsPerKey }: ClaimLimits) => ({
   role,
   running,
@@ -46,7 +46,7 @@ export const limitLine = (role: string, { running, runningPerKey, starts, starts
 const LIMITS = `jsonb_to_recordset(limits) as x(role text, running integer, running_per_key integer, starts integer,
   starts_ms float8, starts_per_key integer, starts_per_key_ms float8)`;
 
-/** A row for each role, with its room or null for no limit, and one for each key that has used something of its own. */
+/** Returns the remaining capacity of each role (null if unlimited) and of each key that is in use. */
 const roomFunction = (s: string, name: string): string => `
 create function ${s}.room_of_roles(limits jsonb) returns table (role text, limit_key text, room bigint)
 language plpgsql volatile as $$
@@ -83,7 +83,7 @@ begin
     where k.limit_key is not null and coalesce(l.running_per_key, l.starts_per_key) is not null;
 end $$`;
 
-/** Heads of the levels of each key: one look at the index for each of them. */
+/** Returns the oldest job of each key and priority, with one index lookup each. */
 const headsFunction = (s: string): string => `
 create function ${s}.heads_of_keys(of_role text) returns table (limit_key text, priority smallint, run_at timestamptz)
 language plpgsql volatile as $$
@@ -107,10 +107,13 @@ begin
 end $$`;
 
 const MILLISECONDS = `* interval '1 ms'`;
-/** Of a role with limits per key, so many of the oldest jobs of a priority are looked at for those without a key. */
+/**
+ * In a role with per-key limits, jobs without a key are searched for among this many of the oldest jobs of each
+ * priority.
+ */
 const LOOK_AHEAD = 100;
 
-/** In place of the parts of a claim without limits, up to `chosen`; in the function `claim_jobs_within`, which names what is given. */
+/** The common table expressions of `claim_jobs_within`, ending with `chosen`. They use that function's parameters. */
 export const choosingWithin = (s: string): readonly string[] => [
   `level as materialized (select * from jsonb_to_recordset(levels)
     as x(role text, priority smallint, since float8, lease_ms float8))`,
@@ -122,7 +125,7 @@ export const choosingWithin = (s: string): readonly string[] => [
     left join jsonb_to_recordset(limited) as x(role text, running_per_key integer, starts_per_key integer,
       starts_ms float8, starts_per_key_ms float8) on x.role = r.role
     left join room m on m.role = r.role and m.limit_key is null)`,
-  // Levels of roles without limits per key, as in a claim without any.
+  // Roles without per-key limits are read as in an unlimited claim.
   `plain as materialized (
     select x.id, h.role, x.limit_key, h.lease_ms, h.rank, x.run_at
     from (select l.role, l.priority, l.lease_ms, w.room, coalesce(to_timestamp(l.since), '-infinity') as since,
@@ -145,7 +148,7 @@ export const choosingWithin = (s: string): readonly string[] => [
         where n.state = 0 and n.crashes = 0 and n.role = l.role and n.priority = l.priority
         order by n.run_at, n.id limit ${LOOK_AHEAD})
       order by t.run_at, t.id limit least(most, w.room) for update skip locked) x)`,
-  // Heads beyond the room of their role go last, or they would take the places of other roles.
+  // Heads beyond their role's capacity sort last, so that they do not displace other roles.
   `head as materialized (
     select h.* from (
       select distinct on (w.role, k.limit_key) w.role, k.limit_key, k.priority, w.lease_ms, w.room as of_role,
@@ -169,7 +172,7 @@ export const choosingWithin = (s: string): readonly string[] => [
         where m.role = t.role and m.limit_key = t.limit_key and m.room <= 0)
       order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update of t skip locked) x
     where takes_suspect and w.room > 0 order by rank limit 1)`,
-  // A suspect goes first where it is before all heads, and otherwise where room is left.
+  // A suspect goes first if it ranks before all heads. Otherwise it fills a leftover slot.
   `offered as materialized (
     select f.*, 1 as turn from fresh f union all
     select x.*, case when x.rank <= (select min(f.rank) from fresh f) then 0 else 2 end from suspect x)`,
@@ -186,7 +189,7 @@ export const choosingWithin = (s: string): readonly string[] => [
     order by ord limit most)`,
 ];
 
-/** After `claimed`, which returns role and key: the claims of roles whose starts are limited. */
+/** Records the starts of rate-limited roles and deletes expired ones. It must follow `claimed`. */
 export const startsOf = (s: string): readonly string[] => [
   `started as (insert into ${s}.job_start (role, limit_key, n, at, expires_at)
     select c.role, c.limit_key, count(*), clock_timestamp(), clock_timestamp() + w.kept_ms ${MILLISECONDS}

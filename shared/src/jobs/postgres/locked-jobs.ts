@@ -8,7 +8,7 @@ import type { JobStore } from '../job-store.ts';
 
 type Exchanging = JobStore<unknown>['exchange'];
 
-/** Of a translated error. */
+/** Expects a translated error, whose cause is the Postgres error. */
 export const isLockTimeout = (error: unknown): boolean =>
   propertyOf(propertyOf(error, 'cause'), 'code') === '55P03';
 

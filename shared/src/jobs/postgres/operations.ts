@@ -1,6 +1,4 @@
-/**
- * What operators and schedulers ask of the tables in Postgres: dead jobs, counts, health, deletions.
- */
+/** Operator actions and queries for jobs in Postgres: cancellation, dead jobs, counts, health and cleanup. */
 import { jsonOf } from '../../postgres/connection.ts';
 import type { Schema } from '../../postgres/schema.ts';
 import { FAILING_AFTER, type Snapshot, type Vitals } from '../health.ts';
@@ -12,10 +10,10 @@ type Operations = Pick<
   'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
 >;
 
-/** Rows of one deletion: short enough that no other statement waits long. */
+/** The rows per delete, small enough that other statements do not wait long. */
 const BATCH = 1_000;
 const BATCHES = 20;
-/** The newest runs by which the pick-up time is judged. */
+/** The pick-up time is computed from at most this many recent jobs. */
 const JUDGED_RUNS = 10_000;
 
 export function operationsOf(s: string, { query, version }: Schema): Operations {
@@ -129,9 +127,9 @@ type Found = Omit<Vitals, 'meanBacklog' | 'pickUpP95Ms' | 'snapshot' | 'unseen'>
   Readonly<{ meanBacklog: number | null; pickUpP95Ms: number | null; seesAll: boolean; failing: number }>;
 
 /**
- * The oldest transaction that keeps dead rows: of a connection (its \`backend_xmin\`, or the ID of an idle writer), a prepared
- * one, or a replication slot, whose age is read from the samples. A reader in another database keeps no rows here. A writer there
- * does, because its ID is part of every snapshot of the server.
+ * Finds the oldest connection, prepared transaction or replication slot that blocks vacuum. A slot's age is estimated
+ * from the backlog samples. A reader in another database does not count. A writer there does, because its transaction
+ * ID is part of every snapshot on the server.
  */
 async function oldestSnapshot(
   s: string,

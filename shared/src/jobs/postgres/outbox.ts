@@ -1,7 +1,4 @@
-/**
- * What a job publishes, as rows of an outbox in the transaction that completes it: a crash leaves the job to be run again
- * and no row, or both done.
- */
+/** Writes a job's messages to a Postgres outbox, in the transaction that completes the job. */
 import { port } from '../../core/options.ts';
 import { outbox } from '../../outbox/outbox.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
@@ -9,15 +6,15 @@ import type { HeldJob } from '../job-store.ts';
 import type { JobOutbox } from './transaction.ts';
 
 /**
- * What a completed job publishes, as rows of this outbox in the transaction that completes it: the option `outbox` of
- * `postgresJobs`. Their IDs follow from the job and its run. Throws ConfigError for what is no such outbox.
+ * Adapts a `postgresOutbox` for the `outbox` option of `postgresJobs`. A job's messages then commit together with its
+ * completion, and an outbox relay publishes them. Throws ConfigError if `store` is not a Postgres outbox.
  *
  * @example
  * const rows = postgresOutbox(pool, { projectId: 'shop' });
  * const store = postgresJobs(pool, { outbox: jobOutbox(rows) });
  */
 export function jobOutbox(store: PostgresOutbox): JobOutbox {
-  port(['readSlot', 'writeSlot', 'written'], 'what postgresOutbox(pool, options) answers')('store', store);
+  port(['readSlot', 'writeSlot', 'written'], 'the result of postgresOutbox(pool, options)')('store', store);
   const box = outbox(store);
   return {
     async add(tx, { id, token }: HeldJob, messages) {

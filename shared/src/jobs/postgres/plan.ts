@@ -17,7 +17,7 @@ export function jobsPlan(
     checkIdentifier('grants', account);
     if (roles === '*') continue;
     if (!Array.isArray(roles) || roles.length === 0)
-      throw refused(`grants.${account}`, roles, '"*" or a list of roles');
+      throw refused(`grants.${account}`, roles, '"*" or a non-empty array of roles');
     for (const role of roles) checkRole(`grants.${account}`, role);
   }
   return {
@@ -38,6 +38,6 @@ function checkRole(path: string, role: unknown): void {
   try {
     checkName(path, role);
   } catch {
-    throw refused(path, role, 'names of roles');
+    throw refused(path, role, 'role names of 1 to 100 letters, digits, underscores, hyphens or dots');
   }
 }

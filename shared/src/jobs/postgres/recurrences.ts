@@ -1,6 +1,6 @@
 /**
- * Recurrences in Postgres: up to which due time each is decided, and the jobs of a due time in one statement, which is one
- * commit. Of workers that decide at once the second waits for the row of the first, and then changes nothing.
+ * Tracks the last processed due time of each recurring job in Postgres. One statement advances it and enqueues the
+ * jobs. If two workers race, the second waits for the row lock and then changes nothing.
  */
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
@@ -9,7 +9,7 @@ import type { JobStore, RecurrenceId } from '../job-store.ts';
 import { policyOf } from './tables.ts';
 import { lineOf } from './transaction.ts';
 
-/** Version 2 of the tables. */
+/** Schema version 2, which adds recurring jobs. */
 export function recurrenceTables(name: string): readonly string[] {
   const s = quote(name);
   return [
@@ -37,7 +37,7 @@ export function recurrencesOf(s: string, query: Statement): Recurrences {
   const beginText = `insert into ${s}.job_recurrence (role, name, cron, made_at)
     select x.role, x.name, x.cron, date_trunc('milliseconds', clock_timestamp()) from ${asked}
     order by x.role, x.name, x.cron on conflict do nothing`;
-  // The jobs are a value of the row that was moved: without that row nothing is enqueued.
+  // The argument depends on the updated row, so nothing is enqueued if the update matched no row.
   const recurText = `with moved as (update ${s}.job_recurrence r set made_at = ${timeOf('$5')}
       where r.role = $1 and r.name = $2 and r.cron = $3 and r.made_at = ${timeOf('$4')} returning true as is_moved),
     put as (select e.answer from moved m cross join lateral

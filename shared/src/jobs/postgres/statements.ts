@@ -1,8 +1,8 @@
 /**
- * What several statements about jobs have in common, and those for jobs whose time or lease is over.
+ * Shared SQL fragments for jobs, and the statements for due jobs and expired leases.
  *
- * Times are compared with `statement_timestamp()`, which an index can be asked for, and written by `clock_timestamp()`.
- * Numbers that need 64 bits, and times, are texts and milliseconds in JSON: no setting of the client can change them.
+ * Comparisons use `statement_timestamp()`, which can use an index, and writes use `clock_timestamp()`. Results are
+ * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
  */
 
 const MILLISECONDS = `* interval '1 ms'`;
@@ -19,7 +19,7 @@ export const claimedJobSql = (version: number): string =>
     : `(case when t.uncounted_failures = 0 then json_build_object(${JOB_FIELDS})
         else json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures) end)`;
 
-/** What belongs to the end of a job: its log row, its place among the dead, the expiry of its key. */
+/** For each ended job: writes its log row, and either stores it as dead or starts its key's expiry. */
 export const endings = (s: string, ended: string): readonly string[] => [
   `logged as (insert into ${s}.job_log
     (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at)
@@ -35,7 +35,7 @@ export const endings = (s: string, ended: string): readonly string[] => [
     from ${ended} e where k.key = e.key and k.job_id = e.id and e.outcome <> 'dead')`,
 ];
 
-/** Of settlements that met no running row: what the log or the job itself says of that very run. `$1` as JSON. */
+/** Finds out what happened to runs whose settlements matched no running row. `$1` is the runs as JSON. */
 export const settledBeforeStatement = (s: string): string => `
   select json_build_object('n', x.n, 'state', coalesce(
       (select g.outcome from ${s}.job_log g where g.id = x.id and g.token = x.token limit 1),
@@ -44,15 +44,16 @@ export const settledBeforeStatement = (s: string): string => `
   from jsonb_to_recordset($1::jsonb) as x(n integer, id bigint, token bigint)
   left join ${s}.job t on t.id = x.id and t.token = x.token`;
 
-/**
- * Due jobs become ready. Rows that others are promoting are left to them. `$1` how many.
- */
+/** Makes up to `$1` due jobs ready, skipping rows that other workers have locked. */
 export const promoteStatement = (s: string): string => `
   with due as materialized (select id from ${s}.job where state = 2 and run_at <= statement_timestamp()
     order by run_at limit $1 for update skip locked)
   update ${s}.job t set state = 0 from due where t.id = due.id returning 1 as promoted`;
 
-/** Expired leases. `$1` how many, `$2` crashes before the end, `$3` milliseconds that the server must have been up. */
+/**
+ * Rescues up to `$1` expired leases. `$2` is the crash limit, `$3` the minimum server uptime in milliseconds, and `$4`
+ * the error to store.
+ */
 export const rescueStatement = (s: string): string => `
   with expired as materialized (
     select t.*, t.cancel_asked or t.attempts >= t.max_attempts or t.crashes + 1 >= $2::integer as is_over

@@ -1,11 +1,10 @@
 /**
- * The tables of jobs in Postgres, and the functions that more than one statement would take. Version 1; what was added to
- * them stands with its statements.
+ * The job tables and SQL functions in Postgres. Schema versions 2 to 4 are in recurrences.ts, limits.ts and
+ * functions.ts.
  *
- * `job` holds unfinished work only: finished rows never stand where claims look. `job_key` alone decides about keys, over
- * jobs in every state. An account in `job_grant` sees the rows of its roles; the owner of the tables sees all.
- *
- * State: 0 ready, 1 running, 2 waiting. `enqueue_jobs` is what every writer calls, in whatever language.
+ * `job` holds only unfinished jobs, so claims never scan finished rows. Its states are 0 (ready), 1 (running) and 2
+ * (waiting). `job_key` enforces keys across all states. An account in `job_grant` sees only the rows of its roles.
+ * Writers in every language call `enqueue_jobs`.
  */
 import { MAX_JSON_DEPTH } from '../../input/json.ts';
 import { grantStatements, READ_WRITE } from '../../postgres/migrations.ts';
@@ -17,7 +16,7 @@ export const TABLES_VERSION = 5;
 /** The store also runs on tables of this version, without the changes of `version5`. */
 export const OLDEST_TABLES_VERSION = 4;
 
-/** A jsonb is shown with blanks that compact JSON has not, at most twice as long. */
+/** Postgres prints `jsonb` with spaces, which makes it up to twice as long as compact JSON. */
 const MOST_SHOWN_BYTES = JOB_LIMITS.payloadBytes * 2;
 /** https://www.w3.org/TR/trace-context/#traceparent-header */
 const TRACEPARENT_CHARACTERS = 55;
@@ -25,7 +24,8 @@ const TRACEPARENT_CHARACTERS = 55;
 export function tablesOf(name: string): readonly string[] {
   const s = quote(name);
   return [
-    // Postgres checks a domain when its column is written, and every constraint of a table with each claim and renewal.
+    // Postgres checks a domain only when its column is written. It would check a table constraint on every claim and
+    // renewal.
     `create domain ${s}.job_name as text
       check (value ~ '^[A-Za-z0-9_.-]+$' and length(value) <= ${JOB_LIMITS.nameCharacters})`,
     `create domain ${s}.job_payload as jsonb check (octet_length(value::text) <= ${MOST_SHOWN_BYTES})`,
@@ -59,7 +59,7 @@ export function tablesOf(name: string): readonly string[] {
     `create index job_ready on ${s}.job (role, priority, run_at, id) where state = 0 and crashes = 0`,
     `create index job_suspect on ${s}.job (role, run_at, id) where state = 0 and crashes > 0`,
     `create index job_waiting on ${s}.job (run_at) where state = 2`,
-    // lease_until stands in no index, so that a renewal changes none.
+    // lease_until is not indexed, so a renewal updates no index.
     `create index job_running on ${s}.job (id) where state = 1`,
     `create table ${s}.job_key (
       key bytea primary key,
@@ -118,7 +118,7 @@ export function version5(name: string): readonly string[] {
   ];
 }
 
-/** An account sees the rows of its roles, and writes no others. \`*\` is every role. */
+/** Restricts an account to the rows of its roles. `*` grants every role. */
 export const policyOf = (s: string, table: string): readonly string[] => {
   const own = `(role in (select g.role from ${s}.job_grant g where g.account = current_user)
     or exists (select from ${s}.job_grant g where g.account = current_user and g.role = '*'))`;
@@ -159,12 +159,12 @@ const CHECK_JOBS = `
   if problem is not null then raise exception '%', problem using errcode = '22023'; end if;`;
 
 /**
- * Jobs as a JSON list: role, kind, payload, and where wanted key, limit_key, priority, run_at (or at), after_ms, max_attempts,
- * traceparent. Answers a row for each, n from 1: enqueued, repeated (with the state of that job) or conflict (id is the first job; null where
- * the account may not see it).
+ * Takes a JSON array of jobs with the fields in `JOB_FIELDS`. Returns one row per job, numbered from 1: `enqueued`,
+ * `repeated` with the existing job's state, or `conflict` with the existing job's ID. That ID is null if the account
+ * may not see the job.
  *
- * Two statements and not one: the loser of a race for a key cannot see the winner's row in the statement that waited for
- * it. Keys are written in one order, or two batches would wait for each other.
+ * It needs two statements, because the loser of a race for a key cannot see the winner's row in the statement that
+ * waited for it. Keys are written in sorted order, so that two batches cannot deadlock.
  */
 const enqueueFunction = (s: string): string => `
 create or replace function ${s}.enqueue_jobs(jobs jsonb)
@@ -239,10 +239,10 @@ returns table (answer text, id bigint, state text) language sql volatile as $$
     || jsonb_build_object('payload', payload))) e
 $$`;
 
-/** Made anew by each version that changes what a job has. */
+/** Every schema version that changes a job's fields recreates these functions. */
 export const enqueueFunctions = (s: string): readonly string[] => [enqueueFunction(s), oneFunction(s)];
 
-/** The row is locked first: one statement that races a claim would find neither the row before nor the one after it. */
+/** Locks the row first. A single statement that races with a claim could match neither the old row nor the new one. */
 const cancelFunction = (s: string): string => `
 create function ${s}.cancel_job(job_id bigint) returns text language plpgsql volatile as $$
 declare
@@ -263,7 +263,7 @@ begin
   return 'cancelled';
 end $$`;
 
-/** Of all roles, whichever account takes the sample: with the rights of the owner of the tables. One row a minute. */
+/** Samples the backlog of all roles once a minute. It runs with the owner's rights, so any account can call it. */
 const sampleFunction = (s: string): string => `
 create function ${s}.sample_jobs() returns void language sql volatile security definer set search_path = pg_catalog as $$
   insert into ${s}.job_sample (at, backlog, xid)
@@ -275,7 +275,7 @@ create function ${s}.sample_jobs() returns void language sql volatile security d
   delete from ${s}.job_sample x where x.at < clock_timestamp() - interval '1 day'
 $$`;
 
-/** Rights of accounts that own nothing: rows of which roles they see. */
+/** Grants accounts access to the tables and records which roles each may see. */
 export function grantsOf(
   name: string,
   grants: Readonly<Record<string, '*' | readonly string[]>>,

@@ -1,6 +1,6 @@
 /**
- * The transaction of a handler over Postgres, which its job's end commits: writes, messages, next jobs and the completion,
- * all or nothing. The job's row is touched last, so that no renewal waits for a handler.
+ * A job handler's Postgres transaction. It commits the handler's writes, messages, follow-up jobs and the completion
+ * together. The job's row is updated last, so lease renewals never wait for a handler.
  */
 import { ConfigError, PermanentError } from '../../core/errors.ts';
 import type { Transaction } from '../../postgres/begin.ts';
@@ -34,7 +34,7 @@ import {
 import { settledBefore } from './exchange.ts';
 import type { Heartbeat } from './heartbeat.ts';
 
-/** What puts the messages of a completed job into its transaction. */
+/** Writes a completed job's messages to an outbox, in the job's transaction. */
 export type JobOutbox = JobOutboxOf<PostgresTransaction>;
 
 export type TransactionPorts = Readonly<{
@@ -42,12 +42,12 @@ export type TransactionPorts = Readonly<{
   schema: string;
   transaction: Transaction;
   heartbeat: Heartbeat;
-  /** For what is asked after the end of the transaction. */
+  /** Runs queries after the transaction has ended. */
   query: Statement;
   outbox: JobOutbox | undefined;
 }>;
 
-/** Begun already. */
+/** Wraps a transaction that has already begun. */
 export function handlerTransaction(
   ports: TransactionPorts,
   held: HeldJob,
@@ -68,7 +68,7 @@ export function handlerTransaction(
     if (publish.length === 0) return;
     if (outbox === undefined) {
       const text =
-        'a handler publishes, and the store has no outbox; accepted: postgresJobs(pool, { outbox })';
+        'The handler returned messages to publish, but the store has no outbox. Use postgresJobs(pool, { outbox }).';
       throw new ConfigError('OUTBOX_MISSING', text);
     }
     await outbox.add(tx, held, publish);
@@ -84,7 +84,7 @@ export function handlerTransaction(
   return {
     tx,
     async commit(completion) {
-      if (isOver) throw new PermanentError('TRANSACTION_OVER', 'the transaction of the job has ended');
+      if (isOver) throw new PermanentError('TRANSACTION_OVER', "The job's transaction has already ended.");
       isOver = true;
       try {
         await prepare(completion);
@@ -151,7 +151,7 @@ export async function writeJobs(
   return answers;
 }
 
-/** As `enqueue_jobs` reads it. Defaults are left out, because the server parses each number twice. */
+/** Converts a job for `enqueue_jobs`. Defaults are left out, because the server parses each number twice. */
 export const lineOf = (job: CheckedJob) => ({
   role: job.role,
   kind: job.kind,

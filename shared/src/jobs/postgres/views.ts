@@ -1,6 +1,6 @@
 /**
- * Single jobs in the tables of Postgres, for an operator. Each look is one statement; a list that is filtered by a rare
- * role or state walks over the others, and ends after 30 s.
+ * Read-only views of jobs in Postgres, for operators. Each call is one statement with a 30 s timeout. A filter on a
+ * rare role or state may scan many rows.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { connectionsOf, jsonOf, type PostgresPool } from '../../postgres/connection.ts';
@@ -16,12 +16,12 @@ const milliseconds = (column: string): string => `extract(epoch from ${column}) 
 const RUN_AT = `least(greatest(t.run_at, 'epoch'), '9999-12-31T00:00:00Z')`;
 const STATE = `case t.state ${STATES.map((state, number) => `when ${number} then '${state}'`).join(' ')} end`;
 
-/** Of a row `t` of `job`, or of the copy of one that `job_dead` keeps. */
+/** The columns of a row `t` from `job`, or of its copy in `job_dead`. */
 const COLUMNS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'priority', t.priority, 'attempts', t.attempts,
   'maxAttempts', t.max_attempts, 'crashes', t.crashes, 'createdMs', ${milliseconds('t.created_at')},
   'runMs', ${milliseconds(RUN_AT)}`;
 
-/** `schema`: a checked name. */
+/** `schema` must already be validated. */
 export function postgresJobViews(pool: PostgresPool, schema: string, clock: Clock = systemClock()): JobViews {
   const s = quote(schema);
   const { query } = connectionsOf(pool, clock, LIMIT_MS);
