@@ -1,7 +1,8 @@
 /**
  * Resends the messages of a period that one consumer has no record of. The dry run reads the topic's retained messages
  * through a temporary subscription and copies the missing ones into the plan. The plan therefore publishes exactly the
- * messages that the dry run showed.
+ * messages that the dry run showed. Reading the topic again later would not work, because Pub/Sub delivers in any order
+ * while a canary may wait for minutes.
  */
 import { withSelected } from '../dead-letters/policies.ts';
 import { forEachAtMost } from '../../async/pool.ts';
