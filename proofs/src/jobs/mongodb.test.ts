@@ -278,7 +278,7 @@ function suites(): void {
     const { ended, written } = await untilWritten(t, 'worked', CLI, 'jobs', 'work', module);
     assert.deepEqual(written, { payload: 1 });
     ended.child.kill('SIGTERM');
-    assert.match((await ended).stdout, /^stopped: /);
+    assert.match((await ended).stdout, /^The worker has stopped\. /);
   });
 
   test('the MongoDB example in docs/jobs.md runs its job', async (t) => {
