@@ -103,5 +103,5 @@ test('a body that is none is refused by the function itself, and not by the pars
   }, 'it listens');
   const [status, text] = await post('{', { 'content-type': 'application/json' });
   assert.equal(status, 400);
-  assert.match(text, /^\{"error":"the body is not a JSON object; accepted: a Pub\/Sub push/);
+  assert.match(text, /^\{"error":"The body is not a JSON object\. Expected: a Pub\/Sub push/);
 });

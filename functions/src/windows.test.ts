@@ -125,7 +125,10 @@ const start = (environment: Record<string, string>, subscription?: SubscriptionW
 
 test('enforce refuses the start where a window is known not to fit, and only enforce does', async () => {
   const month = { messageRetentionMs: 31 * 86_400_000 };
-  await assert.rejects(start({ CHECK_WINDOWS: 'enforce' }, month), /RETENTION_TOO_SHORT: retention is 8d/);
+  await assert.rejects(
+    start({ CHECK_WINDOWS: 'enforce' }, month),
+    /RETENTION_TOO_SHORT: The deduplication retention is 8d/,
+  );
   await assert.rejects(
     start({ CHECK_WINDOWS: 'enforce', PUBLISHER_REPEATS_WITHIN: '9d' }),
     /REPEAT_OUTLIVES/,

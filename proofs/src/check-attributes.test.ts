@@ -106,9 +106,9 @@ test('each is counted, by the attribute that was meant and never by the name tha
 test('strict: such messages are dead letters that name the attribute, and nothing else is', async () => {
   const { deliver, passed, names } = world({ strict: true, expectsSequence: true, applied: ['inOrder'] });
   for (const [attributes, text] of [
-    [{ dedupID: 'x', sequence: '1' }, /dedupID.*accepted: dedupId/],
-    [{ delay: '60', sequence: '1' }, /attribute delay asks/],
-    [{ tenant: 'a' }, /attribute sequence is missing/],
+    [{ dedupID: 'x', sequence: '1' }, /dedupID.*Did you mean "dedupId"/],
+    [{ delay: '60', sequence: '1' }, /Attribute delay has no effect here/],
+    [{ tenant: 'a' }, /Attribute sequence is missing/],
   ] as const) {
     const outcome = await deliver(attributes);
     assert.ok(outcome.kind === 'deadLetter');
@@ -124,7 +124,7 @@ test('a sequence that is expected and not applied is refused at the start: each 
     () => checkAttributes({ applied: ['later'], expectsSequence: true }),
     refusal(
       'expectsSequence',
-      /^expectsSequence is true and applied \["later"\]\. Expected: applied with inOrder/,
+      /^expectsSequence is true, but applied is \["later"\]\. Expected: "inOrder" in applied/,
     ),
   );
 });

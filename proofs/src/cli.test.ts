@@ -139,7 +139,7 @@ test('an unreachable Firestore is one line as well, without what its client prin
     });
   });
   assert.equal(code, 1);
-  assert.match(err, /^error: Firestore: no answer .*\(STORE_UNAVAILABLE\)\n$/);
+  assert.match(err, /^error: Firestore did not respond .*\(STORE_UNAVAILABLE\)\n$/);
 });
 
 test('a command line is refused by the name of what is wrong', () => {

@@ -1,9 +1,9 @@
 /**
- * A message's data as a value of the handler's own type: read as JSON, and judged by any library of schemas that
- * follows Standard Schema (zod, valibot, arktype and others: https://standardschema.dev).
+ * Parses a message's data as JSON and validates it with any Standard Schema (https://standardschema.dev), such as one
+ * from zod, valibot or arktype.
  *
- * Data that does not fit can never succeed, so it is a dead letter. On the way the data stays bytes: only the handler
- * sees the value.
+ * Invalid data can never succeed, so it is dead-lettered. Only the handler gets the parsed value. Middleware sees
+ * bytes.
  */
 import { PermanentError, refused, textOf } from './core/errors.ts';
 import type { Context, Handler } from './core/handler.ts';
@@ -13,7 +13,7 @@ import type { Check } from './core/options.ts';
 import type { Outcome } from './core/outcome.ts';
 import { propertyOf } from './core/shown-value.ts';
 
-/** What this needs of a Standard Schema, version 1. `Body` is what the schema makes of valid data. */
+/** The part of Standard Schema version 1 that the library uses. `Body` is the schema's output type. */
 export type BodySchema<Body> = Readonly<{
   '~standard': Readonly<{
     version: 1;
@@ -33,16 +33,16 @@ type Issue = Readonly<{
 /** A message with its data parsed and checked by a schema. */
 export type TypedMessage<Body> = Message & Readonly<{ body: Body }>;
 
-/** A handler that gets the parsed body beside the message as it came. */
+/** A handler that receives the validated `body` in addition to the message's other fields. */
 export type TypedHandler<Body> = (message: TypedMessage<Body>, context: Context) => Promise<Outcome>;
 
-/** A dead letter names so many places that do not fit; the text of a dead letter has room for 1,024 bytes. */
+/** How many validation issues an error lists. A dead letter's error text is limited to 1,024 bytes. */
 const NAMED_ISSUES = 5;
 
 /**
- * The typed handler as a plain one. Data that is not JSON in UTF-8, or that the schema refuses, ends as a dead letter
- * `INVALID_DATA`, whose text has the path of what does not fit, for example `items.0.price: expected number`.
- * An integer that a number would round reaches the schema as a bigint.
+ * Converts a typed handler to a plain handler. Data that is not UTF-8 JSON, or that fails the schema, is
+ * dead-lettered as `INVALID_DATA`. The error names the path, such as `items.0.price: expected number`. An integer
+ * that is too large for a number reaches the schema as a bigint.
  */
 export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<Body>): Handler {
   return async (message, context) =>
@@ -58,7 +58,7 @@ export async function validateBody<Body>(schema: BodySchema<Body>, data: Uint8Ar
 
 export const standardSchema: Check = (path, value) => {
   if (typeof propertyOf(propertyOf(value, '~standard'), 'validate') === 'function') return;
-  throw refused(path, value, 'a Standard Schema, for example of zod, valibot or arktype');
+  throw refused(path, value, 'a Standard Schema, for example from zod, valibot or arktype');
 };
 
 /** Throws PermanentError `INVALID_DATA` unless the data is JSON in UTF-8. */
@@ -66,7 +66,7 @@ export function parseBody(data: Uint8Array): unknown {
   try {
     return decodeJson(data, 'it', BigInt);
   } catch (error) {
-    throw invalid(`${textOf(error)}; accepted: JSON in UTF-8`, error);
+    throw invalid(`${textOf(error).replace(/\.$/, '')}. Expected: JSON in UTF-8.`, error);
   }
 }
 
@@ -76,4 +76,4 @@ function shown({ message, path = [] }: Issue): string {
 }
 
 const invalid = (what: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_DATA', `the data does not fit: ${what}`, { cause });
+  new PermanentError('INVALID_DATA', `The message data is invalid: ${what}`, { cause });

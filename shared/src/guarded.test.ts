@@ -140,8 +140,8 @@ for (const [library, schema] of Object.entries(SCHEMAS)) {
       deadLetters.map(({ deadLetterReason }) => deadLetterReason),
       ['INVALID_DATA', 'INVALID_DATA', 'INVALID_DATA'],
     );
-    assert.match(deadLetters[0]?.['deadLetterError'] ?? '', /the data does not fit: items\.0\.cents: /);
-    assert.match(deadLetters[1]?.['deadLetterError'] ?? '', /accepted: JSON in UTF-8/);
+    assert.match(deadLetters[0]?.['deadLetterError'] ?? '', /The message data is invalid: items\.0\.cents: /);
+    assert.match(deadLetters[1]?.['deadLetterError'] ?? '', /Expected: JSON in UTF-8/);
     assert.equal(bodies.length, 1);
   });
 }
@@ -193,5 +193,5 @@ test('a misspelt attribute gets a warning, and one that asks for a stage elsewhe
   const handler = guarded(async () => ack(), options());
   await handler(message('x', { attributes: { dedupID: 'a', delay: '5' } }), { ...context, log });
   assert.equal(warnings.length, 1);
-  assert.match(warnings.join(), /attribute dedupID is not dedupId/);
+  assert.match(warnings.join(), /Attribute dedupID has no effect\. Did you mean "dedupId"/);
 });

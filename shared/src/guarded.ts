@@ -1,12 +1,11 @@
 /**
- * A handler with the guarantees that it asks for around it, in the one order in which they hold.
+ * Wraps a handler in middleware, in the order that their guarantees require.
  *
- * From the outside in: selectors, the wire contract and dead letters, retry later, delay or debounce, in-order delivery
- * or newest wins, deduplication, expiry, publishing, the handler.
+ * From outermost to innermost: selectors, dead-lettering and attribute checks, `retryLater`, delay or debounce,
+ * ordering or newest wins, deduplication, expiry, publishing, the handler.
  *
- * `once` publishes the handler's own dead letters inside its claim, so that a message that an operator sends again
- * finds no record of itself. Inside `inOrder` it does not: there the policy for poison messages decides whether a failing
- * message keeps its place in the stream.
+ * With `once`, the handler's dead letters are published before the claim is released. With `inOrder` they are not,
+ * because the `onPoison` policy decides whether a failed message keeps its place in the stream.
  */
 import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
@@ -28,30 +27,48 @@ import type { Publisher } from './publish/publisher.ts';
 import { publishing } from './publish/publishing.ts';
 
 export type GuardedOptions = Readonly<{
-  /** Publishes dead letters and what the handler returns, as `pubsubPublisher(client)` makes it. */
+  /** Publishes dead letters and the messages that the handler returns. Create it with `pubsubPublisher(client)`. */
   publisher: Publisher;
-  /** A topic's name in the publisher's project, or `projects/…/topics/…`. It needs a subscription that keeps what comes. */
+  /**
+   * The topic for messages that can never succeed: a topic ID in the publisher's project, or `projects/…/topics/…`.
+   * Give the topic a subscription, or Pub/Sub discards its messages.
+   */
   deadLetterTopic: string;
   /**
-   * Warns of attributes that only look like those of the contract, as `checkAttributes(options)` makes it (default: warns
-   * of misspelt names, such as `dedupID`).
+   * Checks for misspelled or unsupported attributes. Create it with `checkAttributes(options)`. By default,
+   * misspelled names such as `dedupID` are logged.
    */
   attributes?: Middleware;
-  /** Reschedules what another delivery works on, as `retryLater(queue, options)` makes it (default: none). */
+  /**
+   * Retries a message through Cloud Tasks instead of nacking it. Create it with `retryLater(queue, options)`.
+   * Default: none.
+   */
   retryLater?: Middleware;
-  /** Delayed delivery, as `delay(queue, options)` makes it (default: a message is handled when it comes). */
+  /** Delayed delivery. Create it with `delay(queue, options)`. By default, a message is handled when it arrives. */
   later?: Middleware;
-  /** In-order delivery, the middleware of `orderedDelivery(store, options)` (default: in the order of arrival). */
+  /**
+   * Ordering. Pass the `middleware` of `orderedDelivery(store, options)`. By default, messages run in order of
+   * arrival.
+   */
   inOrder?: Middleware;
-  /** De-duplication, as `dedup(claims, options)` makes it (default: every delivery is handled). */
+  /** Deduplication. Create it with `dedup(claims, options)`. By default, every delivery runs the handler. */
   once?: Middleware;
-  /** Takes IDs, times and sequence numbers from the message, as `select(selectors)` makes it (default: attributes only). */
+  /**
+   * Reads IDs, due times and sequence numbers from the body or from other attributes. Create it with
+   * `select(selectors)`. Default: none.
+   */
   select?: Middleware;
-  /** Delivers the last message of a burst, as `debounce(queue, options)` makes it (default: none). Replaces `later`. */
+  /**
+   * Delivers only the last message of a burst. Create it with `debounce(queue, options)`, and use it instead of
+   * `later`. Default: none.
+   */
   debounce?: Middleware;
-  /** Drops outdated versions, as `latest(store, options)` makes it (default: none). Replaces `inOrder`. */
+  /**
+   * Drops outdated versions of a key. Create it with `latest(store, options)`, and use it instead of `inOrder`.
+   * Default: none.
+   */
   latest?: Middleware;
-  /** Stops old messages from starting, as `expire(options)` makes it (default: messages never expire). */
+  /** Stops old messages from starting. Create it with `expire(options)`. By default, messages never expire. */
   expire?: Middleware;
   /**
    * The subscription of the private topic to which `later`, `debounce` and `retryLater` return messages (default: none).
@@ -61,12 +78,17 @@ export type GuardedOptions = Readonly<{
   returnSubscription?: string;
 }>;
 
-/** What a subscriber receives with; `inner` is what sweeps and wake-ups of `inOrder` run for a message that was held. */
+/**
+ * The handler to pass to a receiver. Pass its `inner` handler to the sweep of `orderedDelivery`, which runs held
+ * messages.
+ */
 export type GuardedHandler = Handler & Readonly<{ inner: Handler }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION` for a handler, a publisher or a stage that is none. Outcomes besides the
- * handler's own are those of the stages; a message whose attributes or body do not fit is a dead letter.
+ * Wraps your handler in dead-lettering and in the middleware that you pass, in the correct order. A message with
+ * invalid attributes, or with a body that fails the schema, is dead-lettered.
+ *
+ * Throws ConfigError `INVALID_OPTION` if the handler, the publisher or a middleware is invalid.
  *
  * @example
  * const order = z.object({ id: z.string(), cents: z.number().int() });
@@ -159,10 +181,11 @@ const startingAfter =
 
 function checkCombination(options: GuardedOptions): void {
   const { select, retryLater, later, debounce, inOrder, latest, returnSubscription } = options;
-  const gap = 'only one of them, because a dropped number would leave a gap';
+  const gap = 'only one of the two options, because a dropped message would leave a gap in its stream';
   if (debounce && inOrder) throw refusedAs('debounce', 'set together with inOrder', gap);
   if (latest && inOrder) throw refusedAs('latest', 'set together with inOrder', gap);
-  if (debounce && later) throw refusedAs('debounce', 'set together with later', 'only one of them');
+  if (debounce && later)
+    throw refusedAs('debounce', 'set together with later', 'only one of the two options');
   if (returnSubscription === undefined && (debounce ?? (select && (later ?? retryLater)))) {
     const accepted = 'the subscription of a private return topic, so that a message is not delayed twice';
     throw refusedAs('returnSubscription', 'missing', accepted);

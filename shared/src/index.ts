@@ -1,6 +1,6 @@
 /**
- * What every program needs: messages, handlers and outcomes, the preset, errors, time and the log. Each capability has
- * an entry point of its own, and so has each adapter that loads a vendor's client (see the package's `exports`).
+ * The main entry point: messages, handlers, outcomes, `guarded`, errors, the clock and the log. Each feature and each
+ * adapter has its own entry point, listed in the package's README.
  */
 export type { BodySchema, TypedHandler, TypedMessage } from './body-schema.ts';
 export { type Clock, sleep, systemClock } from './core/clock.ts';

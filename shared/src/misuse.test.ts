@@ -403,7 +403,7 @@ test('what was seen in use: a wrong argument names itself, its value and what is
     [
       './receive/pubsub receive',
       ['sub', handler, { consumer: 'c' }],
-      /^subscription is "sub"\. Expected: a subscription of Google/,
+      /^subscription is "sub"\. Expected: a Subscription object/,
     ],
     ['./testing memoryClaims', [null], /^options is null\. Expected: an object with clock\.$/],
     [
@@ -414,7 +414,7 @@ test('what was seen in use: a wrong argument names itself, its value and what is
     [
       './dedup/redis redisClaims',
       ['redis://host'],
-      /^redis is "redis:\/\/host"\. Expected: a client of ioredis/,
+      /^redis is "redis:\/\/host"\. Expected: an ioredis client/,
     ],
     [
       './dedup dedup',

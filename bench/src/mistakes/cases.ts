@@ -30,20 +30,20 @@ const REDIS = `(await import('pubsub-guarantees/dedup/redis'))
   .redisClaims(new (await import('ioredis')).Redis('redis://${NOWHERE}'))`;
 
 export const cases = (takenPort: string): readonly Mistake[] => [
-  { name: 'wrong attribute', attributes: { dedupID: 'order-1' }, says: /accepted: dedupId/ },
+  { name: 'wrong attribute', attributes: { dedupID: 'order-1' }, says: /Did you mean .*dedupId/ },
   {
     name: 'missing variable',
     env: { PUBSUB_EMULATOR_HOST: undefined, GOOGLE_CLOUD_PROJECT: undefined },
     says: /export PUBSUB_EMULATOR_HOST/,
   },
-  { name: 'wrong topic', edit: publishingTo('dedup-inn'), says: /dedup-inn.*create it, or correct its name/ },
+  { name: 'wrong topic', edit: publishingTo('dedup-inn'), says: /dedup-inn.*Create it, or correct its name/ },
   { name: 'forgotten await', edit: [STORE, `(async () => ${STORE})()`], says: /is an await missing/ },
-  { name: 'stack not started', env: { PUBSUB_EMULATOR_HOST: NOWHERE }, says: /start the local stack/ },
+  { name: 'stack not started', env: { PUBSUB_EMULATOR_HOST: NOWHERE }, says: /Start the local stack/ },
   {
     name: 'stack not started, publisher',
     edit: publishingTo('dedup-out'),
     env: { PUBSUB_EMULATOR_HOST: NOWHERE },
-    says: /start the local stack/,
+    says: /Start the local stack/,
   },
   { name: 'wrong store', edit: [STORE, STREAMS], says: /Expected: .*firestoreClaims/ },
   { name: 'two Firestore copies', edit: [/^import \{ Firestore.*/m, SECOND_COPY], says: /npm ls/ },
@@ -52,13 +52,13 @@ export const cases = (takenPort: string): readonly Mistake[] => [
     args: [STACK, '--port-base', takenPort],
     says: /choose other ports with --port-base/,
   },
-  { name: 'Redis down', edit: [STORE, REDIS], says: /Redis: start it.*127\.0\.0\.1:1/ },
+  { name: 'Redis down', edit: [STORE, REDIS], says: /Redis\. Start it.*127\.0\.0\.1:1/ },
   { name: 'wrong project', env: { GOOGLE_CLOUD_PROJECT: 'other' }, says: /other.*GOOGLE_CLOUD_PROJECT/ },
-  { name: 'handler returns nothing', edit: ['return ack();', ''], says: /accepted: an outcome/ },
+  { name: 'handler returns nothing', edit: ['return ack();', ''], says: /Expected: an outcome/ },
   {
     name: 'bad JSON',
     edit: ['guarded(charge', `guarded({ schema: (await import('zod')).object({}), handle: charge }`],
-    says: /accepted: JSON/,
+    says: /Expected: JSON/,
   },
   { name: 'unknown flag', args: [STACK, '--prot', '9000'], says: /--help lists/ },
   { name: 'unknown bench', args: ['bench/src/cli.ts', 'redy'], says: /accepted: --list/ },

@@ -108,7 +108,7 @@ test('no sweep has failed, no query lacked an index, and after the retention not
     lines.filter(
       (line) =>
         /\[sweep\]|FAILED_PRECONDITION|needs an index/.test(line) &&
-        !/\[sweep\] .*no answer to .* within \d+ ms/.test(line),
+        !/\[sweep\] .*did not respond .*within \d+ ms/.test(line),
     ),
     [],
   );

@@ -135,7 +135,7 @@ describe('once', () => {
     const [refused] = await byPolicy('deadLetter');
     assert.equal(refused.kind, 'deadLetter');
     assert.equal(codeOf(errorOf(refused)), 'DEDUP_CONFLICT');
-    assert.match(textOf(errorOf(refused)), /message 1 .* message 2/);
+    assert.match(textOf(errorOf(refused)), /Message 2 .* message 1/);
     assert.deepEqual(await byPolicy('ack'), [ack('duplicate'), 0]);
     assert.deepEqual(await byPolicy('process'), [ack(), 1]);
   });
@@ -146,7 +146,7 @@ describe('once', () => {
     const refused: [Partial<DedupOptions>, RegExp][] = [
       [
         { lease: '60s', retention: '60s' },
-        /^lease is "60s"\. Expected: less than retention \("60s"\), because a record would end/,
+        /^lease is "60s"\. Expected: less than retention \("60s"\), because a finished message must be remembered/,
       ],
       [{ retention: '20s' }, /^retention is "20s"\. Expected: more than lease \("30s"\)/],
       [{ lease: '10ms' }, /^lease is "10ms"\. Expected: at least 1s\.$/],

@@ -175,7 +175,7 @@ test('a handler that answers nothing stops its receiver after a few of one messa
   assert.equal(stopped.length, 1);
   assert.match(
     stopped[0] ?? '',
-    /"severity":"ERROR","message":"the handler answers nothing, the receiver stops: .*"code":"NO_OUTCOME","subscription":"projects\/p\/subscriptions\/s"/,
+    /"severity":"ERROR","message":"The receiver stops because the handler returns nothing\. .*"code":"NO_OUTCOME","subscription":"projects\/p\/subscriptions\/s"/,
   );
   assert.ok(answers.every((answer) => answer.startsWith('nack')));
   await close();
@@ -231,7 +231,7 @@ test('options of the pauses are checked', () => {
     [{ retry: { min: '10s', max: '9s' } }, /^retry.min is "10s"\. Expected: at most retry.max \("9s"\)/],
     [{ retry: { min: '2m' } }, /^retry.min is "2m"\. Expected: at most retry.max \("60s"\)/],
     [{ retry: { max: '50ms' } }, /^retry.max is "50ms"\. Expected: at least retry.min \("100ms"\)/],
-    [{ retry: { max: '1h' } }, /^retry.max is "1h"\. Expected: at most what maxExtension leaves/],
+    [{ retry: { max: '1h' } }, /^retry.max is "1h"\. Expected: at most maxExtension minus handlerTimeout/],
     [{ maxWaiting: -1 }, /^maxWaiting is -1\. Expected: an integer of 0 or more/],
     [{ maxWaiting: 0.5 }, /^maxWaiting is 0.5\. Expected: /],
   ];

@@ -212,7 +212,7 @@ test('close does not wait for ever', async (t) => {
   assert.ok((await turnsDuring(() => receiver.close())) < 3_000);
   await until(() => server.stats().outstanding === 0);
   assert.equal(server.stats().backlog, 1);
-  assert.match(lines.join('\n'), /closing although handlers are running/);
+  assert.match(lines.join('\n'), /the running handlers are aborted/);
 });
 
 test('B53: a handler past its deadline gives its message back', async (t) => {
@@ -244,7 +244,7 @@ test('B53: an error of the stream is logged and not thrown, and the stream opens
   const { client, handled, start, publish, lines, texts } = await setUp(t);
   start(async () => ack(), { reopenAfter: '50ms' }, client.subscription('sub-2'));
   await until(() => lines.length > 0);
-  assert.match(lines[0] ?? '', /the subscription reports an error.*sub-2.*"code":"5".*GOOGLE_CLOUD_PROJECT/);
+  assert.match(lines[0] ?? '', /The subscription reported an error.*sub-2.*"code":"5".*GOOGLE_CLOUD_PROJECT/);
   await client.createSubscription('topic-1', 'sub-2');
   await publish('late');
   await until(() => handled.length === 1);
@@ -322,7 +322,7 @@ test('a receiver and a publisher each say that no emulator answers, and go on on
   });
   await published;
   await until(() => handler.mock.callCount() === 2);
-  const line = `no Pub/Sub answers at 127.0.0.1:${port}: start the local stack, or correct PUBSUB_EMULATOR_HOST`;
+  const line = `No Pub/Sub emulator is listening at 127.0.0.1:${port}. Start the local stack, or correct PUBSUB_EMULATOR_HOST.`;
   assert.deepEqual(errors, [line, line]);
 });
 

@@ -213,7 +213,7 @@ test('a line in the log names its trace, and an unexpected failure its stack', a
   assert.match(String(stack), /^TypeError: oops\n {4}at /);
   assert.deepEqual(line, {
     severity: 'ERROR',
-    message: 'not done: asked for another delivery',
+    message: 'The delivery failed, and the message will be redelivered.',
     messageId: '42',
     outcome: 'retry',
     code: 'TypeError',

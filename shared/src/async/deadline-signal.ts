@@ -1,20 +1,17 @@
 /**
- * An AbortSignal with a deadline that can be moved, and that is never believed past it: `aborted`, `reason` and
- * `throwIfAborted()` compare the clock at each use.
+ * An AbortSignal with a movable deadline. `aborted`, `reason` and `throwIfAborted()` check the clock on every use.
  *
- * A timer alone is not enough. After a stall (a paused instance, a long synchronous loop) the callbacks of finished
- * I/O may run before the timer's, and the handler would go on under a lease that another delivery has by then.
- * Listeners, and signals derived with `AbortSignal.any`, learn it from the timer, or from the first look at
- * this signal, whichever comes first.
+ * A timer alone is not enough. After a stall, I/O callbacks may run before the timer, and the handler would continue
+ * under a lease that it has lost. Listeners are notified by the timer or by the first check, whichever is earlier.
  *
- * The AbortSignal is made when it is first asked for, and only then is there a timer and a listener on the parent: most
- * handlers never ask, and it is the dearest part of a delivery.
+ * The signal, its timer and its listener are created on first use, because they are expensive and most handlers never
+ * read the signal.
  */
 import type { Clock } from '../core/clock.ts';
 
 export type DeadlineSignal = Readonly<{
   signal: AbortSignal;
-  /** What `signal.aborted` says, without making the signal. */
+  /** Returns `signal.aborted` without creating the signal. */
   isAborted(): boolean;
   /** Replaces the deadline (a time of `clock.monotonic()`). Does nothing once the signal is aborted. */
   moveTo(deadline: number): void;
@@ -24,8 +21,8 @@ export type DeadlineSignal = Readonly<{
 }>;
 
 /**
- * Also aborted when `parent` is, where there is one, with its reason. `late` makes the reason for a deadline that has passed, or for `isOver`,
- * which is asked at each look: what is over before its deadline, because the machine was suspended.
+ * The signal is also aborted when `parent` is. `late` creates the abort reason when the deadline passes or `isOver`
+ * returns true. `isOver` detects an expiry that the monotonic clock missed while the machine was suspended.
  */
 export function deadlineSignal(
   clock: Clock,
@@ -94,7 +91,7 @@ export function deadlineSignal(
     },
     isAborted: look,
     moveTo(next) {
-      // Without a signal there was no timer to end it at its time: it ends here.
+      // Without a signal there is no timer, so check the old deadline now.
       if (made === undefined ? look() : over) return;
       current = next;
       if (!look()) arm();

@@ -1,17 +1,17 @@
 /**
- * Draining when the platform ends the process: SIGTERM closes every receiver, and when all are closed the process ends as
- * it would have at once. What is killed before that comes again, as after any crash.
+ * On SIGTERM, closes every receiver and then lets the process exit. If the process is killed first, its unfinished
+ * messages are redelivered.
  */
 
 type Close = () => Promise<void>;
 
-/** One listener for all of a process's receivers: Node warns from the eleventh listener on. */
+/** All receivers share one listener, because Node warns about more than ten. */
 const receivers = new Set<Close>();
 let isDraining = false;
 
-/** `close` must not reject. The result takes it back. */
+/** Registers `close`, which must not reject. Returns a function that unregisters it. */
 export function drainOnSigterm(close: Close): () => void {
-  // First of all, so that it sees the application's own listeners, those too that listen once.
+  // Runs first, so that it can count the application's listeners, including those added with `once`.
   if (receivers.size === 0 && !isDraining) process.prependListener('SIGTERM', onSigterm);
   receivers.add(close);
   return () => {
@@ -28,7 +28,7 @@ function onSigterm(): void {
   void Promise.all([...receivers].map((close) => close())).then(() => {
     isDraining = false;
     process.off('SIGTERM', onSigterm);
-    // A listener of the application's own decides by itself when the process ends.
+    // If the application has its own listener, that listener decides when to exit.
     if (isAlone) process.kill(process.pid, 'SIGTERM');
   });
 }

@@ -1,15 +1,15 @@
 /**
- * Work of one key in one process, one run at a time: what is asked for while a run lasts waits, and goes together into
- * the next. A crash loses what waits, whose callers then have no answer.
+ * Runs the work for each key one batch at a time. Items that arrive during a run form the next batch. Waiting items
+ * exist only in memory.
  */
 
-/** Answers every item for which `answerOf` gives something, of the run and of what waits behind it, before the run ends. */
+/** Resolves running and waiting items early, if `answerOf` returns a result for them. */
 type AnswerEarly<Item, Answer> = (answerOf: (item: Item) => Answer | undefined) => void;
 
 export type KeyedWork<Item, Answer> = Readonly<{
   /**
-   * Does the work of `items`, in the order in which they were asked for. Answers each of them; an answer may be a
-   * promise, and then the next run begins before it settles. A rejection is the answer to every item of the run.
+   * Processes `items` in order of arrival and returns one result for each. If a result is a promise, the next run
+   * starts without waiting for it. A rejection rejects every item of the run.
    */
   run(
     key: string,
@@ -26,7 +26,7 @@ type Waiter<Item, Answer> = Readonly<{
   reject(error: unknown): void;
 }>;
 
-/** Resolves with the item's answer. Rejects as its run does. */
+/** Returns a function that adds an item and resolves with its result. */
 export function keyedBatch<Item, Answer>({
   run,
   fitting = (items) => items.length,
@@ -50,7 +50,7 @@ export function keyedBatch<Item, Answer>({
         const items = batch.map(({ item }) => item);
         const answers = await run(key, items, answerEarly);
         if (answers.length !== items.length)
-          throw new Error(`a run of ${items.length} items gave ${answers.length} answers`);
+          throw new Error(`A run of ${items.length} items returned ${answers.length} results.`);
         for (const [index, answer] of answers.entries()) batch[index]?.resolve(answer);
       } catch (error) {
         for (const { reject } of batch) reject(error);

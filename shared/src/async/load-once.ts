@@ -1,7 +1,4 @@
-/**
- * Something that is loaded when it is first asked for. Concurrent first calls load it once; a load that fails rejects
- * the calls that wait for it, and the next call tries again.
- */
+/** Loads a value on first use. Concurrent calls share one load. If the load fails, the next call tries again. */
 export function loadOnce<Value>(load: () => Promise<Value>): () => Promise<Value> {
   let loading: Promise<Value> | undefined;
   return () => {

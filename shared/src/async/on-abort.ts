@@ -1,6 +1,6 @@
 /**
- * Many callbacks on one signal, each added and removed in constant time. `addEventListener` searches all listeners for a
- * duplicate: with 1,000 deliveries that wait for the process to stop, that search took an eighth of their CPU time.
+ * Registers many callbacks on one signal in constant time each. `addEventListener` scans all listeners for a
+ * duplicate, which is slow when a thousand deliveries share a signal.
  */
 import type { Cancel } from '../core/clock.ts';
 

@@ -1,11 +1,8 @@
-/**
- * Work on many things, a bounded number of them at a time.
- */
+/** Runs asynchronous work with limited concurrency. */
 
 /**
- * Gives each item to `work`, at most `limit` at once and in their order, until there are none or `isOver`: a slow item
- * keeps one place only. The first failure, of `work` or of the items themselves, ends it: no other item is begun, and
- * it rejects once everything that runs has settled.
+ * Passes the items to `work` in order, at most `limit` at a time, until they run out or `isOver` returns true. After
+ * the first failure, no further item starts, and the promise rejects once the running items have settled.
  */
 export async function forEachAtMost<Item>(
   limit: number,

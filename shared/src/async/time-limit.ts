@@ -1,12 +1,12 @@
 /**
- * Limits for calls that may hang: a client waits for minutes when its server is down; a delivery cannot.
+ * Timeouts for calls that may hang. A client can wait for minutes when its server is down.
  *
- * A call that is abandoned goes on by itself and may still succeed later: every caller must be safe against that.
+ * A call that timed out keeps running and may still succeed. Every caller must tolerate that.
  */
 import { type Clock, sleep } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 
-/** Settles as `call` does, or rejects with what `late` makes after `milliseconds`. */
+/** Settles like `call`, or rejects with the error from `late` after `milliseconds`. */
 export function withTimeLimit<Value>(
   clock: Clock,
   milliseconds: number,
@@ -28,16 +28,16 @@ export function withTimeLimit<Value>(
   });
 }
 
-/** What `what`, a part of the service, is said to have done when `withTimeLimit` abandoned its call. */
+/** The error for a call that timed out. `what` names the service. */
 export const noAnswer = (what: string, milliseconds: number): TransientError =>
-  new TransientError('TIMED_OUT', `${what} did not answer within ${milliseconds} ms`);
+  new TransientError('TIMED_OUT', `${what} did not respond within ${milliseconds} ms.`);
 
 /** Runs `call`, for at most what is left of a budget. */
 export type Budget = <Value>(call: () => Promise<Value>) => Promise<Value>;
 
 /**
- * One time for all the calls of one operation. When it is used up, the call in progress is abandoned and no other is
- * begun: both reject with what `late` makes.
+ * One timeout for all calls of an operation. After it expires, the running call and any further call reject with the
+ * error from `late`.
  */
 export function budget(clock: Clock, milliseconds: number, late: () => Error): Budget {
   const end = clock.monotonic() + milliseconds;
@@ -47,7 +47,7 @@ export function budget(clock: Clock, milliseconds: number, late: () => Error): B
   };
 }
 
-/** Runs `work` with a signal that is aborted with `signal`, or after `milliseconds`. Waits for `work` all the same. */
+/** Runs `work` with a signal that is aborted by `signal` or after `milliseconds`. Always waits for `work` to settle. */
 export async function withSignal<Result>(
   clock: Clock,
   milliseconds: number,
@@ -63,7 +63,7 @@ export async function withSignal<Result>(
   }
 }
 
-/** What `result` resolves with; undefined when `milliseconds` have passed, or the signal is aborted, before that. */
+/** Resolves with `result`, or with undefined if `milliseconds` pass or the signal is aborted first. */
 export async function inTime<Value>(
   clock: Clock,
   milliseconds: number,
@@ -79,7 +79,7 @@ export async function inTime<Value>(
   }
 }
 
-/** Rejects with the signal's reason once it is aborted; where it is aborted already, `work` is not begun. */
+/** Rejects with the signal's reason when it is aborted. If it is already aborted, `work` does not start. */
 export async function unlessAborted<Value>(signal: AbortSignal, work: () => Promise<Value>): Promise<Value> {
   signal.throwIfAborted();
   const aborted = Promise.withResolvers<never>();

@@ -1,11 +1,11 @@
 /**
- * What is asked for in one turn of the event loop goes out together: a burst of deliveries costs a few requests where it
- * would cost hundreds. Nothing is delayed for the sake of a batch: what is asked for goes out at the end of the turn.
+ * Batches the requests of one event-loop tick, so that a burst of deliveries needs only a few network calls. The
+ * batch is sent at the end of the tick and never waits longer.
  */
 
 export type Asked<Item, Answer> = Readonly<{ item: Item; answer(answer: Answer | Promise<Answer>): void }>;
 
-/** `send` answers everything that was asked for in one turn. What it throws is the answer to all of it. */
+/** `send` must resolve every item of the batch. If it throws, all items are rejected. */
 export function turnBatch<Item, Answer>(
   atTurnsEnd: (flush: () => void) => void,
   send: (asked: readonly Asked<Item, Answer>[]) => void,

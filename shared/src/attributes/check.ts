@@ -1,10 +1,9 @@
 /**
- * Attributes that look like those of the wire contract and are not: a misspelt name, an option that this function does
- * not apply, a message without a number where streams are the function's only work. The contract passes them on,
- * because they may be meant for a subscriber or a function behind; but what the publisher asked for does not happen, so
- * it is said.
+ * Detects attributes that will not have the effect that their publisher intended: a misspelled name, a feature that
+ * this consumer lacks, or a missing sequence number.
  *
- * One warning a minute for each name, and a count. Where it is strict they are dead letters instead.
+ * The message is passed on, because a later consumer may apply the attribute. Each case is counted, and logged at
+ * most once a minute per name. In strict mode, the message is dead-lettered instead.
  */
 import { asksForDelay, ATTRIBUTE, PUBLISHED_ATTRIBUTES } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -15,38 +14,41 @@ import { checkOptions, clock as aClock, flag, listOf, oneOf, required } from '..
 import { deadLetter } from '../core/outcome.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 
-/** What a chain of stages does of what a message may ask for. */
+/** A feature that the consumer's middleware provides. */
 export type AppliedOption = 'later' | 'inOrder';
 
 export type CheckAttributesOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /**
-   * What a message asks for beyond these is passed on with a warning. `dedupId` is an identity, and of use everywhere.
+   * The features that your middleware provides. A message that asks for another feature is reported. `dedupId` is
+   * always allowed.
    */
   applied: readonly AppliedOption[];
-  /** Whether each message should have a `sequence`. Default: false. */
+  /** Reports messages that have no `sequence`. Default: false. */
   expectsSequence?: boolean;
-  /** Gives what looks wrong to the dead letters (`ATTRIBUTE_REFUSED`). Default: false. */
+  /** Dead-letters reported messages as `ATTRIBUTE_REFUSED` instead of logging a warning. Default: false. */
   strict?: boolean;
 }>;
 
 type Finding = Readonly<{
   kind: 'misspelled' | 'not_applied' | 'missing';
-  /** Of the contract. */
+  /** The correct attribute name. */
   meant: string;
   /** As it is written on the message. */
   name: string;
   text: string;
 }>;
 
+const FEATURES = { later: 'delayed delivery', inOrder: 'ordering' } as const;
 const MINUTE_MS = 60_000;
-/** Names of which the warning is remembered: a publisher may invent any number of them. */
+/** How many names are remembered for rate limiting. A publisher can send any number of different names. */
 const NAMES = 100;
 
 /**
- * Place it inside `deadLettering` and outside everything else. Never changes a message. Throws ConfigError
- * `INVALID_OPTION` for an option that is unknown or not understood.
+ * Creates middleware that warns about misspelled attributes, and about attributes that your middleware does not
+ * apply. It never changes a message. Pass it to `guarded` as `attributes`, or place it directly inside
+ * `deadLettering`. Throws ConfigError `INVALID_OPTION`.
  *
  * @example
  * compose(handler, [deadLetters, checkAttributes({ applied: ['later'] }), delay(queue, options)]);
@@ -54,7 +56,7 @@ const NAMES = 100;
 export function checkAttributes(options: CheckAttributesOptions): Middleware {
   checkOptions<CheckAttributesOptions>(options, {
     clock: aClock,
-    applied: required(listOf(oneOf('later', 'inOrder'), 'a list of later and inOrder')),
+    applied: required(listOf(oneOf('later', 'inOrder'), 'an array of "later" and "inOrder"')),
     expectsSequence: flag,
     strict: flag,
   });
@@ -62,10 +64,10 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
   if (expectsSequence && !applied.includes('inOrder'))
     throw refusedAs(
       'expectsSequence',
-      `true and applied ${JSON.stringify(applied)}`,
-      'applied with inOrder, or each message is suspicious: with its sequence and without',
+      `true, but applied is ${JSON.stringify(applied)}`,
+      '"inOrder" in applied, because every message would otherwise be reported',
     );
-  /** By name: when it was warned of last, on the monotonic clock; the oldest first. */
+  /** The monotonic time of the last warning for each name, oldest first. */
   const told = new Map<string, number>();
 
   const mayTell = (name: string): boolean => {
@@ -89,11 +91,13 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
       });
       if (strict || !mayTell(name)) continue;
       const fields = { event: 'suspicious_attribute', attribute: shown(name), messageId: message.id };
-      context.log.warn(`${text}; it is passed on`, fields);
+      context.log.warn(`${text} The message is passed on.`, fields);
     }
     const [first] = findings;
     if (!strict || first === undefined) return next(message, context);
-    return deadLetter(new PermanentError('ATTRIBUTE_REFUSED', `${first.text}; STRICT_ATTRIBUTES refuses it`));
+    return deadLetter(
+      new PermanentError('ATTRIBUTE_REFUSED', `${first.text} STRICT_ATTRIBUTES rejects such messages.`),
+    );
   };
 }
 
@@ -105,7 +109,7 @@ function* misspelled(attributes: Attributes): Generator<Finding> {
   for (const name of Object.keys(attributes)) {
     const meant = CONTRACT.get(plain(name));
     if (meant === undefined || meant === name) continue;
-    const text = `attribute ${shown(name)} is not ${meant}, which it looks like; accepted: ${meant}`;
+    const text = `Attribute ${shown(name)} has no effect. Did you mean "${meant}"?`;
     yield { kind: 'misspelled', meant, name, text };
   }
 }
@@ -114,12 +118,12 @@ function* notApplied(attributes: Attributes, { applied }: CheckAttributesOptions
   const askedFor: readonly (readonly [string, AppliedOption])[] = [
     ...(asksForDelay(attributes) ? [[ATTRIBUTE.delay, 'later'] as const] : []),
     [ATTRIBUTE.deliverAt, 'later'],
-    // With a fencing token a function in front has applied it, and it stays for information.
+    // A fencing token shows that an earlier function has already ordered the message.
     ...(attributes[ATTRIBUTE.fencingToken] === undefined ? [[ATTRIBUTE.sequence, 'inOrder'] as const] : []),
   ];
   for (const [name, by] of askedFor) {
     if (attributes[name] === undefined || applied.includes(by)) continue;
-    const text = `attribute ${name} asks for what this function does not do; accepted: messages without it`;
+    const text = `Attribute ${name} has no effect here, because this consumer does not provide ${FEATURES[by]}.`;
     yield { kind: 'not_applied', meant: name, name, text };
   }
 }
@@ -130,11 +134,11 @@ function* missing(
 ): Generator<Finding> {
   const name = ATTRIBUTE.sequence;
   if (!expectsSequence || attributes[name] !== undefined) return;
-  const text = `attribute ${name} is missing, and nothing is put in order without it; accepted: messages with it`;
+  const text = `Attribute ${name} is missing, so the message cannot be ordered.`;
   yield { kind: 'missing', meant: name, name, text };
 }
 
-/** Without what a publisher may have spelled in another way. */
+/** Normalizes case and separators. */
 const plain = (name: string): string => name.toLowerCase().replace(/[-_.\s]/g, '');
 const CONTRACT = new Map(PUBLISHED_ATTRIBUTES.map((name) => [plain(name), name]));
 

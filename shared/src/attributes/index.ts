@@ -1,5 +1,6 @@
 /**
- * `pubsub-guarantees/attributes`: the wire contract of attributes, and the stage that refuses what no stage applies.
+ * `pubsub-guarantees/attributes`: the attribute names, their parser, and middleware that detects misspelled
+ * attributes.
  */
 export {
   ATTRIBUTE,

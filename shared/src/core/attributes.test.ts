@@ -17,7 +17,7 @@ const refuses = (attributes: Record<string, string>, name: string, orderingKey?:
       assert.equal(error.code, 'INVALID_ATTRIBUTE');
       assert.match(
         error.message,
-        new RegExp(`^attribute ${name} is .*; accepted: `),
+        new RegExp(`^Attribute ${name} is .*\\. Expected: `),
         JSON.stringify(attributes),
       );
       return true;

@@ -1,9 +1,8 @@
 /**
- * The wire contract: the message attributes by which a publisher in any language asks for a guarantee. Nothing else
- * in the library knows an attribute's name.
+ * Parses the wire contract: the attributes with which a publisher asks for a guarantee (docs/wire-contract.md).
  *
- * Values are validated where they enter. An invalid one is a permanent error that names the attribute, the value and
- * what is accepted: the message goes to the dead letters, it is not retried and its meaning is not guessed at.
+ * An invalid value is a permanent error that names the attribute, the value and the expected format. The message is
+ * then dead-lettered, because a retry cannot fix it.
  */
 import { parseDuration } from './duration.ts';
 import { PermanentError } from './errors.ts';
@@ -41,7 +40,7 @@ export const ATTRIBUTE = {
   tracestate: 'tracestate',
 } as const;
 
-/** Those that publishers set, and that ask for something. */
+/** The attributes with which publishers ask for a guarantee. */
 export const PUBLISHED_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.delay,
@@ -53,40 +52,45 @@ export const PUBLISHED_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.sequenceEpoch,
 ];
 
-/** Ten years of 365 days: the longest delay. A millisecond epoch in a seconds field is far beyond it, and so refused. */
+/**
+ * The longest delay, which is 3,650 days. A timestamp that is passed as a delay by mistake exceeds it and is
+ * rejected.
+ */
 export const LONGEST_DELAY_SECONDS = 315_360_000;
-/** dedupId, scheduleKey and sequenceKey: as long as an attribute value may be. */
+/** The limit for dedupId, scheduleKey and sequenceKey, which is Pub/Sub's limit for any attribute value. */
 const KEY_BYTES = 1_024;
 
 /** A message's position in an ordered stream. */
 export type Sequence = Readonly<{
-  /** From 1, at most 2^53 - 1. */
+  /** The sequence number, from 1 to 2^53 - 1. */
   number: number;
   key: string;
-  /** Identity of the counter that gave the number, where the publisher names it. */
+  /** The ID of the counter that issued the number, if the publisher set `sequenceEpoch`. */
   epoch?: string;
 }>;
 
-/** What a message asks for. */
+/** The guarantees that a message asks for in its attributes. */
 export type DeliveryOptions = Readonly<{
-  /** The publisher's name for the message, 1 to 1,024 bytes. Absent: the message ID names it. */
+  /** The publisher's ID for the message, 1 to 1,024 bytes. If it is absent, the message ID identifies the message. */
   dedupId?: string;
   /**
-   * The due time, milliseconds since the epoch, at most ten years after the publish. Absent: no delay, or `0`, was asked
-   * for.
+   * The due time in milliseconds since the epoch, at most ten years after the publish time. It is absent if the
+   * message has no delay or a delay of `0`.
    */
   deliverAtMs?: number;
-  /** Names a delivery that can be replaced and cancelled, 1 to 1,024 bytes. Absent: it cannot. */
+  /**
+   * The key for replacing or canceling the delivery, 1 to 1,024 bytes. It is absent if the message is not a schedule.
+   */
   scheduleKey?: string;
-  /** Withdraws the pending delivery of `scheduleKey`. Absent: it asks for one. */
+  /** True if the message cancels the pending delivery of `scheduleKey`, and otherwise absent. */
   cancel?: true;
-  /** Its place in a stream. Absent: it is in none. */
+  /** The message's position in its stream. It is absent if the message has no sequence number. */
   sequence?: Sequence;
 }>;
 
 /**
- * Reads and validates every attribute of the contract. `delay` is counted from the server's publish time, so a
- * redelivery gives the same due time. Throws PermanentError `INVALID_ATTRIBUTE`.
+ * Reads and validates the attributes with which a message asks for guarantees. `delay` counts from the publish time,
+ * so a redelivery has the same due time. Throws PermanentError `INVALID_ATTRIBUTE`.
  *
  * @example
  * const { dedupId, deliverAtMs, sequence } = parseDeliveryOptions(message);
@@ -104,13 +108,15 @@ export function parseDeliveryOptions(
   const sequence = parseSequence(attributes, message.orderingKey);
   const asksForTime =
     attributes[ATTRIBUTE.delay] !== undefined || attributes[ATTRIBUTE.deliverAt] !== undefined;
-  if (cancel && scheduleKey === undefined) throw refuse('cancel', 'true', 'only together with scheduleKey');
-  if (cancel && asksForTime) throw refuse('cancel', 'true', 'without delay and deliverAt');
+  if (cancel && scheduleKey === undefined)
+    throw refuse('cancel', 'true', 'a scheduleKey attribute that names the delivery to cancel');
+  if (cancel && asksForTime)
+    throw refuse('cancel', 'true', 'no delay or deliverAt attribute on a cancellation');
   if (sequence !== undefined && (asksForTime || scheduleKey !== undefined)) {
     throw refuse(
       'sequence',
       String(sequence.number),
-      'without delay, deliverAt and scheduleKey: a delayed member of a stream is a gap for everything behind it',
+      'no delay, deliverAt or scheduleKey on a numbered message, because it would hold up the rest of its stream',
     );
   }
   return {
@@ -122,12 +128,12 @@ export function parseDeliveryOptions(
   };
 }
 
-/** Reserved, and kept in no record: passed on, it would look like a delivery that can be replaced or withdrawn. */
+/** Rejects a schedule in a stage that has no ledger, because the delivery could not be replaced or canceled. */
 export function refuseSchedule({ scheduleKey }: DeliveryOptions): void {
   if (scheduleKey === undefined) return;
   throw new PermanentError(
     'SCHEDULE_KEY_UNSUPPORTED',
-    `attribute ${ATTRIBUTE.scheduleKey} asks for a delivery that can be replaced or cancelled; accepted: messages without it, because no record of schedules is kept here; publish it to the topic of a function that keeps one`,
+    `The message has a ${ATTRIBUTE.scheduleKey}, but this consumer has no schedule ledger. Publish it directly to the topic of a delay or pipeline function with a ledger, or of a subscriber with "later".`,
   );
 }
 
@@ -142,7 +148,7 @@ function parseKey(attributes: Attributes, name: string): string | undefined {
   const bytes = byteLength(value);
   if (bytes < 1 || bytes > KEY_BYTES)
     throw refuse(name, value, `1 to ${KEY_BYTES} bytes of UTF-8, not ${bytes}`);
-  // Halves of a character all have the same bytes in UTF-8: two keys would pass for one.
+  // Lone surrogates all encode to the same UTF-8 bytes, so two different keys could collide.
   if (!value.isWellFormed()) throw refuse(name, value, 'well-formed Unicode');
   return value;
 }
@@ -150,7 +156,7 @@ function parseKey(attributes: Attributes, name: string): string | undefined {
 function parseCancel(attributes: Attributes): true | undefined {
   const value = attributes[ATTRIBUTE.cancel];
   if (value === undefined) return undefined;
-  if (value !== 'true') throw refuse(ATTRIBUTE.cancel, value, 'only "true"');
+  if (value !== 'true') throw refuse(ATTRIBUTE.cancel, value, '"true"');
   return true;
 }
 
@@ -168,12 +174,12 @@ function parseDueTime(attributes: Attributes, publishTimeMs: number): number | u
   const delay = attributes[ATTRIBUTE.delay];
   const deliverAt = attributes[ATTRIBUTE.deliverAt];
   if (delay !== undefined && deliverAt !== undefined) {
-    throw refuse(ATTRIBUTE.deliverAt, deliverAt, 'not together with delay');
+    throw refuse(ATTRIBUTE.deliverAt, deliverAt, 'either delay or deliverAt, not both');
   }
   if (delay !== undefined) {
     const delayMs = parseDelay(delay);
     if (delayMs === undefined) {
-      const accepted = `whole seconds from 0 to ${LONGEST_DELAY_SECONDS}, or a whole number with a unit (ms, s, m, h or d) up to 3650d`;
+      const accepted = `seconds from 0 to ${LONGEST_DELAY_SECONDS}, or an integer with a unit (ms, s, m, h or d) up to 3650d`;
       throw refuse(ATTRIBUTE.delay, delay, accepted);
     }
     return delayMs === 0 ? undefined : publishTimeMs + delayMs;
@@ -184,7 +190,7 @@ function parseDueTime(attributes: Attributes, publishTimeMs: number): number | u
     throw refuse(
       ATTRIBUTE.deliverAt,
       deliverAt,
-      'an RFC 3339 time with Z or an offset, e.g. 2030-01-31T08:00:00Z',
+      'an RFC 3339 time with Z or an offset, such as 2030-01-31T08:00:00Z',
     );
   }
   if (dueTimeMs > publishTimeMs + LONGEST_DELAY_SECONDS * 1_000) {
@@ -202,38 +208,36 @@ function parseSequence(attributes: Attributes, orderingKey: string | undefined):
   const named = parseKey(attributes, ATTRIBUTE.sequenceKey);
   const epoch = parseKey(attributes, ATTRIBUTE.sequenceEpoch);
   if (text === undefined) {
-    if (named !== undefined) throw refuse(ATTRIBUTE.sequenceKey, named, 'only together with sequence');
-    if (epoch !== undefined) throw refuse(ATTRIBUTE.sequenceEpoch, epoch, 'only together with sequence');
+    if (named !== undefined)
+      throw refuse(ATTRIBUTE.sequenceKey, named, 'a sequence attribute on the same message');
+    if (epoch !== undefined)
+      throw refuse(ATTRIBUTE.sequenceEpoch, epoch, 'a sequence attribute on the same message');
     return undefined;
   }
   if (!/^[1-9][0-9]{0,15}$/.test(text) || !Number.isSafeInteger(Number(text))) {
-    throw refuse(
-      ATTRIBUTE.sequence,
-      text,
-      `a whole number from 1 to ${Number.MAX_SAFE_INTEGER}, digits only`,
-    );
+    throw refuse(ATTRIBUTE.sequence, text, `an integer from 1 to ${Number.MAX_SAFE_INTEGER}, digits only`);
   }
   const key = named ?? orderingKey;
   if (key === undefined || key === '') {
     throw refuse(
       ATTRIBUTE.sequence,
       text,
-      'only with a sequenceKey, or with an ordering key to stand for it',
+      'a sequenceKey attribute or an ordering key that names the stream',
     );
   }
   return { number: Number(text), key, ...(epoch !== undefined && { epoch }) };
 }
 
-/** What a publisher names its messages by is in no log: a log line has its short hash. */
+/** These values may be personal data, so errors show only their short hash. */
 const IDENTIFIERS: ReadonlySet<string> = new Set([
   ATTRIBUTE.dedupId,
   ATTRIBUTE.scheduleKey,
   ATTRIBUTE.sequenceKey,
 ]);
 
-/** Values are cut in the text: a dead letter's error must stay short. */
+/** Shortens the value, because a dead letter's error text is limited. */
 function refuse(name: string, value: string, accepted: string): PermanentError {
   const cut = value.length > 60 ? `${value.slice(0, 60)}…` : value;
   const shown = IDENTIFIERS.has(name) && value !== '' ? identifierHash(value) : JSON.stringify(cut);
-  return new PermanentError('INVALID_ATTRIBUTE', `attribute ${name} is ${shown}; accepted: ${accepted}`);
+  return new PermanentError('INVALID_ATTRIBUTE', `Attribute ${name} is ${shown}. Expected: ${accepted}.`);
 }

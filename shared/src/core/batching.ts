@@ -1,4 +1,4 @@
-/** What receivers and stages share with `batched`, without loading it. */
+/** State that receivers and middleware share with `batched`, without importing it. */
 import { ConfigError } from './errors.ts';
 
 /** A symbol key survives the copies that stages make of a context, and stays out of the public type. */

@@ -1,8 +1,8 @@
 /**
- * The time port. Everything that reads a time or waits takes one of these, so that tests run on virtual time.
+ * The clock interface. All code that reads the time or waits takes a Clock, so that tests can use virtual time.
  *
- * Two readings, because they fail differently: the wall clock is comparable between machines and may jump;
- * the monotonic one never goes back and measures leases, deadlines and budgets inside this process.
+ * The wall clock is comparable between machines but may jump. The monotonic clock never goes back, and measures
+ * leases and deadlines inside one process.
  */
 import { refusedAs } from './errors.ts';
 
@@ -15,11 +15,11 @@ export type Clock = Readonly<{
   now(): number;
   /** Milliseconds from an arbitrary start. Never goes back. */
   monotonic(): number;
-  /** Calls `callback` once after `milliseconds` (at once when zero or less, never inside this call). */
+  /** Calls `callback` once after `milliseconds`. The call is always asynchronous, even for zero or less. */
   after(milliseconds: number, callback: () => void): Cancel;
 }>;
 
-/** One moment, as both clocks of a process show it. */
+/** One moment on both clocks of a process. */
 export type Moment = Readonly<{ monotonicMs: number; wallMs: number }>;
 
 export const momentOf = (clock: Clock): Moment => ({
@@ -28,9 +28,9 @@ export const momentOf = (clock: Clock): Moment => ({
 });
 
 /**
- * Milliseconds since then by the clock that has gone further: what a lease is judged by. The monotonic clock stops
- * while the machine is suspended (https://man7.org/linux/man-pages/man2/clock_gettime.2.html), and the lease does not.
- * A wall clock that is set back shortens nothing; one that is set forward ends a lease too early, which costs a repeat.
+ * The milliseconds since a moment, by whichever clock has advanced more. Leases use this because the monotonic clock
+ * stops while the machine is suspended (https://man7.org/linux/man-pages/man2/clock_gettime.2.html). If the wall
+ * clock jumps forward, a lease ends early and the work may be repeated.
  */
 export const elapsedMs = (clock: Clock, since: Moment): number =>
   Math.max(clock.monotonic() - since.monotonicMs, clock.now() - since.wallMs);
@@ -38,12 +38,12 @@ export const elapsedMs = (clock: Clock, since: Moment): number =>
 /** Node's largest timer delay: 2^31 - 1 ms (https://nodejs.org/api/timers.html#settimeoutcallback-delay-args). */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-/** So late a timer fires only where its process got no time: the processor was busy, throttled, or the machine suspended. */
+/** A timer fires this late only if the process was starved of CPU or the machine was suspended. */
 const LATE_MS = 100;
 
 /**
- * The machine's clocks and timers: the default of every option `clock`. A timer that fires late does so after what has
- * arrived meanwhile is read: an answer that came in time is no time-out, although the process had no time to look at it.
+ * Returns the real clock, which is the default for every `clock` option. If a timer fires late because the process
+ * was stalled, pending I/O is handled first. A reply that arrived in time therefore does not cause a timeout.
  *
  * @example
  * const startedAt = systemClock().monotonic();
@@ -74,7 +74,8 @@ export function systemClock(): Clock {
 }
 
 /**
- * Resolves after `milliseconds`, or as soon as `signal` is aborted. Never rejects: the caller looks at the signal.
+ * Resolves after `milliseconds`, or as soon as `signal` is aborted. An abort does not reject, so check the signal
+ * afterward.
  *
  * @example
  * await sleep(systemClock(), 1_000, new AbortController().signal);

@@ -1,18 +1,16 @@
-/**
- * The context of a delivery, a sweep or a wake-up, made of what its caller knows.
- */
+/** Builds the context of a delivery, a sweep or a wake-up. */
 import type { Clock } from './clock.ts';
 import type { Context } from './handler.ts';
 import { silent } from './log.ts';
 import { clock as aClock, isObject, required, text } from './options.ts';
 
-/** Of a context without a deadline. */
+/** The time limit if the caller gives no deadline. */
 const TIME_MS = 60_000;
 
 /**
- * A context for `consumer` on `clock`, for a sweep or a wake-up that a program runs by itself, and for tests of
- * handlers. Defaults: `source` is the consumer's name, `deadline` is in 60 s, `signal` is never aborted, `log` is
- * silent. Throws ConfigError for a clock or a consumer that is none.
+ * Creates a context for a sweep that you run yourself, or for testing a handler. By default, `source` is the
+ * consumer's name, `deadline` is 60 seconds away, `signal` is never aborted and `log` is silent. Throws ConfigError
+ * if the clock or the consumer is invalid.
  *
  * @example
  * await sweep(contextFor(systemClock(), { consumer: 'orders', log: consoleLog() }));

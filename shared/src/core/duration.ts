@@ -1,9 +1,7 @@
-/**
- * A length of time with its unit, so that no option can be misread as seconds or milliseconds.
- */
+/** Durations carry their unit, so that seconds and milliseconds cannot be confused. */
 import { refused } from './errors.ts';
 
-/** A length of time with its unit: `250ms`, `30s`, `5m`, `2h`, `7d`. */
+/** An integer followed by a unit, such as `250ms`, `30s`, `5m`, `2h` or `7d`. */
 export type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -11,8 +9,8 @@ export const DURATION_FORM = 'a duration such as "30s" (an integer followed by m
 const FORM = /^(0|[1-9][0-9]{0,11})(ms|s|m|h|d)$/;
 
 /**
- * Whole, non-negative numbers of one unit only: `1500ms`, not `1.5s`. `name` is what an error calls it (default
- * `duration`). Throws ConfigError `INVALID_OPTION`.
+ * Converts a duration to milliseconds. The number must be a non-negative integer, so write `1500ms` rather than
+ * `1.5s`. Throws ConfigError `INVALID_OPTION`, whose message calls the value `name`.
  *
  * @example
  * toMilliseconds('15m'); // 900,000
@@ -23,9 +21,9 @@ export function toMilliseconds(duration: string, name = 'duration'): number {
   return milliseconds;
 }
 
-/** Milliseconds; undefined for what is no duration. */
+/** Returns milliseconds, or undefined if the value is not a duration. */
 export function parseDuration(duration: unknown): number | undefined {
-  // A list of one text would pass for that text.
+  // Without the type check, an array of one string would be converted to that string.
   const match = typeof duration === 'string' ? FORM.exec(duration) : null;
   const milliseconds = match === null ? NaN : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];
   // Beyond 2^53 a number of milliseconds is no longer exact.

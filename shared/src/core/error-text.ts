@@ -30,9 +30,11 @@ function describe(error: unknown, seen: Set<unknown>): string {
     .map((cause) => describeCause(cause, seen, own))
     .filter((text) => text !== '');
   const causes = [...new Set(inner)].join('; ');
-  if (own !== '' && causes !== '') return `${own}: ${causes}`;
+  if (own !== '' && causes !== '') return `${beforeCause(own)}${causes}`;
   return own || causes || fallbackText(error);
 }
+
+const beforeCause = (text: string): string => (text.endsWith('.') ? `${text} Cause: ` : `${text}: `);
 
 function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): string {
   if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
@@ -42,7 +44,8 @@ function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): s
     const text = describe(cause, seen);
     if (outerText.includes(text)) return '';
     // A wrapper often quotes the message of its cause, but not the rest of the chain.
-    const quoted = cause instanceof Error && outerText.endsWith(cause.message) ? `${cause.message}: ` : '';
+    const quoted =
+      cause instanceof Error && outerText.endsWith(cause.message) ? beforeCause(cause.message) : '';
     return text.startsWith(quoted) ? text.slice(quoted.length) : text;
   } catch {
     return '';

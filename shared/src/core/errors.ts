@@ -1,6 +1,6 @@
 /**
- * What can go wrong, in three kinds. The kind decides what happens to the message; the code is stable and is
- * what programs branch on; the text is for people.
+ * The library's three error classes. The class decides what happens to the message. Programs should branch on the
+ * stable `code`, because the message text can change.
  */
 
 import { describeError } from './error-text.ts';
@@ -18,10 +18,13 @@ abstract class CodedError extends Error {
   }
 }
 
-/** Can never succeed: the message goes to the dead letters at once. */
+/**
+ * Throw this if a message can never succeed. The message is dead-lettered without a retry, or blocks its ordered
+ * stream.
+ */
 export class PermanentError extends CodedError {}
 
-/** May succeed later: the message is delivered again, not before `retryAfterMs` where that can be arranged. */
+/** Throw this if a message may succeed later. `retryAfterMs` asks for a minimum delay, like `after` in `retry`. */
 export class TransientError extends CodedError {
   readonly retryAfterMs: number | undefined;
   constructor(code: string, message: string, options: Options & Readonly<{ retryAfterMs?: number }> = {}) {
@@ -30,18 +33,18 @@ export class TransientError extends CodedError {
   }
 }
 
-/** An option, an argument or a variable that is not accepted. */
+/** Describes an invalid option, argument or environment variable. */
 export type RefusedOption = Readonly<{
-  /** The option as it is written, for example `retry.min`, `queues[1].name` or `HANDLER_TIMEOUT`. */
+  /** The option's name, such as `retry.min`, `queues[1].name` or `HANDLER_TIMEOUT`. */
   path: string;
-  /** What was given, shortly, and without what an object holds: it may be a secret. */
+  /** A short description of the given value. It omits an object's contents, which may be secret. */
   value: string;
   accepted: string;
 }>;
 
 /**
- * The program is set up wrongly: it does not start. `option` says of a ConfigError `INVALID_OPTION` which one is wrong;
- * its text is always "path is value; accepted: what".
+ * The program or its deployment is configured incorrectly. If the code is `INVALID_OPTION`, `option` usually
+ * identifies the invalid option.
  */
 export class ConfigError extends CodedError {
   readonly option: RefusedOption | undefined;
@@ -53,11 +56,11 @@ export class ConfigError extends CodedError {
   }
 }
 
-/** `INVALID_OPTION` for a value that is shown as `shownValue` does. */
+/** Creates the error "PATH is VALUE. Expected: ACCEPTED." Write `accepted` as a noun phrase. */
 export const refused = (path: string, value: unknown, accepted: string): ConfigError =>
   refusedAs(path, shownValue(value), accepted);
 
-/** As `refused`, for a value that is a secret, or that another text says better. `value` follows on "is". */
+/** Like `refused`, but `value` is your own description. Use it for a secret. */
 export function refusedAs(path: string, value: string, accepted: string): ConfigError {
   const option = { path, value, accepted };
   const fullStop = /[.?]$/.test(accepted) ? '' : '.';
@@ -72,8 +75,8 @@ export function invalidOption(message: string, option: RefusedOption): ConfigErr
 }
 
 /**
- * A stack trace that begins in this file, without the frames of the library and of Node: the mistake is the caller's.
- * The trace stays whole where no frame would be left, and in a bundle, whose frames cannot be told apart.
+ * Removes the library's and Node's frames, because the mistake is in the caller's code. The trace stays complete if
+ * no frame would remain, or if the library is bundled.
  */
 function withCallersOnly(stack: string): string {
   const [message, ...frames] = stack.split(/(?=\n {4}at )/);
@@ -91,8 +94,8 @@ export const storeUnavailable = (message: string, cause?: unknown): TransientErr
   new TransientError('STORE_UNAVAILABLE', message, { cause });
 
 /**
- * Whose fault a failure is, by its code; of a code that only wraps another failure, by that. A failure of
- * which nothing is known is the message's: a handler that throws says something about its message.
+ * Classifies a failure by its code, or by its cause if it only wraps another failure. An unknown failure is blamed on
+ * the message.
  */
 export function faultOf(error: unknown): Fault {
   if (error instanceof PermanentError) return 'message';
@@ -114,7 +117,7 @@ export function countsAsAttempt(error: unknown, countRemoteFailures = false): bo
   return fault === 'message' || (countRemoteFailures && fault !== 'store' && !(error instanceof CodedError));
 }
 
-/** For logs and dead letters: the code if there is one, else the error's name. A text for anything that was thrown. */
+/** Returns the code of one of the library's errors, the name of any other error, or the type of a thrown value. */
 export function codeOf(error: unknown): string {
   return readable(error, () => {
     if (error instanceof CodedError) return error.code;
@@ -127,21 +130,21 @@ export function textOf(error: unknown): string {
   return readable(error, () => describeError(error));
 }
 
-/** What a log needs to show where an error came from: of errors that were not expected, which have no code of their own. */
+/** Returns the stack trace of an unexpected error. The library's coded errors are logged without one. */
 export function stackOf(error: unknown): string | undefined {
   if (!(error instanceof Error) || error instanceof CodedError) return undefined;
   const stack = readable(error, () => error.stack ?? '');
   return stack === '' ? undefined : stack.slice(0, STACK_CHARACTERS);
 }
 
-/** Far below the 256 KB of a log entry, whatever text the error has: https://cloud.google.com/logging/quotas */
+/** Keeps a log entry well below its limit of 256 KB: https://cloud.google.com/logging/quotas */
 const STACK_CHARACTERS = 8_000;
 
-/** A value that cannot be made a text must not turn a dead letter into a message that is delivered for ever. */
+/** A value that cannot be converted to a string must not prevent its message from being dead-lettered. */
 function readable(error: unknown, read: () => unknown): string {
   try {
     return String(read());
   } catch {
-    return `${typeof error} without a text`;
+    return `unprintable ${typeof error}`;
   }
 }

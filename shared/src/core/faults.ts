@@ -1,25 +1,22 @@
 /**
- * Whose fault a failure is, in one table for all that Pub/Sub, Cloud Tasks, Firestore and HTTP answer.
+ * Assigns each failure of Pub/Sub, Cloud Tasks, Firestore or HTTP to its cause.
  *
- * Only the message's own faults count as its attempts or make it a dead letter. For every other fault the message waits:
- * it is tried again with growing pauses, the failure is logged and counted under its fault, and it stops by itself once
- * the cause is gone. A status that is not in a table is nothing that is known of the message, so it is not the message's.
+ * Only a failure caused by the message uses one of its attempts or dead-letters it. After any other failure, the
+ * message is retried with backoff until the cause is fixed. A service's status that is missing from these tables is
+ * not blamed on the message.
  */
 import { propertyOf } from './shown-value.ts';
 
 export type Fault =
-  /** Its content or size, or what a handler says of it: the same message fails everywhere. */
+  /** The message's content or size is invalid, or the handler failed on it. */
   | 'message'
-  /** What it is sent to does not answer, or takes no more for the moment. It comes back by itself. */
+  /** The target topic or queue is temporarily unavailable or overloaded. */
   | 'target'
-  /**
-   * A name, a permission, a key or a setting is wrong. An operator corrects it, and the messages must still be there
-   * then.
-   */
+  /** A name, permission, key or setting is wrong. The messages must wait until an operator fixes it. */
   | 'deployment'
-  /** A store that holds the library's records does not answer. */
+  /** The store with the library's records is unavailable. */
   | 'store'
-  /** Another process has the message, or this one is ending. */
+  /** Another process is working on the message, or this process is shutting down. */
   | 'process';
 
 export type Verdict = Readonly<{ fault: Fault; code: string; text: string }>;
@@ -30,38 +27,38 @@ const verdict = (fault: Fault, code: string, text: string): Verdict => ({ fault,
 /** By gRPC status: https://grpc.io/docs/guides/status-codes/ */
 const PUBSUB: Verdicts = {
   // A limit, a schema of the topic, a malformed name.
-  3: verdict('message', 'PUBLISH_REFUSED', 'the topic does not take this message'),
-  4: verdict('target', 'PUBLISH_TIMEOUT', 'no answer in time'),
-  // A topic that Terraform makes anew is away for a minute; one that was deleted is an alert, not the message's end.
+  3: verdict('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
+  4: verdict('target', 'PUBLISH_TIMEOUT', 'the request timed out'),
+  // A topic is briefly missing while Terraform recreates it, and its messages must survive that.
   5: verdict('deployment', 'TOPIC_NOT_FOUND', 'the topic does not exist'),
   // IAM changes take minutes to arrive everywhere (https://cloud.google.com/iam/docs/access-change-propagation).
   7: verdict('deployment', 'PUBLISH_DENIED', 'the account may not publish'),
   8: verdict('target', 'PUBLISH_QUOTA', 'over a quota'),
-  // Among others an encryption key that is disabled.
+  // For example, the topic's encryption key is disabled.
   9: verdict('deployment', 'PUBLISH_PRECONDITION', 'the topic cannot take messages'),
-  11: verdict('message', 'PUBLISH_REFUSED', 'the topic does not take this message'),
+  11: verdict('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
   12: verdict('deployment', 'PUBLISH_FAILED', 'is not served at this address'),
   14: verdict('target', 'PUBSUB_UNAVAILABLE', 'not reachable'),
   16: verdict('deployment', 'PUBLISH_DENIED', 'no valid credentials'),
 };
 
 const CLOUD_TASKS: Verdicts = {
-  // The task itself: too large, or a form that the service never takes.
-  3: verdict('message', 'TASK_REFUSED', 'does not take this task'),
-  4: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'did not answer in time'),
+  // The task is too large or malformed.
+  3: verdict('message', 'TASK_REFUSED', 'rejected the task'),
+  4: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'did not respond in time'),
   5: verdict('deployment', 'TASK_QUEUE_MISSING', 'does not exist, or was created a moment ago'),
   7: verdict(
     'deployment',
     'TASK_QUEUE_FORBIDDEN',
-    'may not be used by this service account (cloudtasks.enqueuer, and actAs for a token)',
+    'denied access (the service account needs roles/cloudtasks.enqueuer, and actAs for an OIDC token)',
   ),
   8: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'is over its rate or quota'),
   9: verdict(
     'deployment',
     'TASK_QUEUE_NOT_READY',
-    'cannot take tasks: disabled, or without an App Engine application',
+    'cannot accept tasks (it is disabled, or the project has no App Engine application)',
   ),
-  11: verdict('message', 'TASK_REFUSED', 'does not take this task'),
+  11: verdict('message', 'TASK_REFUSED', 'rejected the task'),
   12: verdict('deployment', 'TASK_QUEUE_NOT_READY', 'is not served at this address'),
   14: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'is not reachable'),
   16: verdict('deployment', 'TASK_QUEUE_FORBIDDEN', 'was called without valid credentials'),
@@ -69,12 +66,12 @@ const CLOUD_TASKS: Verdicts = {
 
 const unknownStore = (text: string): Verdict => verdict('store', 'STORE_UNAVAILABLE', text);
 
-/** The text is what an operator looks at first. Nothing that the store answers is about a message. */
+/** Each text is a hint for the operator. No Firestore error is blamed on the message. */
 const FIRESTORE: Verdicts = {
-  3: unknownStore('the request is not understood'),
+  3: unknownStore('invalid request'),
   5: unknownStore('the database does not exist'),
-  7: unknownStore('permission denied: the service account wants roles/datastore.user'),
-  8: unknownStore('resource exhausted: a quota, or a hot range of keys'),
+  7: unknownStore('permission denied: the service account needs roles/datastore.user'),
+  8: unknownStore('a quota is exhausted, or a key range is too busy'),
   12: unknownStore('not implemented by this server'),
   14: unknownStore('no connection'),
   16: unknownStore('not authenticated; for the local stack, export FIRESTORE_EMULATOR_HOST'),
@@ -86,13 +83,13 @@ export const VERDICTS = {
   firestore: { known: FIRESTORE, otherwise: unknownStore('') },
 } as const satisfies Readonly<Record<string, Readonly<{ known: Verdicts; otherwise: Verdict }>>>;
 
-/** What the answer of a service means. */
+/** Classifies an error from one of Google's services. */
 export function verdictOf(service: keyof typeof VERDICTS, error: unknown): Verdict {
   const { known, otherwise } = VERDICTS[service];
   return known[statusOf(error)] ?? otherwise;
 }
 
-/** Codes of the library's own, beside those of the tables above. A code that is not here is the message's. */
+/** The library's codes that the tables above lack. Any code that is not listed is blamed on the message. */
 const OWN: Readonly<Record<string, Fault>> = {
   DELIVERY_ABORTED: 'process',
   DELIVERY_STOPPED: 'process',
@@ -131,15 +128,15 @@ const OF_CODE: ReadonlyMap<string, Fault> = new Map([
     [...Object.values(known), otherwise].map(({ code, fault }): [string, Fault] => [code, fault]),
   ),
   ...Object.entries(OWN),
-  // The default of its table, where nothing is known, and 12 is in it for its text alone.
+  // This code also appears for status 12, but its usual meaning is an unknown failure of the target.
   ['PUBLISH_FAILED', 'target'],
 ]);
 
 export const faultOfCode = (code: string): Fault | undefined => OF_CODE.get(code);
 
 /**
- * What a handler lets through of a client that it called. Only what cannot be about the message: a deadline, a missing
- * document or an argument that is refused may well be.
+ * Statuses from a handler's own client that the message cannot have caused. A timeout, a missing document or an
+ * invalid argument may be caused by the message, so they are not listed.
  */
 const BY_STATUS: Readonly<Record<number, Fault>> = { 7: 'deployment', 14: 'target', 16: 'deployment' };
 

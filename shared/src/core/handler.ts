@@ -1,8 +1,8 @@
 /**
- * Handler, context, middleware, and how they are put together.
+ * The handler, context and middleware types, and `compose`.
  *
- * `compose` catches at every boundary, so a middleware always receives an outcome and never an exception:
- * nothing thrown can slip past a layer that holds a lease. What is not an outcome at all counts as a retry.
+ * `compose` catches errors between all layers, so a middleware always receives an outcome. An exception can therefore
+ * never bypass a middleware that holds a lease.
  */
 import { batchHandlers } from './batching.ts';
 import { PermanentError, TransientError } from './errors.ts';
@@ -11,44 +11,55 @@ import type { Message } from './message.ts';
 import { isOutcome, type Outcome, outcomeOf } from './outcome.ts';
 import { callable, listOf } from './options.ts';
 
-/** What a handler knows of its delivery, beside the message. */
+/** Information about the current delivery, passed to a handler with the message. */
 export type Context = Readonly<{
-  /** Names the consuming function or subscriber; scopes everything that is stored for it. */
+  /** The name of the function or subscriber. Each consumer has its own stored records. */
   consumer: string;
-  /** The subscription that the message came through, as configured (default: as delivered). */
+  /** The receiver's `source` option, or else the subscription that delivered the message. */
   source: string;
-  /** Wall clock, milliseconds since the epoch. */
+  /** Returns the current time in milliseconds since the epoch. */
   now(): number;
-  /** The time of the monotonic clock (see Clock) by which this delivery must be settled. */
+  /** When this delivery times out, on the scale of `Clock.monotonic()`. */
   deadline: number;
-  /** Aborted when a lease is lost or the delivery's time runs out. Work that goes on after that may be repeated. */
+  /**
+   * Aborted if the lease is lost or the delivery times out. Stop working then, because the message may run elsewhere.
+   */
   signal: AbortSignal;
   log: Log;
-  /** Grows with every lease on this message or key: a guard for the handler's own writes. From the innermost lease. */
+  /**
+   * A decimal number that grows with each lease on this message or stream. Save it with your writes to reject a late
+   * write from a process that lost its lease. With several leases, it belongs to the innermost one.
+   */
   fencingToken?: string;
-  /** The message's key under newest wins. `forward` uses it as the ordering key. */
+  /** The message's key if the `latest` middleware is used. `forward` sets it as the ordering key. */
   latestKey?: string;
-  /** True when the message is dead-lettered if its handler returns no outcome once more. */
+  /** True if returning no outcome this time will dead-letter the message. */
   isLastTry?: boolean;
-  /** True when this delivery runs without a guarantee, by configuration, because its store was down. */
+  /**
+   * True if the handler runs without deduplication. The causes are `onStoreUnavailable: 'process'`, `onConflict:
+   * 'process'` and a record in an unknown format.
+   */
   possibleDuplicate?: boolean;
-  /** True if the `returnSubscription` of `guarded` delivered the message: it was delayed, retried or relaunched. */
+  /** True if the message came back through the `returnSubscription` of `guarded`, after a delay or a retry. */
   isReturn?: boolean;
   /** True if `guarded` has an `expire` stage. */
   hasExpiry?: boolean;
 }>;
 
-/** The context of a sweep or a wake-up, which is no delivery. The messages that it runs have a source of their own. */
+/** The context of a sweep or a wake-up. It has no `source`, because each message that it runs has its own. */
 export type SweepContext = Omit<Context, 'source' | 'fencingToken' | 'possibleDuplicate'>;
 
-/** Handles one delivery. What it throws is tried again, except a `PermanentError`, which makes a dead letter. */
+/**
+ * Handles one delivery and returns an outcome. If it throws a `PermanentError`, the message is dead-lettered. Any
+ * other error causes a retry.
+ */
 export type Handler = (message: Message, context: Context) => Promise<Outcome>;
-/** A stage around a handler, such as `dedup(claims)`. `guarded` and `compose` put stages together. */
+/** A function that wraps a handler, such as `dedup(claims)`. Combine middleware with `guarded` or `compose`. */
 export type Middleware = (next: Handler) => Handler;
 
 /**
- * `compose(handler, [outermost, …, innermost])`. Throws ConfigError for a handler or a middleware that is no function, and
- * for a middleware that makes none.
+ * Wraps a handler in middleware, listed from outermost to innermost. Prefer `guarded` unless you need your own order.
+ * Throws ConfigError if the handler or a middleware is not a function, or if a middleware does not return one.
  *
  * @example
  * compose(async (message) => ack(), [deadLettering(publisher, 'dead'), dedup(claims)]);
@@ -65,21 +76,18 @@ function made(handler: Handler): Handler {
   return handler;
 }
 
-/** What a handler must have left of a delivery: with no more than that it begins nothing. */
+/** The time that must remain of a delivery for a handler to start, and the option that sets it. */
 export type LeastTime = Readonly<{ milliseconds: number; option: string }>;
 
 const leastTimes = new WeakMap<Handler, LeastTime>();
 
-/**
- * Marks `handler` with it, so that a receiver with too short a time limit is refused at the start and not with each
- * message.
- */
+/** Records the handler's minimum time, so that a receiver whose timeout is too short fails at startup. */
 export function withLeastTime(handler: Handler, least: LeastTime): Handler {
   leastTimes.set(handler, least);
   return handler;
 }
 
-/** The longest of a handler and what it is composed of; undefined where none is marked. */
+/** The longest minimum time of the handler and its middleware, or undefined if none has one. */
 export const leastTimeOf = (handler: Handler): LeastTime | undefined => leastTimes.get(handler);
 
 /** Decides whether a message may start. Returns undefined if it may, and otherwise its outcome. */
@@ -109,6 +117,6 @@ function catching(handler: Handler): Handler {
 
 /** A handler in JavaScript that forgets its `return` must not count as done. */
 export function noOutcome(value: unknown, isLastTry: boolean): TransientError | PermanentError {
-  const text = `the handler answered with ${value === null ? 'null' : typeof value}; accepted: an outcome, for example ack()`;
+  const text = `The handler returned ${value === null ? 'null' : typeof value}. Expected: an outcome, for example ack().`;
   return isLastTry ? new PermanentError('NO_OUTCOME', text) : new TransientError('NO_OUTCOME', text);
 }

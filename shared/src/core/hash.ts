@@ -1,12 +1,11 @@
 /**
- * Names made of several values. Every part is preceded by its length in bytes, so no two lists of parts give the
- * same input: ("a:b", "c") and ("a", "b:c") differ. The digest is evenly spread, which is what Firestore document
- * IDs and Cloud Tasks names want (no hot ranges), and it is legal in both.
+ * Hashes several values into one name. Each part is prefixed with its byte length, so ("a:b", "c") and ("a", "b:c")
+ * differ. The result is evenly distributed and valid as a Firestore document ID and as a task name.
  */
 import { createHash, hash } from 'node:crypto';
 import { refused } from './errors.ts';
 
-/** Up to here copying bytes together is cheaper than an object that takes them one by one. */
+/** Up to this size, concatenating the parts is faster than a streaming hash. */
 const ONE_SHOT_BYTES = 4_096;
 
 /** 43 characters of `A-Za-z0-9_-`: SHA-256 over the parts, in URL-safe base64. */
@@ -20,12 +19,12 @@ export function hashOf(...parts: readonly (string | Uint8Array)[]): string {
 }
 
 /**
- * A publisher's identifier (`dedupId`, `scheduleKey`, `sequenceKey`, an ordering key) as texts and log lines show it:
- * `#` and the first 12 digits of the SHA-256 of its UTF-8 bytes, which `printf %s KEY | sha256sum` prints as well. Throws
- * ConfigError for what is no text.
+ * Returns the short hash that logs and errors show in place of a `dedupId`, `scheduleKey`, `sequenceKey` or ordering
+ * key. It is `#` and the first 12 hex digits of the SHA-256, which `printf %s KEY | sha256sum` also prints. Throws
+ * ConfigError if the identifier is not a string.
  *
  * @example
- * identifierHash('order-17'); // '#…', as the log lines of that stream have it
+ * identifierHash('order-17'); // Search your logs for this value.
  */
 export function identifierHash(identifier: string): string {
   if (typeof identifier !== 'string') throw refused('identifier', identifier, 'a string');

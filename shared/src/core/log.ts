@@ -1,45 +1,42 @@
 /**
- * The logging port: structured, so that an adapter can write what its platform reads.
- * Fields never hold a payload or a secret. Logging never throws: a line that cannot be written costs no message.
+ * The structured logging interface and its default implementations. Log fields never contain payloads or secrets, and
+ * a failed write never throws.
  *
- * A publisher's identifiers of messages may be e-mail addresses or order numbers. From INFO on they are short hashes:
- * the fields below are hashed by the log, texts have what `identifierHash` makes. DEBUG lines have them whole.
+ * A publisher's identifiers, such as `dedupId`, may be personal data. Only DEBUG lines show them in full. Other lines
+ * show the short hash from `identifierHash`.
  */
 import { identifierHash } from './hash.ts';
 import { callable, checkOptions, flag, isObject, text } from './options.ts';
 import { escapeControls } from './shown-value.ts';
 
-/** The structured part of a line. The library puts no payload and no secret there. */
+/** The structured fields of a log line. The library never puts payloads or secrets in them. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 
-/** Where the library writes its lines: `jsonLog`, `consoleLog`, or an adapter to a logger of your own. */
+/** The library's logger. Use `jsonLog`, `consoleLog`, or an adapter for your own logger. */
 export type Log = Readonly<{
-  /**
-   * What happens to every successful message, duplicates included: metrics count it, and few operators want a line for
-   * each.
-   */
+  /** Optional. Receives a line for every delivery, including successful messages and duplicates. */
   debug?(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
 }>;
 
-/** Says nothing. */
+/** A log that discards every line. */
 export const silent: Log = { info() {}, warn() {}, error() {} };
 
 export type JsonLogOptions = Readonly<{
-  /** The project of the traces: without it Cloud Logging cannot link a line to its trace. */
+  /** The project that stores your traces. Without it, Cloud Logging cannot link a log line to its trace. */
   projectId?: string;
-  /** Become labels of every entry, to filter by (default: none). */
+  /** Labels to add to every log entry. Default: none. */
   labels?: Readonly<Record<string, string>>;
-  /** Also writes what is for debugging: one line for every delivery. Default: false. */
+  /** Also writes DEBUG lines, including one for every delivery. Default: false. */
   debug?: boolean;
 }>;
 
 /**
- * One JSON object a line, in the form that Cloud Logging reads from standard output: `severity`, `message`, and
- * special fields for trace and labels (https://cloud.google.com/logging/docs/structured-logging). A field
- * `stack_trace` is what Error Reporting picks up (https://cloud.google.com/error-reporting/docs/formatting-error-messages).
+ * Creates a log that passes one JSON object per line to `write`, in the format of Cloud Logging
+ * (https://cloud.google.com/logging/docs/structured-logging). Error Reporting reads the `stack_trace` field
+ * (https://cloud.google.com/error-reporting/docs/formatting-error-messages).
  *
  * @example
  * const log = jsonLog((line) => console.log(line), { projectId: 'shop', labels: { consumer: 'billing' } });
@@ -65,7 +62,7 @@ export function jsonLog(write: (line: string) => void, options: JsonLogOptions =
       try {
         write(escapeControls(JSON.stringify({ severity, message, ...others, ...traced, ...constant })));
       } catch {
-        // A closed pipe, or a value that is no JSON.
+        // The pipe is closed, or a value cannot be serialized. Logging must not fail a message.
       }
     };
   const log = { info: at('INFO'), warn: at('WARNING'), error: at('ERROR') };
@@ -75,7 +72,7 @@ export function jsonLog(write: (line: string) => void, options: JsonLogOptions =
 const IDENTIFIERS = ['dedupId', 'scheduleKey', 'sequenceKey', 'orderingKey'] as const;
 const HASHED = /^#[0-9a-f]{12}$/;
 
-/** `log` with publishers' identifiers as short hashes, except in DEBUG lines. For a log that came from outside. */
+/** Wraps a log so that publishers' identifiers are hashed, except in DEBUG lines. */
 export function withoutIdentifiers(log: Log): Log {
   return {
     ...(log.debug !== undefined && { debug: (message, fields) => log.debug?.(message, fields) }),
@@ -95,7 +92,7 @@ function hashed(fields: LogFields | undefined): LogFields | undefined {
   return { ...fields, ...changed };
 }
 
-/** `log` with the same fields on every line; a line's own win. */
+/** Wraps a log so that every line has `fields`. A line's own fields take precedence. */
 export function withFields(log: Log, fields: LogFields): Log {
   const added = (own: LogFields = {}): LogFields => ({ ...fields, ...own });
   return {
@@ -107,8 +104,8 @@ export function withFields(log: Log, fields: LogFields): Log {
 }
 
 /**
- * Warnings and errors to standard error: what an adapter writes to when it is given no log, so that no failure is
- * silent. Information is left out.
+ * Creates a log that writes warnings and errors to standard error as JSON lines, and discards INFO lines. Most `log`
+ * options default to it.
  *
  * @example
  * const log = consoleLog();
@@ -117,7 +114,7 @@ export function consoleLog(): Log {
   return { ...fullConsoleLog(), info() {} };
 }
 
-/** Information too. */
+/** Like `consoleLog`, but also writes INFO lines. */
 export function fullConsoleLog(): Log {
   // oxlint-disable-next-line no-console -- the one place that may; a caller that wants another log passes it
   return jsonLog((line) => console.error(line));

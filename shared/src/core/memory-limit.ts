@@ -3,8 +3,8 @@ import { number } from './options.ts';
 
 const MIB = 1_048_576;
 /**
- * What a process has without any message, and what a byte of a body takes at most while it is in flight: as it came, as
- * text, decoded, and in the requests to Firestore and Pub/Sub. `npm run bench -- memory` measures both together.
+ * The memory of an idle process, and the memory that each body byte needs while it is in flight. A body exists in
+ * several copies: raw, as a string, decoded and in outgoing requests. `npm run bench -- memory` measures both.
  */
 const BASE_BYTES = 160 * MIB;
 const FACTOR = 5;
@@ -12,8 +12,8 @@ const FACTOR = 5;
 const LARGEST_BYTES = 14 * MIB;
 
 /**
- * The limit that fits a process with so much memory, in bytes: (memory - 160 MiB) / 5, and never less than one message
- * of 10 MB. 512 MiB give 70 MiB.
+ * Returns a safe `limit` for `bytesInFlight` in a process with `memoryBytes` of memory. The result is (memory - 160
+ * MiB) / 5, and at least 14 MiB so that the largest message fits.
  *
  * @example
  * const limit = bytesFor(512 * 1_048_576); // 70 MiB

@@ -59,7 +59,7 @@ test('B50: names the key and the type of a value that is no string', () => {
     refuses({ attributes: { n: value } }, 'INVALID_ATTRIBUTE', new RegExp(`"n" is of type ${type}`));
   }
   refuses({ attributes: { '': 'x' } }, 'INVALID_ATTRIBUTE', /empty key/);
-  refuses({ attributes: { half: '\ud800' } }, 'INVALID_ATTRIBUTE', /"half" holds half a surrogate pair/);
+  refuses({ attributes: { half: '\ud800' } }, 'INVALID_ATTRIBUTE', /"half" contains half a surrogate pair/);
   refuses({ attributes: { '\udc00': 'x' } }, 'INVALID_ATTRIBUTE', /half a surrogate pair/);
   refuses({ attributes: null }, 'INVALID_ATTRIBUTE', /attributes is of type null/);
   refuses({ attributes: undefined }, 'INVALID_ATTRIBUTE', /attributes is of type undefined/);

@@ -1,73 +1,70 @@
 /**
- * Messages, and the limits that Pub/Sub puts on them. Data is bytes from end to end: never parsed to be forwarded,
- * never a string on the way.
+ * The message types and Pub/Sub's limits. Message data stays bytes from end to end, so forwarding never changes it.
  *
- * Limits are counted in bytes of UTF-8, as the service counts them, and are the same here whether the server behind
- * is the service or an emulator that enforces nothing.
+ * Limits count UTF-8 bytes, as Pub/Sub does. The library checks them itself, because some emulators do not.
  */
 import { PermanentError } from './errors.ts';
 
 /** The attributes of a Pub/Sub message, by name. */
 export type Attributes = Readonly<Record<string, string>>;
 
-/** A message as a handler gets it, whether it came by pull, by push or as a CloudEvent. */
+/** A received message. It has the same form for pull, push and CloudEvent delivery. */
 export type Message = Readonly<{
-  /** Unique within its topic only. */
+  /** The message ID, which is unique only within its topic. */
   id: string;
   data: Buffer;
   attributes: Attributes;
-  /** Absent rather than empty. */
+  /** Pub/Sub's ordering key. It is absent if the message has none. */
   orderingKey?: string;
-  /** The server's publish time, rounded up to the millisecond, so that what is counted from it is never early. */
+  /** The publish time that Pub/Sub assigned, rounded up to the millisecond. */
   publishTime: Date;
   /**
-   * Why `publishTime` is the time of arrival, by the clock of the process that received it: the sender named none
-   * (absent, empty, or a default such as the epoch), or one more than a day ahead. Absent: it is the server's.
+   * Present if `publishTime` is the arrival time rather than Pub/Sub's. The delivery then had no usable publish time,
+   * or one that was more than a day in the future.
    */
   assumedPublishTime?: 'not set' | 'too far ahead';
-  /** From 1; absent where the subscription has no dead-letter policy. */
+  /** The number of this delivery, starting at 1. It is absent if the subscription has no dead-letter policy. */
   deliveryAttempt?: number;
-  /** `projects/…/subscriptions/…`, as delivered. */
+  /** The subscription that delivered the message, as `projects/…/subscriptions/…`. */
   subscription?: string;
 }>;
 
-/** A message to publish; `outgoing` makes one with the attributes of the wire contract. */
+/** A message to publish. Use `outgoing` to create one with attributes such as `dedupId` or `delay`. */
 export type OutgoingMessage = Readonly<{
-  /** A short name in the publisher's own project, or `projects/…/topics/…`. */
+  /** A topic ID in the publisher's project, or `projects/…/topics/…`. */
   topic: string;
   data: Uint8Array;
   attributes: Attributes;
   orderingKey?: string;
 }>;
 
-/** https://cloud.google.com/pubsub/quotas#resource_limits */
+/** Pub/Sub's limits for one message: https://cloud.google.com/pubsub/quotas#resource_limits */
 export const LIMITS = {
   attributes: 100,
   attributeKeyBytes: 256,
   attributeValueBytes: 1_024,
   orderingKeyBytes: 1_024,
-  /** Data and attributes together: the stricter reading of the published 10 MB. */
+  /** The limit for data and attributes together. Google's "10 MB" is read as the smaller, decimal value. */
   messageBytes: 10_000_000,
 } as const;
 
 export const byteLength = (text: string): number => Buffer.byteLength(text, 'utf8');
 
-/** Keys that begin with `goog` in any case belong to the service; a publish with one of them is refused. */
+/** Pub/Sub reserves attribute names that start with `goog`, in any case, and rejects a publish that has one. */
 export const isReserved = (key: string): boolean => /^goog/i.test(key);
 
-/**
- * What a message may take at most, ordering key included: for code that makes room or fills a request. The size limit
- * itself is about data and attributes alone.
- */
+/** The message's size including its ordering key. Use it to fill a request or to check for spare room. */
 export function messageBytes(message: Pick<OutgoingMessage, 'data' | 'attributes' | 'orderingKey'>): number {
   return sizeOf(message) + byteLength(message.orderingKey ?? '');
 }
 
-/** Within the limits on the number of attributes and on all bytes of a message. */
+/** Whether the message is within the limits on attribute count and total size. */
 export const hasRoom = (message: OutgoingMessage, maxBytes: number): boolean =>
   Object.keys(message.attributes).length <= LIMITS.attributes && messageBytes(message) <= maxBytes;
 
-/** What counts toward the size limit: the key does not, or a message at the limit could not even be dead-lettered. */
+/**
+ * The size that counts toward the limit. The ordering key is excluded, or a full message could not be dead-lettered.
+ */
 function sizeOf({ data, attributes }: Pick<OutgoingMessage, 'data' | 'attributes'>): number {
   return Object.entries(attributes).reduce(
     (sum, [key, value]) => sum + byteLength(key) + byteLength(value),
@@ -75,35 +72,38 @@ function sizeOf({ data, attributes }: Pick<OutgoingMessage, 'data' | 'attributes
   );
 }
 
-/** Throws a PermanentError that names the field and its type, for a message that is none: JavaScript has no types. */
+/** Throws a PermanentError that names the field if a JavaScript caller passed a value of the wrong type. */
 export function checkTypes(message: OutgoingMessage): void {
   const given: unknown = message;
   if (typeof given !== 'object' || given === null) {
     throw invalid(
       'INVALID_MESSAGE',
-      `the message is of type ${typeName(given)}; accepted: topic, data and attributes`,
+      `The message is of type ${typeName(given)}. Expected: an object with topic, data and attributes.`,
     );
   }
   if (!(message.data instanceof Uint8Array)) {
     throw invalid(
       'INVALID_MESSAGE',
-      `data is of type ${typeName(message.data)}; accepted: a Buffer or Uint8Array`,
+      `data is of type ${typeName(message.data)}. Expected: a Buffer or Uint8Array.`,
     );
   }
   if (typeof message.topic !== 'string' || message.topic === '') {
-    throw invalid('INVALID_MESSAGE', `topic is ${JSON.stringify(message.topic)}; accepted: a topic's name`);
+    throw invalid('INVALID_MESSAGE', `topic is ${JSON.stringify(message.topic)}. Expected: a topic name.`);
   }
   const attributes: unknown = message.attributes;
-  // Neither spread nor entries find anything in a Map.
+  // A Map would look empty to spread syntax and to Object.entries.
   if (typeof attributes !== 'object' || attributes === null || Symbol.iterator in attributes) {
-    throw invalid('INVALID_ATTRIBUTE', `attributes is of type ${typeName(attributes)}; accepted: an object`);
+    throw invalid(
+      'INVALID_ATTRIBUTE',
+      `attributes is of type ${typeName(attributes)}. Expected: a plain object.`,
+    );
   }
   for (const [key, value] of Object.entries(attributes)) checkText(key, value);
 }
 
 /**
- * Throws a PermanentError that names the field, its size and the limit, for anything that the service would refuse.
- * `maxBytes` replaces the size limit.
+ * Checks a message against Pub/Sub's limits before you publish it. Throws a PermanentError that names the field, its
+ * size and the limit. `maxBytes` overrides the size limit.
  *
  * @example
  * checkOutgoing({ topic: 'out', data: Buffer.from('x'), attributes: { tenant: 'a' } });
@@ -114,54 +114,54 @@ export function checkOutgoing(message: OutgoingMessage, maxBytes: number = LIMIT
   if (message.data.length === 0 && entries.length === 0) {
     throw invalid(
       'EMPTY_MESSAGE',
-      'the message has neither data nor attributes; accepted: at least one of them',
+      'The message has neither data nor attributes. Pub/Sub requires at least one of them.',
     );
   }
   if (entries.length > LIMITS.attributes) {
-    throw tooLarge(`the message has ${entries.length} attributes`, `${LIMITS.attributes}`);
+    throw tooLarge(`The message has ${entries.length} attributes`, `${LIMITS.attributes}`);
   }
   for (const [key, value] of entries) checkAttribute(key, value);
   const orderingKey: unknown = message.orderingKey ?? '';
   if (typeof orderingKey !== 'string' || !isWellFormed(orderingKey)) {
-    throw invalid('INVALID_MESSAGE', 'orderingKey is not a well-formed string');
+    throw invalid('INVALID_MESSAGE', 'orderingKey is not a well-formed string.');
   }
   if (byteLength(orderingKey) > LIMITS.orderingKeyBytes) {
     throw tooLarge(`orderingKey has ${byteLength(orderingKey)} bytes`, `${LIMITS.orderingKeyBytes} bytes`);
   }
   const size = sizeOf(message);
-  if (size > maxBytes) throw tooLarge(`data and attributes have ${size} bytes`, `${maxBytes} bytes`);
+  if (size > maxBytes) throw tooLarge(`The data and attributes have ${size} bytes`, `${maxBytes} bytes`);
 }
 
 function checkText(key: string, value: unknown): void {
   if (typeof value === 'string') return;
   throw invalid(
     'INVALID_ATTRIBUTE',
-    `the value of attribute ${shown(key)} is of type ${typeName(value)}; accepted: a string`,
+    `The value of attribute ${shown(key)} is of type ${typeName(value)}. Expected: a string.`,
   );
 }
 
 function checkAttribute(key: string, value: string): void {
   const name = shown(key);
   if (key === '')
-    throw invalid('INVALID_ATTRIBUTE', 'an attribute has an empty key; accepted: 1 to 256 bytes');
+    throw invalid('INVALID_ATTRIBUTE', 'An attribute has an empty key. Expected: 1 to 256 bytes.');
   if (isReserved(key)) {
     throw invalid(
       'RESERVED_ATTRIBUTE',
-      `attribute ${name} begins with "goog", which the service keeps for itself`,
+      `Attribute ${name} begins with "goog", which Pub/Sub reserves. Rename the attribute.`,
     );
   }
   if (!isWellFormed(key) || !isWellFormed(value)) {
     throw invalid(
       'INVALID_ATTRIBUTE',
-      `attribute ${name} holds half a surrogate pair; accepted: well-formed text`,
+      `Attribute ${name} contains half a surrogate pair. Expected: well-formed Unicode.`,
     );
   }
   if (byteLength(key) > LIMITS.attributeKeyBytes) {
-    throw tooLarge(`attribute key ${name} has ${byteLength(key)} bytes`, `${LIMITS.attributeKeyBytes} bytes`);
+    throw tooLarge(`Attribute key ${name} has ${byteLength(key)} bytes`, `${LIMITS.attributeKeyBytes} bytes`);
   }
   if (byteLength(value) > LIMITS.attributeValueBytes) {
     throw tooLarge(
-      `the value of attribute ${name} has ${byteLength(value)} bytes`,
+      `The value of attribute ${name} has ${byteLength(value)} bytes`,
       `${LIMITS.attributeValueBytes} bytes`,
     );
   }
@@ -172,4 +172,4 @@ const typeName = (value: unknown): string => (value === null ? 'null' : typeof v
 const isWellFormed = (text: string): boolean => text.isWellFormed();
 const invalid = (code: string, message: string): PermanentError => new PermanentError(code, message);
 const tooLarge = (what: string, limit: string): PermanentError =>
-  new PermanentError('LIMIT_EXCEEDED', `${what}; accepted: at most ${limit}`);
+  new PermanentError('LIMIT_EXCEEDED', `${what}. The limit is ${limit}.`);

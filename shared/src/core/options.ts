@@ -1,9 +1,9 @@
 /**
- * What JavaScript passes to the library, checked where it comes in. Types say nothing there: a misspelt option would be
- * left out silently, and a client in the place of an adapter would fail each message by itself.
+ * Runtime checks for options and arguments. In JavaScript, a misspelled option would otherwise be ignored, and a
+ * client passed in place of a store would fail on every message.
  *
- * Every refusal is a ConfigError `INVALID_OPTION` of the form "path is value; accepted: what". An unknown name is
- * refused with the nearest one that there is.
+ * Each check throws ConfigError `INVALID_OPTION` with the message "PATH is VALUE. Expected: …". An unknown name gets
+ * a suggestion.
  */
 import { nearest } from '../input/nearest.ts';
 import { type Duration, toMilliseconds } from './duration.ts';
@@ -15,12 +15,12 @@ export { nearest };
 /** Throws ConfigError naming `path` unless the value is accepted. */
 export type Check = (path: string, value: unknown) => void;
 
-/** One check for each option of a type: a new option cannot be forgotten. */
+/** One check per option, so that the compiler reports a new option that has no check. */
 export type Shape<Options> = Readonly<Record<keyof Options, Check>>;
 
 /**
- * Checks an object of options: that it is one, that it has no other names, and each value that is there. `path`
- * precedes the names where the object is an option itself (`retry` for `retry.min`).
+ * Checks that `options` is an object, has only known names and has valid values. For a nested object, `path` is the
+ * prefix of its names, such as `retry` in `retry.min`.
  */
 export function checkOptions<Options extends object>(
   options: unknown,
@@ -51,7 +51,7 @@ const unknownName = (path: string, name: string, known: readonly string[]): Conf
 
 const needed = new WeakSet<Check>();
 
-/** The same check for an option that must be there. */
+/** Makes an option mandatory. */
 export function required(check: Check): Check {
   const own: Check = (path, value) => check(path, value);
   needed.add(own);
@@ -59,12 +59,9 @@ export function required(check: Check): Check {
 }
 
 export const anything: Check = () => undefined;
-/** A length of time, zero included. */
+/** A duration, which may be zero. */
 export const duration: Check = (path, value) => void toMilliseconds(value as string, path);
-/**
- * A length of time within limits, the limits included. What bounds a wait is at least `1ms`: a limit of zero lets
- * nothing finish.
- */
+/** A duration within inclusive limits. Timeouts use a minimum of `1ms`, because nothing can finish in zero time. */
 export const durationFrom =
   (least: Duration, most?: Duration): Check =>
   (path, value) => {
@@ -76,13 +73,13 @@ export const durationFrom =
 export const text: Check = (path, value) => {
   if (typeof value !== 'string' || value === '') throw refused(path, value, 'a non-empty string');
 };
-/** As `text`, and empty too: what the text must be is checked elsewhere. */
+/** A string that may be empty. The caller validates its content. */
 export const anyText: Check = (path, value) => {
   if (typeof value !== 'string') throw refused(path, value, 'a string');
 };
-/** How long something is kept once it is done. A store's times end in the year 9999: beyond, each write would fail. */
+/** A retention period. It is capped because store timestamps end in the year 9999. */
 export const keptFor = (least: Duration): Check => durationFrom(least, '36500d');
-/** A consumer, a source. Half a surrogate pair has no bytes of its own: names that differ in it alone would be one. */
+/** The name of a consumer or a source. Lone surrogates all encode to the same bytes, so two names could collide. */
 export const name: Check = (path, value) => {
   if (typeof value !== 'string' || value === '' || !value.isWellFormed())
     throw refused(path, value, 'a non-empty string of well-formed Unicode');
@@ -142,7 +139,7 @@ export const objectOf =
   (path, value) =>
     checkOptions<Options>(value, shape, path);
 
-/** An object with these, which may have more: one that the library answered before is handed in again. */
+/** An object with at least these properties, such as an earlier result that the caller passes back. */
 export const holding =
   (checks: Readonly<Record<string, Check>>): Check =>
   (path, value) => {
@@ -150,18 +147,18 @@ export const holding =
     for (const [name, check] of Object.entries(checks)) check(`${path}.${name}`, propertyOf(value, name));
   };
 
-/** Pauses between attempts: the first one, doubled with each failure in a row, up to the longest. */
+/** Exponential backoff. The delay starts at `min` and doubles after each consecutive failure, up to `max`. */
 export type RetryPauses = Readonly<{
-  /** After the first failure; at least `1ms`. The default is that of the function. */
+  /** The delay after the first failure, at least `1ms`. The default depends on the function that takes this option. */
   min?: Duration;
-  /** The longest; not below `min`. The default is that of the function. */
+  /** The longest delay, at least `min`. The default depends on the function that takes this option. */
   max?: Duration;
 }>;
 export const RETRY_SHAPE: Shape<Required<RetryPauses>> = {
   min: durationFrom('1ms'),
   max: durationFrom('1ms'),
 };
-/** In milliseconds. Throws ConfigError where `max` is below `min`. */
+/** Returns the backoff limits in milliseconds. Throws ConfigError if `max` is less than `min`. */
 export function retryPauses(
   { min, max }: RetryPauses = {},
   standardMin: Duration,
@@ -176,12 +173,12 @@ export function retryPauses(
   return { minMs: toMilliseconds(min ?? standardMin), maxMs: toMilliseconds(max ?? standardMax) };
 }
 
-/** A length of time among options, and what it is where it is not given. */
+/** A duration option and its default. */
 type Length = Readonly<{ path: string; given: Duration | undefined; standard: Duration }>;
 
 /**
- * Two lengths of time that are right by themselves, and must fit each other: throws ConfigError with both values unless
- * the first is at most the second, or below it. It names the one that was given, and of two the first.
+ * Throws ConfigError if the first duration exceeds the second. `checkBelow` also rejects equal durations. The error
+ * names the option that the caller set, or the first option if both are set.
  */
 export const checkAtMost = (small: Length, large: Length, because?: string): void =>
   checkFit(small, large, false, because);
@@ -200,7 +197,7 @@ function checkFit(small: Length, large: Length, isBelow: boolean, because = ''):
   throw refused(small.path, low, `${isBelow ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`);
 }
 
-/** An object with these methods. `example` says where one comes from. */
+/** An object with these methods. `example` tells the user how to create one. */
 export const port =
   (methods: readonly string[], example: string): Check =>
   (path, value) => {
@@ -213,7 +210,7 @@ export const port =
 
 export const clock = port(['now', 'monotonic', 'after'], 'a clock, for example systemClock()');
 export const log = port(['info', 'warn', 'error'], 'a log, for example jsonLog(console.log)');
-/** Of a sweep or a wake-up: what `contextFor` makes. */
+/** A context from `contextFor`. */
 export const sweepContext = holding({ consumer: text, deadline: number, signal, log });
 export const publisher = port(['publish'], 'a publisher, for example pubsubPublisher(pubsub)');
 export const taskQueue = port(['create'], 'a task queue, for example cloudTasksQueue(client, options)');

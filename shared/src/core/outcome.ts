@@ -1,24 +1,21 @@
 /**
- * What a handler answers. Nothing else decides about an acknowledgement: exactly one function (`settle`) turns an
- * outcome into ack or nack, and a handler never sees either.
+ * The outcomes that a handler returns. Handlers never ack or nack. Only `settle` turns an outcome into one of the
+ * two.
  */
 import { type Duration, parseDuration } from './duration.ts';
 import { PermanentError, TransientError, refused } from './errors.ts';
 import type { OutgoingMessage } from './message.ts';
 
-/** Why a message was acknowledged: its handler ran, or a stage settled it without a run. */
+/** Why a message was acknowledged: `handled` if the handler ran, or the reason why a middleware did not run it. */
 export type AckReason = 'handled' | 'duplicate' | 'scheduled' | 'held' | 'stale' | 'cancelled' | 'expired';
 
-/** What a handler returns: make one with `ack`, `retry` or `deadLetter`. */
+/** The result of a handler. Create one with `ack`, `retry` or `deadLetter`. */
 export type Outcome =
-  /** Done. The messages in `publish` are published before anything counts the message as done. */
+  /** Success. The messages in `publish` are published before the incoming message counts as done. */
   | Readonly<{ kind: 'ack'; reason: AckReason; publish?: readonly OutgoingMessage[] }>
-  /** Deliver it again. */
+  /** A temporary failure. The message is redelivered. */
   | Readonly<{ kind: 'retry'; error: unknown; after?: Duration }>
-  /**
-   * It can never succeed. `published` says that its dead letter is confirmed;
-   * without it the message must not be acknowledged.
-   */
+  /** A permanent failure. The message is acknowledged only if `published` is set, which confirms its dead letter. */
   | Readonly<{ kind: 'deadLetter'; error: unknown; published?: true }>;
 
 const REASONS: readonly string[] = [
@@ -32,7 +29,8 @@ const REASONS: readonly string[] = [
 ] satisfies readonly AckReason[];
 
 /**
- * Throws ConfigError for a reason that is none (`ack(message)`), or messages that are no list.
+ * Returns the outcome for a message that is done. The messages in `publish` are published before it is acknowledged.
+ * Throws ConfigError for an invalid argument, as in `ack(message)`.
  *
  * @example
  * const done = ack();
@@ -45,7 +43,8 @@ export function ack(reason: AckReason = 'handled', publish: readonly OutgoingMes
 }
 
 /**
- * It is delivered again: at once as the subscription says, or after a pause where `retryLater` or `receive` is outside.
+ * Returns the outcome for a message that should be redelivered. `after` asks for a minimum delay, which `receive` and
+ * `retryLater` honor. A push endpoint without `retryLater` follows the subscription's retry policy instead.
  *
  * @example
  * const outcome = retry(new TransientError('BANK_CLOSED', 'the bank is closed'), '15m');
@@ -54,14 +53,15 @@ export const retry = (error: unknown, after?: Duration): Outcome =>
   after === undefined ? { kind: 'retry', error } : { kind: 'retry', error, after };
 
 /**
- * It can never succeed: `deadLettering` outside publishes it to the dead-letter topic.
+ * Returns the outcome for a message that can never succeed. `guarded` or `deadLettering` publishes the message to the
+ * dead-letter topic.
  *
  * @example
  * const outcome = deadLetter(new PermanentError('NO_SUCH_ORDER', 'the order does not exist'));
  */
 export const deadLetter = (error: unknown): Outcome => ({ kind: 'deadLetter', error });
 
-/** What was thrown, as an outcome: only a PermanentError makes a dead letter; everything else is tried again. */
+/** Converts a thrown value to an outcome. A PermanentError becomes a dead letter, and anything else becomes a retry. */
 export const outcomeOf = (error: unknown): Outcome =>
   error instanceof PermanentError ? deadLetter(error) : retry(error);
 
@@ -70,14 +70,14 @@ const KINDS: ReadonlySet<unknown> = new Set<Outcome['kind']>(['ack', 'retry', 'd
 export const isOutcome = (value: unknown): value is Outcome =>
   typeof value === 'object' && value !== null && 'kind' in value && KINDS.has(value.kind);
 
-/** The pause that a failed message asks for, in milliseconds; 0 for what is no length of time. */
+/** The retry delay that an outcome asks for, in milliseconds. An invalid duration counts as 0. */
 export function askedPauseMs(outcome: Exclude<Outcome, { kind: 'ack' }>): number {
-  // A handler's mistake here must not keep the failure itself from being stored.
+  // An invalid duration must not prevent the failure from being stored.
   const after = outcome.kind === 'retry' ? (parseDuration(outcome.after) ?? 0) : 0;
   return Math.max(after, askedPauseOf(outcome.error));
 }
 
-/** The pause that an error asks for with `retryAfterMs`. */
+/** The retry delay that an error asks for with `retryAfterMs`. */
 export const askedPauseOf = (error: unknown): number => {
   const wanted = error instanceof TransientError ? (error.retryAfterMs ?? 0) : 0;
   return Number.isNaN(wanted) ? 0 : wanted;

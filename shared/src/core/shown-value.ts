@@ -1,10 +1,8 @@
-/**
- * Any value that JavaScript may pass, in the text of an error: short, without throwing, and without what an object holds.
- */
+/** Formats any JavaScript value for an error message. */
 
 const SHOWN_CHARACTERS = 60;
 
-/** Short, of any value, and without what an object holds: a client has credentials. */
+/** Describes a value briefly. It never shows an object's contents, because a client holds credentials. */
 export function shownValue(value: unknown): string {
   if (typeof value === 'string') {
     return JSON.stringify(value.length > SHOWN_CHARACTERS ? `${value.slice(0, SHOWN_CHARACTERS)}…` : value);
@@ -19,7 +17,7 @@ export function shownValue(value: unknown): string {
     : 'an object';
 }
 
-/** Writes out what a terminal would act on, as JSON does. `JSON.stringify` itself leaves C1 controls and bidi overrides. */
+/** Escapes characters that a terminal would interpret. `JSON.stringify` alone leaves C1 controls and bidi overrides. */
 export const escapeControls = (text: string): string =>
   text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (character) =>
     character < ' '
@@ -27,7 +25,7 @@ export const escapeControls = (text: string): string =>
       : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 
-/** Undefined where the value is nothing that has properties of its own. */
+/** Reads a property. Returns undefined if the value is not an object or a function. */
 export function propertyOf(value: unknown, name: string): unknown {
   const isHolder = (typeof value === 'object' && value !== null) || typeof value === 'function';
   return isHolder ? Reflect.get(value, name) : undefined;

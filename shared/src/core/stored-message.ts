@@ -1,8 +1,7 @@
 /**
- * A message as one field of bytes: how held messages and task bodies carry it. The data is in it unchanged, so
- * that every byte comes back, and the format has a version of its own.
+ * Serializes a whole message to bytes, for held messages and task bodies. The data is stored unchanged.
  *
- * Layout: one byte of version (1), the header's length in four bytes (big endian), the header as JSON, the data.
+ * The layout is a version byte (1), the header's length as four big-endian bytes, the header as JSON, and the data.
  */
 import { PermanentError } from './errors.ts';
 import type { Attributes, Message } from './message.ts';
@@ -38,7 +37,8 @@ export function encodeMessage(message: Message): Buffer {
 }
 
 /**
- * Throws PermanentError `UNREADABLE_MESSAGE` for bytes of another format.
+ * Decodes the original message from the data of a dead letter that has `deadLetterEncoding: 'message-v1'`. Throws
+ * PermanentError `UNREADABLE_MESSAGE` if the bytes have another format.
  *
  * @example
  * const original = decodeMessage(message.data); // of a dead letter with `deadLetterEncoding`
@@ -47,17 +47,17 @@ export function decodeMessage(bytes: Uint8Array): Message {
   areBytes('bytes', bytes);
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (buffer.length < PREFIX_BYTES || buffer.readUInt8(0) !== VERSION) {
-    throw unreadable(`a stored message does not begin with format version ${VERSION}`);
+    throw unreadable(`The stored message does not begin with format version ${VERSION}.`);
   }
   const end = PREFIX_BYTES + buffer.readUInt32BE(1);
-  if (end > buffer.length) throw unreadable('a stored message is shorter than its header says');
+  if (end > buffer.length) throw unreadable('The stored message is truncated.');
   let header: unknown;
   try {
     header = JSON.parse(buffer.toString('utf8', PREFIX_BYTES, end));
   } catch (cause) {
-    throw unreadable('the header of a stored message is not JSON', cause);
+    throw unreadable("The stored message's header is not valid JSON.", cause);
   }
-  if (!isHeader(header)) throw unreadable('the header of a stored message lacks a field');
+  if (!isHeader(header)) throw unreadable("The stored message's header lacks a required field.");
   const { publishTimeMs, ...rest } = header;
   return { ...rest, data: buffer.subarray(end), publishTime: new Date(publishTimeMs) };
 }

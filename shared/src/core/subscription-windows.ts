@@ -1,20 +1,25 @@
-/** As far as they are known; `subscriptionWindows` of the package's `receive/pubsub` reads them. */
+/**
+ * A subscription's timeouts and retention periods, in milliseconds. `subscriptionWindows` from
+ * `pubsub-guarantees/receive/pubsub` reads them.
+ */
 export type SubscriptionWindows = Readonly<{
-  /** In milliseconds, as all of these. Absent: not known, as all of these unless they say something else. */
+  /** The ack deadline. If it is absent, it is not checked. */
   ackDeadlineMs?: number;
-  /** How long the subscription keeps a message. Absent: 7 days, the default of Pub/Sub. */
+  /** How long the subscription keeps a message. Default: 7 days, as in Pub/Sub. */
   messageRetentionMs?: number;
   /**
-   * Of the topic: a seek of the subscription brings back what is that old, acknowledged or not. At most 31 days.
-   * Absent: none.
+   * How long the topic keeps messages, at most 31 days. A seek can replay messages this old. Default: no topic
+   * retention.
    */
   topicRetentionMs?: number;
-  /** Whether there is a snapshot of the topic. A seek to one brings back messages of up to 7 days. Absent: none. */
+  /** Whether the topic has a snapshot, which can replay messages of up to 7 days. Default: false. */
   hasSnapshots?: boolean;
-  /** From 5 to 100 (https://cloud.google.com/pubsub/docs/dead-letter-topics). Absent: no dead-letter policy. */
+  /** The dead-letter policy's limit, from 5 to 100. It is absent if the subscription has no such policy. */
   maxDeliveryAttempts?: number;
-  /** At most 600 s, as `maximumBackoffMs`. Absent: without a retry policy, what is refused comes again at once. */
+  /**
+   * The retry policy's minimum backoff, at most 600 s. If it is absent, a nacked message is redelivered immediately.
+   */
   minimumBackoffMs?: number;
-  /** Absent: 600 s, the default of a retry policy. */
+  /** The retry policy's maximum backoff. Default: 600 s. */
   maximumBackoffMs?: number;
 }>;

@@ -1,27 +1,26 @@
 /**
- * Sweeps: work that no message asks for any more, looked for from time to time. Streams, schedules, payloads and the
- * outbox each have one, and all are called and answer alike. A sweep that dies, or that is called beside another, does
- * no harm; what it did not get to stays due.
+ * A sweep is a periodic pass that finds work which no message will trigger. Streams, schedules, payloads and the
+ * outbox each have one. Sweeps may crash or overlap safely, because unfinished work stays due.
  */
 import type { SweepContext } from './handler.ts';
 
-/** What one sweep found and did, with the figures of its own capability. */
+/** The result of one sweep. Each feature adds its own counts. */
 export type Swept<Details extends object = object> = Readonly<
   {
-    /** What was due when the sweep saw it: streams, schedules, documents, rows. */
+    /** How many streams, schedules, documents or rows were due. */
     due: number;
-    /** Of these, what this sweep did. */
+    /** How many of the due items this sweep completed. */
     done: number;
-    /** Of these, what it could not do, or of which nothing is known; it stays due. */
+    /** How many of the due items failed or have an unknown result. They stay due. */
     failed: number;
-    /** Whether it looked at everything that was due. Otherwise its time was over, and the next one goes on. */
+    /** False if the sweep ran out of time before it checked every due item. The next sweep continues. */
     isWhole: boolean;
   } & Details
 >;
 
 /**
- * Ends by `context.deadline`, or soon after `context.signal` is aborted. Rejects with `STORE_UNAVAILABLE` when the store
- * cannot be asked. `Needs`: what it reads of the context, where that is not all of it.
+ * Runs one pass over the work that is due. It ends by `context.deadline`, or soon after `context.signal` is aborted.
+ * Rejects with `STORE_UNAVAILABLE` if the store cannot be reached. `Needs` lists the context fields that it reads.
  *
  * @example
  * const sweeps: Sweep[] = [streams.sweep(book), messages.sweep];
@@ -31,7 +30,7 @@ export type Sweep<Details extends object = object, Needs extends keyof SweepCont
   context: Pick<SweepContext, Needs>,
 ) => Promise<Swept<Details>>;
 
-/** A sum that a sweep counts up. */
+/** A mutable result that a sweep fills in as it runs. */
 export type Tally<Details extends object = object> = {
   -readonly [Field in keyof Swept<Details>]: Swept<Details>[Field];
 };

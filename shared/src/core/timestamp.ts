@@ -1,6 +1,6 @@
 /**
- * RFC 3339 times, strictly: a zone is required, the date must exist, and what is finer than a millisecond is
- * rounded up, so that nothing counted from it is early.
+ * A strict parser for RFC 3339 times. The zone is required and the date must exist. Fractions of a millisecond are
+ * rounded up, so that a due time is never early.
  */
 
 const FORM =

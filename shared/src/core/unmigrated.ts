@@ -25,7 +25,7 @@ export const notMigrated = (data: string): ConfigError =>
 
 /** For the error about a document whose version is not `current`. Names the command if the version is older. */
 export function describeVersion(found: unknown, current: number): string {
-  const text = `format version ${String(found)}; accepted: ${current}`;
+  const text = `format version ${String(found)}, but this release reads version ${current}`;
   return typeof found === 'number' && found < current ? `${text}. ${UPGRADE_ADVICE}` : text;
 }
 
@@ -70,13 +70,13 @@ export async function logUnmigrated(store: object, log: Log, consumer?: string):
     const finding = await findUnmigrated(store, consumer);
     if (finding === undefined || logged.has(finding)) return;
     logged.add(finding);
-    log.error('stored data needs an upgrade', {
+    log.error('Stored data needs an upgrade.', {
       event: 'deployment_fault',
       code: finding.code,
       error: finding.message,
     });
   } catch (error) {
     const fields = { code: codeOf(error), error: textOf(error) };
-    log.warn('could not check for unmigrated data; the next sweep tries again', fields);
+    log.warn('Could not check for unmigrated data. The next sweep tries again.', fields);
   }
 }

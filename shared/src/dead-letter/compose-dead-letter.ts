@@ -1,9 +1,9 @@
 /**
- * The form of a dead letter: the original's data, attributes and ordering key, so that it can be sent again as it was
- * (the ordering key, because a `sequence` may be counted by it), and why it is here.
+ * Builds a dead letter from the original's data, attributes and ordering key, plus the reason. The ordering key is
+ * kept because it may name the message's stream.
  *
- * Where there is no room, whose it was goes first, then the error text, then what else the toolkit would add, the reason
- * last. The original is never cut.
+ * If there is no room, attributes are dropped in this order: consumer and source, the error text, the toolkit's other
+ * attributes, the reason. The original is never shortened.
  */
 import { ATTRIBUTE, without } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
@@ -16,25 +16,25 @@ import { cutText } from './cut-text.ts';
 export type DeadLetterParts = Readonly<{
   topic: string;
   data: Uint8Array;
-  /** As received; what cannot be published again is left out. */
+  /** The received attributes. Those that Pub/Sub would reject are dropped. */
   attributes: Attributes;
   orderingKey?: string;
   error: unknown;
-  /** Whose it was: the function or subscriber that gave it up, and the subscription that it came through. */
+  /** The consumer that dead-letters the message, and the subscription that delivered it. */
   from?: Readonly<{ consumer: string; source?: string | undefined }>;
-  /** What the toolkit knows of the original, the most needed first; the original's own values win. */
+  /** Attributes that describe the original, most important first. The original's own values take precedence. */
   origin?: Attributes;
   maxBytes?: number;
 }>;
 
 export function composeDeadLetter(parts: DeadLetterParts): Annotated {
   const { topic, data, orderingKey, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
-  // A message that was sent again and failed again has a new reason.
+  // A retried dead letter that fails again gets a new reason.
   const theirs = without(publishable(parts.attributes), [...WHOSE, ...WHY]);
   const { consumer, source } = from ?? {};
   const message = { topic, data, attributes: theirs, ...(orderingKey !== undefined && { orderingKey }) };
   const missing = Object.entries(origin).filter(([name]) => !Object.hasOwn(theirs, name));
-  // The most needed first.
+  // Most important first.
   const ours = [
     { [ATTRIBUTE.deadLetterReason]: cut(codeOf(error)) },
     ...missing.map(([name, value]) => ({ [name]: value })),
@@ -50,7 +50,7 @@ const WHOSE = [ATTRIBUTE.deadLetterConsumer, ATTRIBUTE.deadLetterSource] as cons
 const WHY = [ATTRIBUTE.deadLetterReason, ATTRIBUTE.deadLetterError] as const;
 const cut = (text: string): string => cutText(text, LIMITS.attributeValueBytes);
 
-/** The attributes that a publish would take; the others cannot be kept as attributes. */
+/** Keeps only the attributes that Pub/Sub would accept in a publish. */
 export function legalAttributes(attributes: Attributes): Attributes {
   return Object.fromEntries(
     Object.entries({ ...publishable(attributes), ...schemaAttributes(attributes) })

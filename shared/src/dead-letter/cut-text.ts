@@ -1,8 +1,6 @@
-/**
- * Text within a number of bytes.
- */
+/** Truncates a string to a byte limit. */
 
-/** The longest beginning of `text` that has at most `maxBytes` bytes of UTF-8, never with half a character. */
+/** Returns the longest prefix of `text` that fits in `maxBytes` bytes of UTF-8, without splitting a character. */
 export function cutText(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text.toWellFormed(), 'utf8');
   if (bytes.length <= maxBytes) return text.toWellFormed();

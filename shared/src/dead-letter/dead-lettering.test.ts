@@ -220,7 +220,7 @@ test('beyond the size limit the message stays, and the log says why', async () =
   const outcome = await run(publisher, message({}, { data: Buffer.alloc(10_000_001) }));
   assert.equal(outcome.kind, 'retry');
   assert.equal(publisher.published.length, 0);
-  assert.match(lines.join('\n'), /the message stays.*LIMIT_EXCEEDED.*10000000 bytes/);
+  assert.match(lines.join('\n'), /The message stays.*LIMIT_EXCEEDED.*10000000 bytes/);
 });
 
 test('what was thrown need not be an Error', async () => {

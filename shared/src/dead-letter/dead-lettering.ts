@@ -1,9 +1,8 @@
 /**
- * Publishes the dead letter of a message that can never succeed, and only then lets the original be acknowledged.
- * A publish that fails makes it a retry: the original stays where it is, and a dead letter may come twice, with the
- * same `dedupId`.
+ * Publishes the dead letter of a failed message before the original is acknowledged. If that publish fails, the
+ * message is retried, so a dead letter may appear twice with the same `dedupId`.
  *
- * Reads the whole wire contract before anything else runs, so that no stage inside it ever sees an invalid option.
+ * The middleware also validates the message's attributes first, so inner middleware never sees an invalid value.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.ts';
@@ -21,17 +20,21 @@ import { checkOptions, publisher as aPublisher, text, whole } from '../core/opti
 
 export type DeadLetteringOptions = Readonly<{
   /**
-   * The limit on data and attributes of a message together, in bytes (default 10,000,000, Pub/Sub's own; at least 1).
-   * The publisher's should be the same.
+   * The size limit for a message's data and attributes, in bytes (default 10,000,000, at least 1). Use the same value
+   * as for the publisher.
    */
   maxBytes?: number;
 }>;
 
-/** The value of `deadLetterEncoding`: the data is the whole message as `encodeMessage` writes it. */
+/**
+ * The value of `deadLetterEncoding` if a dead letter's data contains the whole original. Read it with
+ * `decodeMessage`.
+ */
 export const WHOLE_MESSAGE = 'message-v1';
 
 /**
- * Throws ConfigError for a publisher or a topic that is none.
+ * Creates middleware that publishes permanently failed messages to `topic`, with the reason in their attributes.
+ * `guarded` adds it for you. Throws ConfigError if the publisher or the topic is invalid.
  *
  * @example
  * const handler = compose(book, [deadLettering(publisher, 'dead-letters'), dedup(claims)]);
@@ -63,7 +66,7 @@ export function publishDeadLetters(
       const { message: composed, dropped } = compose(topic, message, context, error, maxBytes);
       await observePublish(composed, message, maxBytes, (traced) => publisher.publish(traced));
       if (dropped.length > 0) {
-        context.log.warn('no room for everything in a dead letter', {
+        context.log.warn("The dead letter has no room for some of the toolkit's attributes.", {
           messageId: message.id,
           dropped: dropped.join(' '),
           code: codeOf(error),
@@ -72,7 +75,7 @@ export function publishDeadLetters(
       }
       return { ...outcome, published: true };
     } catch (failure) {
-      context.log.error('a dead letter was not published: the message stays', {
+      context.log.error('Could not publish a dead letter. The message stays in its subscription.', {
         messageId: message.id,
         code: codeOf(failure),
         error: textOf(failure),
@@ -93,9 +96,8 @@ function refused(message: Message): Outcome | undefined {
 }
 
 /**
- * An original that breaks a limit cannot be published as it is: an emulator, or another setting of `maxBytes`, let
- * it through. Its attributes and key then travel inside the data. Beyond the size limit nothing helps: that is
- * refused by the publisher, the message stays in its subscription, and the log says why.
+ * An original that breaks a limit cannot be republished unchanged, so it is wrapped in the dead letter's data. If it
+ * exceeds the size limit, the publish fails and is logged, and the message stays in its subscription.
  */
 function compose(
   topic: string,
@@ -119,8 +121,8 @@ function compose(
   }
 }
 
-/** Whatever the publisher says, the message itself can still be dead-lettered later: never a dead letter again. */
+/** Always transient, so that the message can be dead-lettered on a later delivery. */
 const unpublished = (cause: unknown): TransientError =>
-  new TransientError('DEAD_LETTER_UNPUBLISHED', `its dead letter was not published: ${textOf(cause)}`, {
+  new TransientError('DEAD_LETTER_UNPUBLISHED', `Could not publish the dead letter: ${textOf(cause)}`, {
     cause,
   });

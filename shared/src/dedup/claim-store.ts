@@ -1,98 +1,98 @@
 /**
- * The port behind de-duplication: which delivery works on a key, until when, and what is already done.
+ * The store interface for deduplication.
  *
- * A key is absent, claimed by an owner until a time, or done until a time. "Seen" is never written before the work
- * is done, so a crash between claim and completion costs a retry and never a message. Everything that needs the
- * store's own clock or a look at the record lives behind this port; deadlines, heartbeat and waiting live in front.
+ * A key is absent, claimed by an owner until its lease expires, or done until its retention expires. "Done" is
+ * written only after the work has succeeded, so a crash causes a retry and never loses a message. The store decides
+ * everything that needs its clock or the record. The middleware handles deadlines, renewals and waiting.
  */
 
-/**
- * What is claimed, and for which delivery. One `owner` per delivery, made before its first attempt and never used for
- * another delivery.
- */
+/** A request to claim a message. Each delivery has its own `owner`, which it uses for all of its attempts. */
 export type ClaimRequest = Readonly<{
   /** A hash: 43 characters of `A-Za-z0-9_-`. */
   key: string;
   owner: string;
   /** A hash of the message's data, to tell a repeat from another message under the same `dedupId`. */
   fingerprint: string;
-  /** Stored, so that a conflict can name both messages. */
+  /** Stored so that a conflict error can name both messages. */
   messageId: string;
   leaseMs: number;
-  /** How long a completed record counts. */
+  /** How long a completed record is valid. */
   retentionMs: number;
   /**
-   * Whether an expired claim may be taken over: only with a handler's time left. False answers `inProgress` with
-   * nothing remaining. A store that no longer has the expired claim cannot tell, and answers `claimed`.
+   * Whether an expired claim may be taken over. It is false if too little time remains to run the handler, and the
+   * store then returns `inProgress` with `remainingMs: 0`. A store that has already deleted the expired claim returns
+   * `claimed`.
    */
   mayTakeOver: boolean;
 }>;
 
-/** A claim as its holder knows it. Pass the newest one to the next call. */
+/** A claim that a delivery holds. Always pass the most recent value to the next call. */
 export type HeldClaim = Readonly<{
   request: ClaimRequest;
-  /** The store's own: which version of the record this holder has seen. */
+  /** The version of the record that the holder last saw. Only the store interprets it. */
   revision: string;
 }>;
 
-/** What a store answers to a delivery that claims a message. */
+/** The result of trying to claim a message. */
 export type ClaimAnswer =
   | Readonly<{
       kind: 'claimed';
       held: HeldClaim;
       /**
-       * A decimal number that grows with every claim on the key: a guard for the handler's own writes. In Redis it may
-       * fall after a record was lost on a server whose clock is behind (docs/guarantees.md, Fencing tokens).
+       * A decimal number that grows with every claim on the key. In Redis it can fall if the record was lost and the
+       * server's clock is behind (see "Fencing tokens" in docs/deduplication.md).
        */
       fencingToken: string;
       /**
-       * True when the record was this owner's already, because a reply was lost or a request was late: its lease then
-       * counts from this owner's first attempt.
+       * True if this owner already had the claim, because a reply was lost or a request arrived late. The lease then
+       * counts from the owner's first attempt.
        */
       adopted: boolean;
       /**
-       * True when an owner's claim had run out before it was settled: the work of a process that died, or was too slow.
-       * Only for measuring. A store that no longer has the expired claim cannot tell, and leaves it out.
+       * True if this claim replaced the expired claim of a crashed or slow process. It is used only for metrics, and
+       * a store that has already deleted the expired claim omits it.
        */
       recovered?: true;
     }>
-  /** Another delivery works on it, whatever the fingerprint: only a completed record can be a conflict. */
+  /** Another delivery holds the claim. Fingerprints are compared only with completed records. */
   | Readonly<{ kind: 'inProgress'; remainingMs: number }>
-  /** Done, with the same fingerprint as far as the store keeps it: Redis has its first 72 bits. */
+  /** The message is done and the fingerprints match. Redis compares only the first 72 bits. */
   | Readonly<{ kind: 'duplicate'; fingerprint: string; messageId: string }>
   /**
-   * Done, with another fingerprint: `messageId` is the first message's, `fingerprint` as much of its own, from the
-   * beginning, as the store keeps.
+   * The key is done with different data. The fields describe the first message, and `fingerprint` may be only a
+   * prefix.
    */
   | Readonly<{ kind: 'conflict'; fingerprint: string; messageId: string }>
-  /** The record is not this library's, or of a version that it cannot read. It was left untouched. */
+  /** The record has an unknown format or version. The store has not changed it. */
   | Readonly<{ kind: 'unrecognised'; what: string }>;
 
 /** Whether a delivery still holds its claim. */
 export type RenewalAnswer =
-  /** `nonce` is the one on the record: smaller than the one sent when an earlier renewal was found to have arrived. */
+  /**
+   * `nonce` is the value in the record. It is lower than the nonce that was sent if only an earlier renewal was
+   * applied.
+   */
   Readonly<{ kind: 'renewed'; held: HeldClaim; nonce: number }> | Readonly<{ kind: 'lost' }>;
 
 /**
- * What every implementer promises:
- * - Each method settles within a bounded time (ours: 5 s), whatever the state of the network. It rejects with
- *   TransientError `STORE_UNAVAILABLE` when the outcome is not known: the write may have happened, or happen later.
- * - Expiry is judged on the store's clock. A lease runs at least `leaseMs` from the moment the request was sent.
- * - Any method may be called again with the same arguments, and an earlier call may arrive late: no other delivery's record
- *   and no completed record is changed by that, and a completed record keeps its whole retention.
- * - A record that is kept longer than it counts is treated as absent; none is removed while it counts.
+ * Stores the claims of `dedup`. An implementation must guarantee the following:
+ * - Each method settles within a timeout, which is 5 s by default in the built-in stores. If the outcome is unknown,
+ *   it rejects with TransientError `STORE_UNAVAILABLE`, and the write may still be applied.
+ * - The store's clock decides expiry. A lease lasts at least `leaseMs` from when the request was sent.
+ * - Any call may be repeated or arrive late. That never changes another delivery's claim or a completed record.
+ * - An expired record is treated as absent, and a record is never deleted before it expires.
  */
 export type ClaimStore = Readonly<{
   /** Takes an absent or expired key. Exactly one of any number of concurrent owners gets `claimed`. */
   claim(request: ClaimRequest): Promise<ClaimAnswer>;
-  /** Starts the lease anew. `nonce` counts this holder's renewals from 1; 0 stands for the claim itself. */
+  /** Restarts the lease. `nonce` numbers this holder's renewals from 1, and 0 means the claim itself. */
   renew(held: HeldClaim, nonce: number): Promise<RenewalAnswer>;
   /**
-   * Records the work as done. Succeeds for a claim that expired but was not taken, and for a record that is gone;
-   * `stolen` when another owner has the key, whose record stays as it is.
+   * Marks the work as done, even if the claim has expired or its record is missing. Returns `stolen`, and changes
+   * nothing, if another owner has the key.
    */
   complete(held: HeldClaim): Promise<'completed' | 'stolen'>;
-  /** Makes the key absent if it is still claimed by this owner. A completed record stays. */
+  /** Releases the claim if this owner still holds it. A completed record is not changed. */
   release(held: HeldClaim): Promise<void>;
 }>;
 

@@ -1,6 +1,6 @@
 /**
- * From a delivery to what its claim allows: takes the claim or waits for it, and continues with the steps of one way of
- * working. A delivery is never acknowledged here before the work on its key is recorded as done.
+ * Claims a message or waits for another delivery's claim, then runs the matching step. `dedup` and the inbox supply
+ * their own steps. A copy is acknowledged only after its key is recorded as done.
  */
 import { type Clock, type Moment, momentOf } from '../core/clock.ts';
 import { inProgressElsewhere, PermanentError, TransientError } from '../core/errors.ts';
@@ -18,15 +18,15 @@ export type Received = Readonly<{ message: Message; context: Context; identity: 
 export type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 export type Steps = Readonly<{
-  /** `sentAt`: when the claim was sent; of an adopted one, its owner's first attempt. */
+  /** `sentAt` is when the claim was sent. For an adopted claim, it is the owner's first attempt. */
   claimed(received: Received, answer: Claimed, sentAt: Moment): Promise<Outcome>;
-  /** The work is done, by another delivery or an earlier one. */
+  /** Another delivery has already finished the message. */
   duplicate(received: Received): Promise<Outcome> | Outcome;
-  /** No claim can guard this message; `reason` is a text for people. */
+  /** The message runs without a claim. `reason` is the text for the log. */
   unguarded(received: Received, reason: string, event: string): Promise<Outcome> | Outcome;
 }>;
 
-/** `store` measures its own calls. */
+/** The caller wraps `store` with `measureClaims`. */
 export function claiming(store: ClaimStore, clock: Clock, settings: DedupSettings, steps: Steps): Handler {
   const polls = sharedPolls(store, clock);
   const inFlight = new Map<string, Promise<ClaimAnswer>>();
@@ -36,7 +36,7 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
 
   const conflict = (received: Received, firstId: string): Promise<Outcome> | Outcome => {
     const { message, identity, context } = received;
-    const text = `${identity.name} was used by message ${firstId} with other data than that of message ${message.id}`;
+    const text = `Message ${message.id} reuses the ${identity.name} of message ${firstId}, but has different data.`;
     count('conflicts', { [ATTR.consumer]: context.consumer });
     switch (settings.onConflict) {
       case 'process':
@@ -49,10 +49,7 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
     }
   };
 
-  /**
-   * Deliveries of one key that arrive while one of them asks do not ask too: whichever claims it, it is in progress for the
-   * others, and what is done is done for all.
-   */
+  /** Concurrent deliveries of one key in this process share a single request to the store. */
   const claimOrShare = async (request: ClaimRequest, mayTakeOver: boolean): Promise<ClaimAnswer> => {
     const { key } = request;
     const other = inFlight.get(key);
@@ -92,14 +89,14 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
           polls.wake(identity.key);
         }
       case 'inProgress':
-        return retry(inProgressElsewhere(`${identity.name} is being worked on by another delivery`));
+        return retry(inProgressElsewhere(`Another delivery is still processing ${identity.name}.`));
       case 'duplicate':
         return steps.duplicate(received);
       case 'conflict':
         return conflict(received, answer.messageId);
       case 'unrecognised': {
         count('unrecognisedRecords', { [ATTR.consumer]: consumer });
-        const text = `the record of ${identity.name} is not ours: ${answer.what}`;
+        const text = `The stored record for ${identity.name} has an unknown format (${answer.what}).`;
         return steps.unguarded(received, text, 'dedup_unrecognised');
       }
     }
@@ -110,10 +107,13 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
     const received: Received = { message, context, identity };
     if (!warned) {
       warned = true;
-      context.log.warn('retention is shorter than a subscription keeps messages by default (7 days)', {
-        event: 'dedup_short_retention',
-        retentionMs: settings.retentionMs,
-      });
+      context.log.warn(
+        "The deduplication retention is shorter than Pub/Sub's default of 7 days, so late copies may run again.",
+        {
+          event: 'dedup_short_retention',
+          retentionMs: settings.retentionMs,
+        },
+      );
     }
     const { key, fingerprint } = identity;
     const { leaseMs, retentionMs } = settings;
@@ -126,7 +126,7 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
     } catch (error) {
       const isDown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
       if (!isDown || settings.onStoreUnavailable === 'retry') return retry(error);
-      const text = `the claim store is down: ${error.message}`;
+      const text = `The claim store is unavailable, so the handler runs without deduplication: ${error.message}`;
       return steps.unguarded(received, text, 'dedup_store_unavailable');
     }
     return act(received, waited);

@@ -1,10 +1,9 @@
 /**
- * Once: the handler's effect happens once per message, however often it is published or delivered.
+ * The deduplication middleware.
  *
- * A delivery claims the message, runs the handler under a lease, and completes the claim only after the handler has
- * acknowledged; whatever the handler wanted published must be published by then. A crash in between costs a rerun after
- * the lease, never the message. A duplicate of a completed message is acknowledged without running; one of a message in
- * progress waits, and is never acknowledged before the work is done.
+ * A delivery claims the message, runs the handler under a lease, and completes the claim after the handler and its
+ * publishes have succeeded. A crash in between causes a rerun after the lease, but never loses the message. A copy of
+ * a message in progress waits, and is never acknowledged before the work is done.
  */
 import { systemClock } from '../core/clock.ts';
 import { type Middleware, withLeastTime } from '../core/handler.ts';
@@ -18,9 +17,14 @@ import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } 
 import { callable, checkOptions } from '../core/options.ts';
 
 /**
- * Place it outside what publishes (`publishing`, an inner `deadLettering`), inside an outer `deadLettering`.
- * Throws ConfigError when an option is invalid. Outcomes of its own: ack `duplicate`; retry with
- * IN_PROGRESS_ELSEWHERE, LEASE_LOST or STORE_UNAVAILABLE; dead letter `DEDUP_CONFLICT` and `INVALID_ATTRIBUTE`.
+ * Creates middleware that acknowledges copies of a finished message without running the handler. A message is
+ * identified by its `dedupId` attribute, or else by its message ID. If the process crashes before the success is
+ * recorded, the handler runs again.
+ *
+ * Pass it to `guarded` as `once`. With `compose`, place it inside `deadLettering` and outside `publishing`.
+ *
+ * The middleware retries a message with `IN_PROGRESS_ELSEWHERE`, `LEASE_LOST` or `STORE_UNAVAILABLE`, and
+ * dead-letters it with `DEDUP_CONFLICT` or `INVALID_ATTRIBUTE`. Throws ConfigError if an option is invalid.
  *
  * @example
  * const handler = guarded(book, {
@@ -46,7 +50,7 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
         context.log.warn(reason, { event, ...fields });
         // A line has one event, so alerts that filter on the deprecated name need their own line.
         if (event === 'dedup_unrecognised')
-          context.log.warn('dedup_foreign is a deprecated name of dedup_unrecognised', {
+          context.log.warn('The event dedup_foreign is deprecated. Use dedup_unrecognised.', {
             event: 'dedup_foreign',
             ...fields,
           });

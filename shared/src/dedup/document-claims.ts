@@ -1,9 +1,9 @@
 /**
- * The claim protocol over documents that can be created, read, and changed under a precondition on their revision.
+ * The claim protocol for stores whose documents support conditional writes.
  *
- * Clients of such stores repeat writes by themselves, so a lost reply shows up as a refusal of one's own write. On
- * every refusal the record is read once, and if its owner is this one the record is adopted. A request that arrives
- * late fails its precondition, or makes a claim that no delivery works on, which lapses after one lease.
+ * Clients retry writes by themselves, so a lost reply looks like a rejection of the delivery's own write. After each
+ * rejection the record is read, and it is adopted if this delivery owns it. A late request either fails its
+ * precondition or creates an unused claim, which expires after one lease.
  */
 import type { Clock } from '../core/clock.ts';
 import { storeUnavailable } from '../core/errors.ts';
@@ -50,7 +50,7 @@ export type ClaimDocuments = Readonly<{
 
 type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
-/** Refusals in a row that one operation follows up. More means that others keep changing the record. */
+/** How many consecutive write conflicts one operation tolerates. */
 const ROUNDS = 3;
 
 export function documentClaims(documents: ClaimDocuments, clock: Clock, timeoutMs: number): ClaimStore {
@@ -77,7 +77,7 @@ async function claim(documents: ClaimDocuments, request: ClaimRequest, within: B
   for (let round = 1; round <= ROUNDS; round += 1) {
     const created = await within(() => documents.create(key, write));
     if (created.kind === 'written') return claimed(created.revision, false);
-    // Refused: look. A take-over that is refused has changed under us, and the new state decides.
+    // The document exists, so read it. If a takeover fails too, the record has changed and is read again.
     for (let look = 1; look <= ROUNDS; look += 1) {
       const found = await within(() => documents.read(key));
       if (found.kind === 'absent') break;
@@ -126,7 +126,7 @@ async function renew(
     return { kind: 'renewed', held: { request, revision: renewed.revision }, nonce };
   const found = await within(() => documents.read(request.key));
   if (!isHeldBy(found, request)) return { kind: 'lost' };
-  // Not written again: the lease is what the record says, from the renewal that arrived.
+  // The record shows which renewal was applied, and the lease counts from that one.
   return { kind: 'renewed', held: { request, revision: found.revision }, nonce: found.record.nonce };
 }
 
@@ -142,7 +142,7 @@ async function complete(
     const found = await within(() => documents.read(request.key));
     if (found.kind === 'unrecognised') return 'stolen';
     if (found.kind === 'absent') {
-      // Taken over and released since: the work is done all the same, and its record spares the next run.
+      // Another delivery took over and released the claim. Record the success anyway, to prevent another run.
       written = await within(() => documents.create(request.key, write));
     } else if (found.record.owner !== request.owner) {
       return 'stolen';
@@ -152,7 +152,7 @@ async function complete(
       written = await within(() => documents.update(request.key, found.revision, write));
     }
   }
-  if (written.kind === 'refused') throw contended('completion');
+  if (written.kind === 'refused') throw contended('complete');
   return 'completed';
 }
 
@@ -176,4 +176,4 @@ function isHeldBy(found: FoundClaim, request: ClaimRequest): found is Found {
 }
 
 const contended = (what: string): Error =>
-  storeUnavailable(`the ${what} of a claim was refused ${ROUNDS} times in a row`);
+  storeUnavailable(`Could not ${what} the claim after ${ROUNDS} write conflicts.`);

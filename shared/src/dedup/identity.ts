@@ -1,6 +1,6 @@
 /**
- * What makes two deliveries the same message: the publisher's `dedupId` where there is one, else the message ID, which
- * is unique within its topic only and is therefore never looked at without its consumer and source.
+ * Identifies a message by its `dedupId`, or else by its message ID. The key includes the consumer and the source,
+ * because a message ID is unique only within its topic.
  */
 import { parseDeliveryOptions } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
@@ -10,9 +10,9 @@ import type { Message } from '../core/message.ts';
 export type Identity = Readonly<{
   /** A hash over (consumer, source, kind, value). */
   key: string;
-  /** A hash over the data alone: attributes may differ between two publishes of one message. */
+  /** A hash of only the data, because attributes may differ between two publishes of one message. */
   fingerprint: string;
-  /** For texts: `dedupId #…` (its short hash) or `message ID …`. */
+  /** The name to use in errors and logs: `dedupId #HASH` or `message ID …`. */
   name: string;
 }>;
 

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/dedup`: once. Stores have entry points of their own: `/dedup/firestore`, `/dedup/redis`, `/dedup/postgres`. */
+/**
+ * `pubsub-guarantees/dedup`: deduplication and the inbox. The stores are in `/dedup/firestore`, `/dedup/redis` and
+ * `/dedup/postgres`.
+ */
 export type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim, RenewalAnswer } from './claim-store.ts';
 export { dedup } from './dedup.ts';
 export { inbox, type InboxOptions } from './inbox/inbox.ts';

@@ -1,10 +1,9 @@
 /**
- * Holding a claim while a handler runs: the heartbeat that renews it, and the local belief about how long it is ours.
+ * Renews a claim while its handler runs, and tracks locally how long the lease is certain to last.
  *
- * The belief counts from the moment at which the last confirmed write was sent, never from its reply, so it always ends
- * before the store's lease does: by the monotonic clock, and by the wall clock too, because the former stops while the
- * machine is suspended. A renewal that hangs confirms nothing: the lease is lost when the belief ends.
- * One write is in flight at a time, and renewals stop before a claim is completed or released.
+ * The local lease counts from when the last confirmed write was sent, so it always ends before the store's lease. It
+ * uses both clocks, because the monotonic clock stops while the machine is suspended. Only one write is in flight at
+ * a time, and renewals stop before the claim is completed or released.
  */
 import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
 import { leaseLost, textOf, TransientError } from '../core/errors.ts';
@@ -13,25 +12,25 @@ import type { HeldClaim, HeldClaims } from './claim-store.ts';
 import { deadlineSignal } from '../async/deadline-signal.ts';
 
 export type Lease = Readonly<{
-  /** Aborted when the lease is lost, when the delivery's time is over, or when the delivery is aborted. Made when asked for. */
+  /** Aborted if the lease is lost, or if the delivery times out or is aborted. It is created on first use. */
   signal: AbortSignal;
-  /** True once this holder may no longer believe that the claim is its own. */
+  /** True once the claim may belong to another delivery. */
   isLost(): boolean;
   /**
-   * Ends the heartbeat until `resume`, waits for a renewal in flight, and answers with the claim as last seen.
-   * `certain` is false when the outcome of the last renewal is not known: the record may have changed since.
+   * Stops renewing until `resume`, waits for a renewal in flight, and returns the latest claim. `certain` is false if
+   * the outcome of the last renewal is unknown.
    */
   pause(): Promise<Readonly<{ held: HeldClaim; certain: boolean }>>;
   resume(): void;
-  /** Ends the heartbeat, waits for a renewal in flight, and answers with the claim as last seen. */
+  /** Stops renewing, waits for a renewal in flight, and returns the latest claim. */
   stop(): Promise<HeldClaim>;
 }>;
 
 export type LeaseOptions = Readonly<{
   held: HeldClaim;
-  /** When the claim was sent; of an adopted one, its owner's first attempt. */
+  /** When the claim was sent. For an adopted claim, it is the owner's first attempt. */
   sentAt: Moment;
-  /** Time of the monotonic clock that no renewal goes beyond: the end of the delivery. */
+  /** The delivery's deadline on the monotonic clock. Renewals stop then. */
   deliveryDeadline: number;
   parent: AbortSignal;
   log: Log;
@@ -58,8 +57,8 @@ export function holdLease(store: HeldClaims, clock: Clock, options: LeaseOptions
   const late = (): unknown => {
     lost ||= isOver();
     return lost
-      ? leaseLost('the lease could not be renewed in time while the handler was running')
-      : new TransientError('DELIVERY_TIMED_OUT', 'the time of the delivery ran out in the handler');
+      ? leaseLost('The lease could not be renewed in time while the handler was running.')
+      : new TransientError('DELIVERY_TIMED_OUT', 'The delivery timed out while the handler was running.');
   };
   const end = (): number => Math.min(leaseDeadline(), deliveryDeadline);
   const guard = deadlineSignal(clock, options.parent, end(), late, isOver);
@@ -77,7 +76,7 @@ export function holdLease(store: HeldClaims, clock: Clock, options: LeaseOptions
       certain = true;
       if (answer.kind === 'lost') {
         lost = true;
-        guard.abort(leaseLost('another delivery has taken the claim over'));
+        guard.abort(leaseLost('Another delivery has taken over the claim.'));
         return 0;
       }
       held = answer.held;
@@ -86,7 +85,7 @@ export function holdLease(store: HeldClaims, clock: Clock, options: LeaseOptions
       guard.moveTo(end());
       return Math.max(writtenAt.monotonicMs + leaseMs / 3 - clock.monotonic(), pauseMs);
     } catch (error) {
-      log.warn('a claim could not be renewed', { event: 'dedup_renewal_failed', key, error: textOf(error) });
+      log.warn('Could not renew a claim.', { event: 'dedup_renewal_failed', key, error: textOf(error) });
       return pauseMs;
     }
   };
@@ -95,7 +94,7 @@ export function holdLease(store: HeldClaims, clock: Clock, options: LeaseOptions
     writing = undefined;
     if (beating) schedule(waitMs);
   };
-  /** A timer and nothing else until it fires: most handlers are done by then. */
+  /** Sets only a timer, because most handlers finish before the first renewal. */
   const schedule = (waitMs: number): void => {
     if (guard.isAborted()) return;
     cancel = clock.after(waitMs, () => {

@@ -1,6 +1,4 @@
-/**
- * A claim store that measures its calls: how long each took, what it answered, and how often it was not reachable.
- */
+/** Wraps a claim store to record metrics for each call's duration, result and failure. */
 import type { Clock } from '../core/clock.ts';
 import type { ClaimStore } from './claim-store.ts';
 import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';

@@ -1,7 +1,4 @@
-/**
- * Claims in this process's memory, by the same protocol as Firestore's: for tests, and for a single process that
- * accepts to forget everything when it ends.
- */
+/** Stores claims in memory, with the same protocol as the Firestore store. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import type { ClaimStore } from './claim-store.ts';
 import {
@@ -13,14 +10,14 @@ import {
 } from './document-claims.ts';
 import { checkOptions, clock as aClock } from '../core/options.ts';
 
-/** A memory answers at once; the bound is there because the protocol has one. */
+/** The protocol requires a timeout, although memory never reaches it. */
 const TIMEOUT_MS = 5_000;
 /** Expired records are cleared whenever the number of records has doubled since the last time, from here on. */
 const FIRST_CLEARING = 1_024;
 
 /**
- * The store's clock is `clock.monotonic()`; fencing tokens follow `clock.now()`, in microseconds. Throws ConfigError
- * `INVALID_OPTION`.
+ * Creates an in-memory claim store for tests. Its records are lost when the process exits. Leases use
+ * `clock.monotonic()`, and fencing tokens use `clock.now()`. Throws ConfigError `INVALID_OPTION`.
  *
  * @example
  * const once = dedup(memoryClaims());
@@ -35,15 +32,13 @@ type Document = Readonly<{ record: ClaimRecord; revision: string; retentionMs: n
 
 export type MemoryDocuments = ClaimDocuments &
   Readonly<{
-    /** Counts what is kept, expired or not. */
+    /** Returns the number of records, including expired ones. */
     size(): number;
-    /**
-     * Of the record at this moment: a caller that writes in the same turn of the event loop writes atomically with it.
-     */
+    /** Returns the record's current revision. A write in the same event-loop tick is atomic with this read. */
     revisionOf(key: string): string | undefined;
   }>;
 
-/** For tests that put faults between the protocol and its documents. Writes are applied before their promise is given. */
+/** For tests that inject faults below the protocol. Writes are applied synchronously. */
 export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDocuments {
   const documents = new Map<string, Document>();
   let clearAt = FIRST_CLEARING;

@@ -1,10 +1,8 @@
 /**
- * The claim protocol over rows that one conditional statement takes, renews, finishes or frees: the store decides, on its
- * own clock, and a refusal says what it has seen.
+ * The claim protocol for stores that take, renew, finish or free a row in one conditional statement.
  *
- * A statement whose reply is lost may be sent again, and an earlier one may arrive late: each is conditional on its owner,
- * so it changes no other delivery's row and no completed one. A late one makes at most a claim that no delivery works on,
- * which lapses after one lease.
+ * A statement may be repeated or arrive late. Each is conditional on its owner, so it never changes another
+ * delivery's row or a completed row. At worst it creates an unused claim, which expires after one lease.
  */
 import type { Budget } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
@@ -15,44 +13,41 @@ import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from './claim-s
 /** Format of the rows. */
 export const ROW_VERSION = 1;
 
-/** What a row held when the statement looked. */
+/** The row as the statement read it. */
 export type SeenRow = Readonly<{
   version: number;
-  /** `free`: released. The row stays, so that its next token is greater. */
+  /** A released row is kept as `free`, so that its next token is higher. */
   state: 'free' | 'claimed' | 'done';
   owner: string;
   fingerprint: string;
   messageId: string;
   token: string;
-  /** How long it still counts, on the store's clock; zero or less: no more. */
+  /** The time until the lease or retention expires, on the store's clock. Zero or less means expired. */
   leftMs: number;
 }>;
 
 /**
- * `token`: the row is the owner's now. Without it nothing was changed, and `seen` says why; with neither, or where `seen`
- * is no reason, another statement came between the look and the write.
+ * `token` is present if the claim succeeded. Otherwise nothing changed, and `seen` has the row that prevented the
+ * claim. If `seen` is absent or shows an available row, a concurrent statement won.
  */
 export type Taking = Readonly<{ token?: string; seen?: SeenRow }>;
 
 /**
- * Each method is one statement and one commit. It rejects with STORE_UNAVAILABLE when its outcome is not known, and with
- * TRANSACTION_CONTENTION when it changed nothing because others were in the way.
+ * Each method is one statement and one commit. It rejects with STORE_UNAVAILABLE if the outcome is unknown, and with
+ * TRANSACTION_CONTENTION if a conflict rolled it back.
  */
 export type ClaimRows = Readonly<{
-  /** Takes a row that is absent, free, or counts no more. The token is greater than that of the row before. */
+  /** Claims a row that is absent, free or expired. The new token is higher than the row's previous token. */
   take(request: ClaimRequest): Promise<Taking>;
-  /** Starts the lease of the owner's running claim anew. False: it has none. */
+  /** Restarts the owner's lease. Returns false if the owner has no unexpired claim. */
   renew(request: ClaimRequest): Promise<boolean>;
-  /**
-   * Makes the row done, for the retention, unless another owner's counts. False: another's counts. What is the owner's and
-   * done already stays as it is.
-   */
+  /** Marks the row as done. Returns false if another owner has an unexpired record. A repeated call changes nothing. */
   finish(held: HeldClaim): Promise<boolean>;
   /** Frees the owner's claim. A done row stays. */
   free(request: ClaimRequest): Promise<void>;
 }>;
 
-/** How often a statement is sent for one operation when others keep coming between. */
+/** The maximum number of attempts for a statement that keeps conflicting. */
 const ROUNDS = 3;
 
 /** Each operation settles within `timeoutMs`. */
@@ -62,20 +57,25 @@ export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): Cla
     claim: (request) => claim(rows, request, within('the claim')),
     async renew(held, nonce) {
       const { request } = held;
-      const isRenewed = await sent('renewal', within('the renewal of a claim'), () => rows.renew(request));
+      const isRenewed = await retryOnContention('renew', within('the renewal of a claim'), () =>
+        rows.renew(request),
+      );
       return isRenewed ? { kind: 'renewed', held, nonce } : { kind: 'lost' };
     },
     async complete(held) {
-      const isOwn = await sent('completion', within('the completion of a claim'), () => rows.finish(held));
+      const isOwn = await retryOnContention('complete', within('the completion of a claim'), () =>
+        rows.finish(held),
+      );
       return isOwn ? 'completed' : 'stolen';
     },
-    release: ({ request }) => sent('release', within('the release of a claim'), () => rows.free(request)),
+    release: ({ request }) =>
+      retryOnContention('release', within('the release of a claim'), () => rows.free(request)),
   };
 }
 
 async function claim(rows: ClaimRows, request: ClaimRequest, within: Budget): Promise<ClaimAnswer> {
   for (let round = 1; round <= ROUNDS; round += 1) {
-    const { token, seen } = await sent('claim', within, () => rows.take(request));
+    const { token, seen } = await retryOnContention('claim', within, () => rows.take(request));
     if (token !== undefined) {
       const isTakenOver = seen?.state === 'claimed' && seen.owner !== request.owner;
       return { ...claimedBy(request, token, false), ...(isTakenOver && { recovered: true }) };
@@ -86,7 +86,10 @@ async function claim(rows: ClaimRows, request: ClaimRequest, within: Budget): Pr
   return { kind: 'inProgress', remainingMs: 0 };
 }
 
-/** Why the row was not to be had. Undefined: it should have been, so it has changed since. */
+/**
+ * Explains why the claim failed. Returns undefined if the row looked available, which means that it has changed
+ * since.
+ */
 function judge(seen: SeenRow, request: ClaimRequest): ClaimAnswer | undefined {
   const { version, state, owner, fingerprint, messageId, token, leftMs } = seen;
   if (version !== ROW_VERSION)
@@ -105,7 +108,7 @@ function judge(seen: SeenRow, request: ClaimRequest): ClaimAnswer | undefined {
     : { kind: 'inProgress', remainingMs: leftMs };
 }
 
-/** The token stands for the revision: no two claims of a key have the same. */
+/** The token serves as the revision, because no two claims on a key have the same token. */
 const claimedBy = (
   request: ClaimRequest,
   token: string,
@@ -117,8 +120,12 @@ const claimedBy = (
   adopted,
 });
 
-/** Again where others were in the way: nothing was changed by then. */
-async function sent<Answer>(what: string, within: Budget, send: () => Promise<Answer>): Promise<Answer> {
+/** Retries a statement after a conflict, which has changed nothing. */
+async function retryOnContention<Answer>(
+  what: string,
+  within: Budget,
+  send: () => Promise<Answer>,
+): Promise<Answer> {
   for (let round = 1; ; round += 1) {
     try {
       return await within(send);
@@ -126,7 +133,7 @@ async function sent<Answer>(what: string, within: Budget, send: () => Promise<An
       const isInTheWay = error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
       if (!isInTheWay) throw error;
       if (round === ROUNDS)
-        throw storeUnavailable(`the ${what} of a key met others ${ROUNDS} times in a row`, error);
+        throw storeUnavailable(`Could not ${what} the key after ${ROUNDS} write conflicts.`, error);
     }
   }
 }

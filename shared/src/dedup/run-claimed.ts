@@ -1,8 +1,8 @@
 /**
- * Running the handler of a claimed message under its lease, and settling the claim by what comes out.
+ * Runs the handler under a claim's lease, then completes or releases the claim.
  *
- * The claim is completed only after the handler has acknowledged, and released at once when it has not. A completion of
- * unknown outcome is neither: it may still arrive, and until then the claim lapses by itself.
+ * If the outcome of the completion is unknown, the claim is not released, because the completion may still be
+ * applied. The lease then expires by itself.
  */
 import { type Clock, elapsedMs, type Moment, sleep } from '../core/clock.ts';
 import { ConfigError, leaseLost, textOf } from '../core/errors.ts';
@@ -17,14 +17,14 @@ import type { DedupSettings } from './settings.ts';
 
 type Delivery = Readonly<{ message: Message; context: Context; next: Handler }>;
 
-/** `sentAt`: when the claim was sent; of an adopted one, its owner's first attempt. */
+/** `sentAt` is when the claim was sent. For an adopted claim, it is the owner's first attempt. */
 export type RunClaimed = (
   delivery: Delivery,
   claimed: Extract<ClaimAnswer, { kind: 'claimed' }>,
   sentAt: Moment,
 ) => Promise<Outcome>;
 
-/** A completion of unknown outcome is tried this often in all; repeating it changes nothing. */
+/** The maximum number of attempts to complete a claim. Repeating a completion is harmless. */
 const COMPLETION_ATTEMPTS = 3;
 const COMPLETION_PAUSE_MS = 1_000;
 
@@ -38,7 +38,7 @@ export function runClaimed(
     const obstacle = reasonNotToStart(clock, sentAt, context, settings);
     if (obstacle !== undefined) {
       await release(store, claimed.held, context);
-      return retry(leaseLost(`the work was not begun under its claim: ${obstacle}`));
+      return retry(leaseLost(`The handler was not started, because ${obstacle}.`));
     }
     const lease = holdLease(store, clock, {
       held: claimed.held,
@@ -54,7 +54,7 @@ export function runClaimed(
       outcome = await next(message, {
         ...context,
         fencingToken: claimed.fencingToken,
-        // Made when the handler asks for it.
+        // The signal is created on first use.
         get signal() {
           return lease.signal;
         },
@@ -69,14 +69,15 @@ export function runClaimed(
     if (isLost) count('leasesLost', attributes);
     const held = await lease.stop();
     if (outcome.kind === 'ack' && outcome.publish !== undefined && outcome.publish.length > 0) {
-      const text = 'dedup got messages that no stage has published; put publishing inside it';
+      const text =
+        'The handler returned messages that were not published. Use guarded, or place publishing inside dedup.';
       outcome = retry(new ConfigError('NOT_PUBLISHED', text));
     }
     // An expired message is not done: another copy may have started, and must not count as its duplicate.
     if (outcome.kind !== 'ack' || outcome.reason === 'expired') {
       await release(store, held, context);
       if (outcome.kind !== 'retry' || !isLost) return outcome;
-      return retry(leaseLost('the lease was lost while the handler ran', outcome.error));
+      return retry(leaseLost('The lease was lost while the handler ran.', outcome.error));
     }
     try {
       await complete(store, clock, held, context);
@@ -88,7 +89,7 @@ export function runClaimed(
   };
 }
 
-/** Says which setting is at fault, because one that is always too small lets no message through. */
+/** Returns why the handler must not start. It names the setting, because a bad setting would block every message. */
 export function reasonNotToStart(
   clock: Clock,
   sentAt: Moment,
@@ -97,24 +98,27 @@ export function reasonNotToStart(
 ): string | undefined {
   const [now, sinceMs] = [clock.monotonic(), elapsedMs(clock, sentAt)];
   if (sinceMs >= leaseMs) {
-    return `the store answered after ${Math.round(sinceMs)} ms, which is not within the lease (${leaseMs} ms)`;
+    return `the claim took ${Math.round(sinceMs)} ms, which used up the lease (${leaseMs} ms)`;
   }
   if (now > deadline - minimumHandlerMs) {
     const leftMs = Math.max(0, Math.round(deadline - now));
     return `${leftMs} ms of the delivery are left, less than minimumHandlerTime (${minimumHandlerMs} ms)`;
   }
-  return signal.aborted ? 'the delivery is over' : undefined;
+  return signal.aborted ? 'the delivery was aborted' : undefined;
 }
 
 async function complete(store: HeldClaims, clock: Clock, held: HeldClaim, context: Context): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      // Taken over meanwhile: this handler has finished all the same, and the other run has its own record.
+      // The handler has succeeded, so the message is acknowledged even if another delivery took over the claim.
       if ((await store.complete(held)) === 'stolen') {
-        context.log.warn('a claim was taken over before it was completed: the work may be done twice', {
-          event: 'dedup_stolen',
-          key: held.request.key,
-        });
+        context.log.warn(
+          'Another delivery took over the claim before it was completed, so the handler may run twice.',
+          {
+            event: 'dedup_stolen',
+            key: held.request.key,
+          },
+        );
         count('possibleDuplicates', { [ATTR.consumer]: context.consumer, [ATTR.reason]: 'dedup_stolen' });
       }
       return;
@@ -130,9 +134,9 @@ async function release(store: HeldClaims, held: HeldClaim, context: Context): Pr
   try {
     await store.release(held);
   } catch (error) {
-    // It lapses by itself after the lease.
+    // The claim expires with its lease.
     const { key } = held.request;
-    context.log.warn('a claim could not be released', {
+    context.log.warn('Could not release a claim. It expires with its lease.', {
       event: 'dedup_release_failed',
       key,
       error: textOf(error),

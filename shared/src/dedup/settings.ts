@@ -1,6 +1,4 @@
-/**
- * Options of de-duplication, checked when the middleware is made: a window that cannot work does not start.
- */
+/** The options of `dedup`. They are validated when the middleware is created, so a bad setting fails at startup. */
 import type { Clock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
@@ -18,37 +16,44 @@ import {
 } from '../core/options.ts';
 
 export type DedupOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /**
-   * How long a claim holds without a heartbeat (default `30s`, at least `1s`, below `retention`). A crash in the
-   * handler costs this long plus one redelivery. It is renewed every third, so it need not cover the handler's time.
+   * How long a crashed process's claim blocks the message (default `30s`, at least `1s`, below `retention`). The
+   * lease is renewed while the handler runs, so it may be shorter than the handler takes.
    */
   lease?: Duration;
   /**
-   * How long a message counts as done (default `8d`, above `lease`, at most `36500d`: a store's times end in the year
-   * 9999). Longer than a subscription keeps messages by default (7 days,
-   * https://cloud.google.com/pubsub/docs/subscription-message-retention), because that is how late one may come back.
+   * How long a finished message is remembered (default `8d`, more than `lease`, at most `36500d`). Keep it longer
+   * than the subscription's message retention, which is 7 days by default.
    */
   retention?: Duration;
   /**
-   * How long a delivery waits for another that works on the same message (default `25s`, from `0s`). Every redelivery
-   * counts toward the subscription's dead letter policy, so waiting is better than refusing.
+   * How long a copy waits while another delivery processes the same message (default `25s`, at least `0s`). After
+   * that, the copy is retried, which counts toward the subscription's dead-letter policy.
    */
   waitBudget?: Duration;
   /**
-   * The handler is not started, and an expired claim not taken over, with no more than this left of the delivery
-   * (default `5s`, from `0s`; below the `handlerTimeout` of what receives).
+   * If less than this remains of the delivery's `handlerTimeout`, the message is retried instead of started (default
+   * `5s`, at least `0s`, below `handlerTimeout`).
    */
   minimumHandlerTime?: Duration;
   /**
-   * What becomes of a message whose `dedupId` was used, and done, with other data: `deadLetter` (default), `ack`
-   * (dropped with a warning), `process` (without a claim of its own, marked as a possible duplicate).
+   * The action if a finished `dedupId` arrives again with different data.
+   * - `deadLetter` (default) dead-letters the message as `DEDUP_CONFLICT`.
+   * - `ack` drops the message and logs a warning.
+   * - `process` runs the handler with `context.possibleDuplicate` set.
    */
   onConflict?: 'deadLetter' | 'ack' | 'process';
-  /** With the store down: `retry` (default), or `process` without the guarantee, marked as a possible duplicate. */
+  /**
+   * The action if the store is unavailable. `retry` (default) redelivers the message later. `process` runs the
+   * handler without deduplication and sets `context.possibleDuplicate`.
+   */
   onStoreUnavailable?: 'retry' | 'process';
-  /** A random name for each delivery: 1 to 64 printable characters without a space. Default: a UUID. */
+  /**
+   * Returns a unique ID for each delivery, of 1 to 64 printable ASCII characters without spaces. Default: a random
+   * UUID.
+   */
   newId?: () => string;
 }>;
 
@@ -79,7 +84,7 @@ export const DEDUP_SHAPE: Shape<Required<DedupOptions>> = {
   newId: callable,
 };
 
-/** Throws ConfigError for a value that is not understood and for a lease that is not shorter than the retention. */
+/** Applies the defaults. Throws ConfigError if a value is invalid or the lease is not shorter than the retention. */
 export function dedupSettings(options: DedupOptions): DedupSettings {
   const {
     onConflict = 'deadLetter',
@@ -90,7 +95,7 @@ export function dedupSettings(options: DedupOptions): DedupSettings {
   checkBelow(
     { path: 'lease', given: options.lease, standard: LEASE },
     { path: 'retention', given: options.retention, standard: RETENTION },
-    'a record would end before the claim that it replaces',
+    'a finished message must be remembered for longer than a claim lasts',
   );
   return {
     ...windows,
@@ -100,13 +105,13 @@ export function dedupSettings(options: DedupOptions): DedupSettings {
   };
 }
 
-/** With less of a delivery left nothing is begun. */
+/** The time that must remain of a delivery for the handler to start. */
 export const leastTime = ({ minimumHandlerMs }: DedupSettings): LeastTime => ({
   milliseconds: minimumHandlerMs,
   option: 'minimumHandlerTime',
 });
 
-/** The lengths of time among the options, with the defaults. Throws ConfigError for what is not a duration. */
+/** Returns the duration options in milliseconds, with their defaults. Throws ConfigError for an invalid duration. */
 export function dedupWindows({
   lease = LEASE,
   retention = RETENTION,
@@ -121,12 +126,12 @@ export function dedupWindows({
   };
 }
 
-/** Throws ConfigError for what is no store: a client, say, without the adapter that makes one of it. */
+/** Throws ConfigError unless `store` has these methods. A common mistake is to pass the database client itself. */
 export function checkStore(store: unknown, methods: readonly string[], example: string): void {
-  port(methods, `what an adapter makes, for example ${example}`)('store', store);
+  port(methods, `a store, for example ${example}`)('store', store);
 }
 
 function checkOwner(owner: string): string {
   if (/^[!-~]{1,64}$/.test(owner)) return owner;
-  throw refused('what newId gives', owner, '1 to 64 printable ASCII characters without a space');
+  throw refused('The result of newId', owner, '1 to 64 printable ASCII characters without a space');
 }

@@ -1,9 +1,9 @@
 /**
- * Waiting for a claim that another delivery holds. However many deliveries of one key wait in this process, one of them
- * asks the store at a time and the others use its answer, so a burst of duplicates does not become a burst of writes.
+ * Waits for a claim that another delivery holds. Deliveries of one key in this process share one poll, so a burst of
+ * duplicates does not become a burst of writes.
  *
- * No delivery stops waiting while its own request is out: a claim that arrives for a delivery that has gone would block the
- * key for a lease.
+ * A delivery never stops waiting while its own request is in flight. An abandoned claim would block the key for a
+ * lease.
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { inTime } from '../async/time-limit.ts';
@@ -12,30 +12,30 @@ import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
 
 export type Waited = Readonly<{
   answer: ClaimAnswer;
-  /** When the request behind the answer was sent. */
+  /** When the request that produced this result was sent. */
   sentAt: Moment;
 }>;
 
 export type SharedPolls = Readonly<{
   /**
-   * Asks again until the key is free or done, or until the time `until`, when the answer is the last `inProgress`.
-   * Rejects as the store does.
+   * Polls until the key is free or done. At the time `until`, it returns the last `inProgress` result. Rejects if the
+   * store does.
    */
   wait(request: ClaimRequest, first: Waited, until: number, signal: AbortSignal): Promise<Waited>;
-  /** A delivery of this process has finished with the key: the ones that wait for it ask now. */
+  /** Makes the waiting deliveries poll now, because a delivery in this process has finished with the key. */
   wake(key: string): void;
 }>;
 
 type Poll = { result: Promise<Waited | undefined>; hurry: AbortController };
 
 const PAUSES = { minMs: 250, maxMs: 2_000 };
-/** Added to what is left of a lease, so that the next look does not come just before its end. */
+/** Added to the remaining lease, so that the next poll does not come just before it expires. */
 const MARGIN_MS = 10;
 
 export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
   const polls = new Map<string, Poll>();
 
-  /** Waits, then asks. Undefined when there was no time left to ask. */
+  /** Sleeps and then polls. Resolves with undefined if no time was left to poll. */
   const poll = (request: ClaimRequest, pauseMs: number, until: number, signal: AbortSignal): Poll => {
     const { key } = request;
     const hurry = new AbortController();
@@ -64,7 +64,7 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
         if (other === undefined) {
           const { remainingMs } = last.answer;
           const pauseMs = pauseAfter(looks, PAUSES);
-          // Nothing remains: others keep changing the record, or the store refuses writes. Asking faster makes it worse.
+          // Zero means contention or rejected writes, and polling faster would make that worse.
           const wantedMs = remainingMs > 0 ? Math.min(pauseMs, remainingMs + MARGIN_MS) : pauseMs;
           const asked = await poll(request, wantedMs, until, signal).result;
           if (asked === undefined) return last;
@@ -81,7 +81,7 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
   };
 }
 
-/** What an answer to another delivery of the key in this process says to this one. */
+/** Translates the result of another delivery's request for the same key into this delivery's result. */
 export function answerFor(answer: ClaimAnswer, { fingerprint, leaseMs }: ClaimRequest): ClaimAnswer {
   if (answer.kind === 'claimed') return { kind: 'inProgress', remainingMs: leaseMs };
   if (answer.kind !== 'duplicate' && answer.kind !== 'conflict') return answer;

@@ -35,7 +35,7 @@ test('each line says what, its value, the consequence and what to change', () =>
   const [problem] = checkTimeouts({ ...GOOD, dedup: { retention: '10m' } });
   assert.deepEqual(problem, {
     code: 'RETENTION_TOO_SHORT',
-    text: 'retention is 10m, but the subscription keeps messages for 7d: one that comes back later than its record runs again; set retention to more than 7d',
+    text: 'The deduplication retention is 10m, but the subscription keeps messages for 7d, so a late redelivery could run again. Set the retention to more than 7d.',
   });
   for (const { text } of everything()) assert.doesNotMatch(text, /\n/);
 });
@@ -53,7 +53,7 @@ test('a seek that brings back what has no record any more: by the topic’s rete
   assert.deepEqual(checkTimeouts(within({ topicRetentionMs: 31 * DAY })), [
     {
       code: 'SEEK_OUTLIVES_RECORDS',
-      text: 'retention is 8d, but a seek can bring back messages of up to 31d (the topic keeps them): those whose record has ended run again; set retention to more than 31d, or seek no further back than 8d',
+      text: 'The deduplication retention is 8d, but a seek can replay messages as old as 31d (the topic keeps them). Messages whose record has expired would run again. Set the retention to more than 31d, or seek no further back than 8d.',
     },
   ]);
   assert.deepEqual(codes(within({ topicRetentionMs: 8 * DAY })), []);
@@ -66,7 +66,7 @@ test('a seek that brings back what has no record any more: by the topic’s rete
     subscription: { ...subscription, hasSnapshots: true },
   });
   assert.deepEqual([problem?.code, others], ['SEEK_OUTLIVES_RECORDS', []]);
-  assert.match(problem?.text ?? '', /up to 7d \(there is a snapshot of the topic\)/);
+  assert.match(problem?.text ?? '', /as old as 7d \(there is a snapshot of the topic\)/);
   // What comes back without a seek is said once.
   const kept = within({ topicRetentionMs: 7 * DAY });
   assert.deepEqual(codes({ ...kept, dedup: { retention: '1h' } }), ['RETENTION_TOO_SHORT']);

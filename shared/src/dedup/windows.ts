@@ -1,6 +1,6 @@
 /**
- * Do the windows fit each other? Record lifetime, lease, waiting, deadlines and retention are set in different places,
- * and each looks right by itself. Pure: the caller passes the values that it knows, and what is not known is not judged.
+ * Finds timeouts and retention periods that conflict with each other. They are configured in different places, so
+ * each can look correct by itself. Values that the caller does not pass are not checked.
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { type Duration, formatDuration, toMilliseconds } from '../core/duration.ts';
@@ -10,37 +10,38 @@ import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../
 
 /** The time limits of one consumer, which `checkTimeouts` compares. */
 export type Windows = Readonly<{
-  /** Of the middleware: `{}` stands for its defaults. Absent: there is no such middleware. */
+  /** The options of `dedup`. Pass `{}` for its defaults. If it is absent, deduplication is not checked. */
   dedup?: Pick<DedupOptions, 'lease' | 'retention' | 'waitBudget' | 'minimumHandlerTime'>;
-  /**
-   * How long one delivery may take: the same option of `receive` and `httpEndpoint`. Absent: not known, and not judged.
-   */
+  /** The `handlerTimeout` of `receive` or `httpEndpoint`. If it is absent, it is not checked. */
   handlerTimeout?: Duration;
-  /** The platform's limit on a request. Absent: not known, and not judged. */
+  /** The platform's request timeout. If it is absent, it is not checked. */
   functionTimeout?: Duration;
-  /** `push`: the ack deadline is all the time a delivery has. `pull`: the client extends it. Default: `push`. */
+  /**
+   * With `push` (default), a delivery must finish within the ack deadline. With `pull`, the client extends the
+   * deadline.
+   */
   deliveryType?: 'push' | 'pull';
-  /** Absent: not known, and not judged. */
+  /** The subscription's settings. If it is absent, Pub/Sub's default message retention is assumed. */
   subscription?: SubscriptionWindows;
-  /** `maxmemory-policy` of Redis. Absent: not known, and not judged. */
+  /** Redis's `maxmemory-policy`. If it is absent, it is not checked. */
   evictionPolicy?: string;
-  /** How long after a publish its publisher may publish the same `dedupId` again. Absent: never. */
+  /** How long after a publish the publisher may repeat the same `dedupId`. Default: `0s`. */
   publisherRepeatsWithin?: Duration;
-  /** Where `once` stands behind `later`: by how much the delays of two copies may differ. Absent: not at all. */
+  /** For delayed messages, how much the delays of two copies may differ. Default: `0s`. */
   delaySpread?: Duration;
-  /** Where `once` stands behind `later`: the longest outage of the republisher to survive. Absent: not judged. */
+  /** For delayed messages, the longest republisher outage to plan for. If it is absent, it is not checked. */
   republisherOutage?: Duration;
 }>;
 
-/** Settings that do not fit each other, as `checkTimeouts` reports them. */
+/** A conflict between settings that `checkTimeouts` found. */
 export type ConfigurationProblem = Readonly<{
-  /** Stable: what programs branch on. */
+  /** A stable code, such as `RETENTION_TOO_SHORT`. */
   code: string;
-  /** One line: what, its value, the consequence, what to change. */
+  /** Describes the conflict, its consequence and the fix. */
   text: string;
 }>;
 
-/** What is compared. The desk looks values up by these names, so they are codes. */
+/** The quantities that are compared. Desk looks up values by these names, so they must not change. */
 export type Quantity =
   | 'record lifetime'
   | 'lease'
@@ -69,10 +70,10 @@ export type Quantity =
   | 'lateness of the queue'
   | 'twice the p99 of a delivery';
 
-/** One side of a comparison: what it is, and its value with its unit. */
+/** One side of a comparison: the quantity and its formatted value. */
 type Side = readonly [name: Quantity, value: string];
 
-/** What must hold between two values. `text` says what follows where it does not. */
+/** A rule about two values. `text` describes the consequence if the rule is broken. */
 export type Comparison = ConfigurationProblem &
   Readonly<{ left: Side; must: '≥' | '>' | '='; right: Side; holds: boolean }>;
 
@@ -93,7 +94,8 @@ export const compareLengths = (
 const OUTAGE_MS = 60_000;
 
 /**
- * One entry for each thing that does not fit. Throws ConfigError for a value that is not a duration.
+ * Checks a consumer's timeouts and retention periods against each other, and returns one entry per conflict. Throws
+ * ConfigError if a value is invalid.
  *
  * @example
  * for (const { code, text } of checkTimeouts({ dedup: {}, handlerTimeout: '60s', subscription: { ackDeadlineMs: 30_000 } })) {
@@ -112,7 +114,7 @@ export function checkTimeouts(windows: Windows): readonly ConfigurationProblem[]
  */
 export const checkWindows: typeof checkTimeouts = checkTimeouts;
 
-/** Every comparison that the known values allow, also those that hold. Throws as `checkTimeouts` does. */
+/** Like `checkTimeouts`, but also returns the comparisons that pass. */
 export function compareWindows(windows: Windows): readonly Comparison[] {
   checkOptions<Windows>(
     windows,
@@ -165,7 +167,7 @@ type Once = Readonly<{ leaseMs: number; retentionMs: number; waitMs: number; min
 type Known = Readonly<{
   timeoutMs: number | undefined;
   functionMs: number | undefined;
-  /** Undefined where it ends nothing. */
+  /** Undefined if the ack deadline does not limit a delivery. */
   ackMs: number | undefined;
 }>;
 
@@ -179,29 +181,29 @@ function* retention(
   const keptMs = messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS;
   const whose =
     messageRetentionMs === undefined
-      ? 'a subscription keeps messages by default'
+      ? 'by default a subscription keeps messages'
       : 'the subscription keeps messages';
   yield {
     code: 'RETENTION_TOO_SHORT',
     ...compareLengths(['record lifetime', retentionMs], '≥', ['message retention', keptMs]),
-    text: `retention is ${formatDuration(retentionMs)}, but ${whose} for ${formatDuration(keptMs)}: one that comes back later than its record runs again; set retention to more than ${formatDuration(keptMs)}`,
+    text: `The deduplication retention is ${formatDuration(retentionMs)}, but ${whose} for ${formatDuration(keptMs)}, so a late redelivery could run again. Set the retention to more than ${formatDuration(keptMs)}.`,
   };
   const snapshotMs = hasSnapshots ? SNAPSHOT_MS : 0;
   const seekMs = Math.max(topicRetentionMs, snapshotMs);
-  // What comes back without a seek is judged above.
+  // Ordinary redeliveries were checked above.
   if (keptMs < seekMs) {
     const where =
       topicRetentionMs >= snapshotMs ? 'the topic keeps them' : 'there is a snapshot of the topic';
     yield {
       code: 'SEEK_OUTLIVES_RECORDS',
       ...compareLengths(['record lifetime', retentionMs], '≥', ['reach of a seek', seekMs]),
-      text: `retention is ${formatDuration(retentionMs)}, but a seek can bring back messages of up to ${formatDuration(seekMs)} (${where}): those whose record has ended run again; set retention to more than ${formatDuration(seekMs)}, or seek no further back than ${formatDuration(retentionMs)}`,
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a seek can replay messages as old as ${formatDuration(seekMs)} (${where}). Messages whose record has expired would run again. Set the retention to more than ${formatDuration(seekMs)}, or seek no further back than ${formatDuration(retentionMs)}.`,
     };
   }
   yield {
     code: 'LEASE_TOO_LONG',
     ...compareLengths(['record lifetime', retentionMs], '>', ['lease', leaseMs]),
-    text: `lease is ${formatDuration(leaseMs)} and retention ${formatDuration(retentionMs)}: a record would end before the claim that it replaces; set lease below retention`,
+    text: `The lease is ${formatDuration(leaseMs)} and the retention is ${formatDuration(retentionMs)}, so a finished message is forgotten sooner than a claim expires. Set the lease below the retention.`,
   };
 }
 
@@ -214,14 +216,14 @@ function* repeats({ retentionMs }: Once, windows: Windows): Generator<Comparison
     yield {
       code: 'REPEAT_OUTLIVES_RECORDS',
       ...compareLengths(record, '≥', ['latest copy', latestMs]),
-      text: `retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(apartMs)} after the first and then wait in the subscription: it would run again; set retention to at least ${formatDuration(latestMs)}`,
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(apartMs)} after the first and then wait in the subscription. That copy would run again. Set the retention to at least ${formatDuration(latestMs)}.`,
     };
   }
   if (republisherOutage !== undefined) {
     yield {
       code: 'TASK_OUTLIVES_RECORDS',
       ...compareLengths(record, '≥', ['outage of the republisher', toMilliseconds(republisherOutage)]),
-      text: `retention is ${formatDuration(retentionMs)}, but the republisher may be down for ${republisherOutage}: a task that it published and did not answer would run again afterwards; set retention to at least ${republisherOutage}`,
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but the republisher may be down for ${republisherOutage}. A message that it published just before the outage could run again afterward. Set the retention to at least ${republisherOutage}.`,
     };
   }
 }
@@ -231,7 +233,7 @@ function* starts({ timeoutMs }: Known, { minimumMs, waitMs }: Once): Generator<C
   yield {
     code: 'NOTHING_STARTS',
     ...compareLengths(['handler timeout', timeoutMs], '>', ['least time for a handler', minimumMs]),
-    text: `minimumHandlerTime is ${formatDuration(minimumMs)}, but a delivery may take ${formatDuration(timeoutMs)}: no handler is ever started, every message is refused; set minimumHandlerTime well below the delivery's time`,
+    text: `minimumHandlerTime is ${formatDuration(minimumMs)}, but the handler timeout is ${formatDuration(timeoutMs)}, so no handler can ever start. Set minimumHandlerTime well below the handler timeout.`,
   };
   if (waitMs > 0 && minimumMs < timeoutMs) {
     yield {
@@ -240,7 +242,7 @@ function* starts({ timeoutMs }: Known, { minimumMs, waitMs }: Once): Generator<C
         'least time to wait and handle',
         minimumMs + Math.min(waitMs, minimumMs),
       ]),
-      text: `a delivery may take ${formatDuration(timeoutMs)}, of which ${formatDuration(minimumMs)} are kept for the handler: only ${formatDuration(timeoutMs - minimumMs)} of the waitBudget of ${formatDuration(waitMs)} are left, and duplicates in progress are refused early; give a delivery more time`,
+      text: `The handler timeout is ${formatDuration(timeoutMs)}, and minimumHandlerTime reserves ${formatDuration(minimumMs)} of it. A copy of a message in progress can wait only ${formatDuration(timeoutMs - minimumMs)} of its waitBudget of ${formatDuration(waitMs)} before it is nacked. Raise the handler timeout.`,
     };
   }
 }
@@ -250,7 +252,7 @@ function* deadlines({ timeoutMs, functionMs, ackMs }: Known): Generator<Comparis
     yield {
       code: 'FUNCTION_TIMEOUT_TOO_SHORT',
       ...compareLengths(['function timeout', functionMs], '>', ['handler timeout', timeoutMs]),
-      text: `the platform ends a request after ${formatDuration(functionMs)}, but a delivery may take ${formatDuration(timeoutMs)}: handlers are cut off and their claims stay until the lease ends; set the function's timeout above the handler's`,
+      text: `The platform ends a request after ${formatDuration(functionMs)}, but the handler timeout is ${formatDuration(timeoutMs)}. A slow handler is cut off, and its claim stays until the lease expires. Set the function's timeout above the handler timeout.`,
     };
   }
   if (ackMs === undefined) return;
@@ -258,14 +260,14 @@ function* deadlines({ timeoutMs, functionMs, ackMs }: Known): Generator<Comparis
     yield {
       code: 'ACK_DEADLINE_TOO_SHORT',
       ...compareLengths(['ack deadline', ackMs], '≥', ['handler timeout', timeoutMs]),
-      text: `the ack deadline is ${formatDuration(ackMs)}, but a delivery may take ${formatDuration(timeoutMs)}: messages come again while they are handled, and each time counts as an attempt; set the ack deadline to at least ${formatDuration(timeoutMs)} (at most 10 minutes), or the handler's time below it`,
+      text: `The ack deadline is ${formatDuration(ackMs)}, but the handler timeout is ${formatDuration(timeoutMs)}. A slow message is redelivered while it is still running, which uses a delivery attempt. Set the ack deadline to at least ${formatDuration(timeoutMs)} (at most 10 minutes), or lower the handler timeout.`,
     };
   }
   if (timeoutMs === undefined && functionMs !== undefined) {
     yield {
       code: 'ACK_DEADLINE_TOO_SHORT',
       ...compareLengths(['ack deadline', ackMs], '≥', ['function timeout', functionMs]),
-      text: `the ack deadline is ${formatDuration(ackMs)}, but a request may take ${formatDuration(functionMs)}: messages come again while they are handled; set the ack deadline to at least ${formatDuration(functionMs)} (at most 10 minutes)`,
+      text: `The ack deadline is ${formatDuration(ackMs)}, but a request may take ${formatDuration(functionMs)}. A slow message is redelivered while it is still running. Set the ack deadline to at least ${formatDuration(functionMs)} (at most 10 minutes).`,
     };
   }
 }
@@ -277,7 +279,7 @@ function* inProgress(
 ): Generator<Comparison> {
   if (maxDeliveryAttempts === undefined) return;
   const room = Math.max(0, (timeoutMs ?? Number.POSITIVE_INFINITY) - minimumMs);
-  // One refusal: the wait, cut by the delivery's own end and the ack deadline, then the pause.
+  // One nack cycle is the wait, limited by the timeout and the ack deadline, plus the backoff.
   const roundMs = Math.max(1, Math.min(waitMs, room, ackMs ?? Number.POSITIVE_INFINITY) + minimumBackoffMs);
   // After a crash a claim remains for a lease. A handler that outlives the ack deadline holds it for its whole time.
   const outlives = ackMs !== undefined && timeoutMs !== undefined && ackMs < timeoutMs;
@@ -289,7 +291,7 @@ function* inProgress(
     must: '>',
     right: ['attempts during one claim', String(used)],
     holds: maxDeliveryAttempts > used,
-    text: `a claim can last ${formatDuration(heldMs)} and a refused delivery comes again after ${formatDuration(roundMs)}: that makes ${used} attempts, and the dead-letter policy takes a message after ${maxDeliveryAttempts}, although it is only being worked on; raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease`,
+    text: `A claim can last ${formatDuration(heldMs)}, and a waiting copy is redelivered every ${formatDuration(roundMs)}. That uses ${used} attempts, but the dead-letter policy allows ${maxDeliveryAttempts}, so a good message could be dead-lettered. Raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease.`,
   };
 }
 
@@ -300,11 +302,11 @@ function* outage(subscription: SubscriptionWindows): Generator<Comparison> {
   yield {
     code: 'DEAD_LETTERED_IN_OUTAGE',
     ...compareLengths(['pauses of all attempts', outageMs], '≥', ['a short outage', OUTAGE_MS]),
-    text: `the pauses of ${maxDeliveryAttempts} attempts make ${formatDuration(outageMs)}: a store or a target that is down for longer sends good messages to the dead-letter policy's topic; set a retry policy (minimum backoff 10s, maximum 600s) or more attempts`,
+    text: `The subscription's ${maxDeliveryAttempts} delivery attempts span only ${formatDuration(outageMs)}. A longer outage of the store or the target dead-letters good messages. Set a retry policy (minimum backoff 10s, maximum 600s), or allow more attempts.`,
   };
 }
 
-/** The sum of the pauses, each twice the one before: https://cloud.google.com/pubsub/docs/handling-failures */
+/** The total backoff of Pub/Sub's retry policy: https://cloud.google.com/pubsub/docs/handling-failures */
 function backoffs(
   { minimumBackoffMs = 0, maximumBackoffMs = 600_000 }: SubscriptionWindows,
   pauses: number,
@@ -323,7 +325,7 @@ function* eviction(policy: string | undefined): Generator<Comparison> {
     must: '=',
     right: ['the safe policy', 'noeviction'],
     holds: policy === 'noeviction',
-    text: `Redis has maxmemory-policy ${policy}: a record that is evicted lets its message run again; use noeviction`,
+    text: `Redis has maxmemory-policy ${policy}. If a record is evicted, its message can run again. Use noeviction.`,
   };
 }
 

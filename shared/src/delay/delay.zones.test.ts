@@ -68,7 +68,10 @@ for (const [zone, offset] of Object.entries(ZONES)) {
       const [outcome, scheduled] = await deliver({ delay: value });
       assert.equal(outcome.kind, 'deadLetter', value);
       assert.throws(() => publish({ attributes: { delay: value } }), PermanentError, value);
-      assert.match(String((outcome as { error: Error }).error.message), /^attribute delay is .*; accepted: /);
+      assert.match(
+        String((outcome as { error: Error }).error.message),
+        /^Attribute delay is .*\. Expected: /,
+      );
       assert.equal(scheduled, undefined);
     }
     const times = ['2026-03-29T02:30:00', '2026-03-29', '2026-03-29 02:30:00Z', 'tomorrow', '1774661400', ''];

@@ -1,7 +1,7 @@
 /**
- * Calls of the Firestore client with an end: by itself the client tries for minutes when no server answers.
+ * Adds timeouts to Firestore calls. The client would otherwise retry for minutes while the server is down.
  *
- * A call that is abandoned may still be applied later; the error says that nothing is known, not that nothing happened.
+ * A call that timed out may still be applied later, so its error means that the outcome is unknown.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -11,34 +11,26 @@ import { clock as aClock, type Shape, durationFrom, whole } from '../core/option
 import { unavailable } from './errors.ts';
 
 export type CallOptions = Readonly<{
-  /**
-   * Bound on one read or write (default `10s`, at least `1ms`): by itself the client tries for minutes when its
-   * server is down.
-   */
+  /** The timeout for one read or write (default `10s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** Bound on a transaction with its repeats (default `20s`, at least `1ms`). */
+  /** The timeout for a transaction, including its retries (default `20s`, at least `1ms`). */
   transactionTimeout?: Duration;
-  /**
-   * How often the client starts a transaction at most, the first time included (default 5, the client's own; at least
-   * 1).
-   */
+  /** The maximum number of attempts for a transaction, including the first (default 5, at least 1). */
   maxAttempts?: number;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
 export type Calls = Readonly<{
   clock: Clock;
   maxAttempts: number;
-  /** Rejects with `STORE_UNAVAILABLE`, also for what the server answers; `cause` has the server's error. */
+  /** Rejects with `STORE_UNAVAILABLE` after a timeout or a server error. `cause` has the server's error. */
   call<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
-  /**
-   * `alive` throws once the transaction was abandoned: called first in it, it stops the client from running it again.
-   */
+  /** `alive` throws after the timeout. Call it first in the transaction, so that the client stops retrying. */
   transaction<Result>(name: string, work: (alive: () => void) => Promise<Result>): Promise<Result>;
 }>;
 
-/** One check for each option of calls, for the adapters that have them among their own. */
+/** The checks for `CallOptions`, for adapters that accept these options. */
 export const CALL_SHAPE: Shape<Required<CallOptions>> = {
   callTimeout: durationFrom('1ms'),
   transactionTimeout: durationFrom('1ms'),
@@ -57,7 +49,8 @@ export function boundedCalls(options: CallOptions): Calls {
     work: (alive: () => void) => Promise<Result>,
   ): Promise<Result> => {
     let over = false;
-    const timedOut = (): Error => storeUnavailable(`Firestore: no answer to ${name} within ${limitMs} ms`);
+    const timedOut = (): Error =>
+      storeUnavailable(`Firestore did not respond within ${limitMs} ms (${name}).`);
     const late = (): Error => {
       over = true;
       return timedOut();
@@ -82,7 +75,7 @@ export function boundedCalls(options: CallOptions): Calls {
   };
 }
 
-/** What the work itself threw, or is wrong with a document of ours, is not the store's failure: it keeps its code. */
+/** The library's own errors keep their code, because they are not failures of the store. */
 function translated(name: string, error: unknown): unknown {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;

@@ -59,22 +59,22 @@ test('names of documents below documents, in other databases and in any script, 
 
 test('what is no event of a created document is refused with what is accepted', () => {
   const wrong: readonly (readonly [DocumentEvent, RegExp])[] = [
-    [eventOf(bodyOf(NAME), {}), /^header ce-type is missing; accepted: google\.cloud\.firestore/],
+    [eventOf(bodyOf(NAME), {}), /^Header ce-type is missing\. Expected: google\.cloud\.firestore/],
     [
       eventOf(bodyOf(NAME), { ...HEADERS, 'Ce-Type': 'google.cloud.firestore.document.v1.deleted' }),
-      /^header ce-type is "google.*deleted"; accepted: /,
+      /^Header ce-type is "google.*deleted"\. Expected: /,
     ],
     [
       eventOf(Buffer.from('{}'), { ...HEADERS, 'Content-Type': 'application/json' }),
-      /^header content-type is "application\/json"; accepted: application\/protobuf/,
+      /^Header content-type is "application\/json"\. Expected: application\/protobuf/,
     ],
-    [eventOf(Buffer.alloc(0)), /^the body has no document/],
-    [eventOf(field(2, documentOf(NAME))), /^the body has no document/],
-    [eventOf(field(1, field(2, 'x'))), /^the name of the document is ""; accepted: projects\//],
-    [eventOf(bodyOf('rows/r1')), /^the name of the document is "rows\/r1"; accepted: projects\//],
-    [eventOf(bodyOf(`${NAME}/rows`)), /^the name of the document is /],
-    [eventOf(bodyOf('projects/p/databases/d/documents/rows//x/y')), /^the name of the document is /],
-    [eventOf(field(1, field(1, Buffer.from([0xff, 0xfe])))), /^the name of the document is not UTF-8/],
+    [eventOf(Buffer.alloc(0)), /^The event body has no document/],
+    [eventOf(field(2, documentOf(NAME))), /^The event body has no document/],
+    [eventOf(field(1, field(2, 'x'))), /^The document name is ""\. Expected: projects\//],
+    [eventOf(bodyOf('rows/r1')), /^The document name is "rows\/r1"\. Expected: projects\//],
+    [eventOf(bodyOf(`${NAME}/rows`)), /^The document name is /],
+    [eventOf(bodyOf('projects/p/databases/d/documents/rows//x/y')), /^The document name is /],
+    [eventOf(field(1, field(1, Buffer.from([0xff, 0xfe])))), /^The document name is not UTF-8/],
   ];
   for (const [event, message] of wrong) {
     assert.throws(() => readCreatedDocument(event), {

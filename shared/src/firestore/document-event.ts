@@ -1,19 +1,18 @@
 /**
- * An event of Firestore as Eventarc delivers it: a CloudEvent in headers (`ce-type` …), and a protobuf as the body, of
- * which the document's name is read and nothing else. Pure: the same bytes have the same answer.
+ * Reads the document name from a Firestore event that Eventarc delivers. The event has `ce-` headers and a protobuf
+ * body. The document's fields are skipped, because they may be outdated by the time the event arrives.
  *
- * https://cloud.google.com/eventarc/docs/event-format, and for the body
- * https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto:
- * `DocumentEventData { Document value = 1; … }`, `Document { string name = 1; … }`. The fields of the document are
- * skipped: an event may be delivered days after its commit, and what it says of them is not what they are.
+ * The body is `DocumentEventData { Document value = 1; … }` with `Document { string name = 1; … }`. See
+ * https://cloud.google.com/eventarc/docs/event-format and
+ * https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto
  */
 import { PermanentError } from '../core/errors.ts';
 
 /** The HTTP request in which Eventarc reports a change of a Firestore document. */
 export type DocumentEvent = Readonly<{
-  /** Names in any case. */
+  /** The request headers. Names are case-insensitive. */
   headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  /** As received: not parsed, not decoded. */
+  /** The request body as raw bytes. */
   rawBody: Uint8Array;
 }>;
 
@@ -28,24 +27,24 @@ export type EventDocument = Readonly<{
 /** Both have the same body. */
 const CREATED = 'google.cloud.firestore.document.v1.created';
 const CREATED_TYPES: readonly string[] = [CREATED, `${CREATED}.withAuthContext`];
-/** Eventarc sends events of Firestore in no other form. */
+/** The only content type that Eventarc uses for Firestore events. */
 const PROTOBUF = 'application/protobuf';
 
 const VALUE = 1;
 const NAME = 1;
 
-/** The document that was created. Throws PermanentError `EVENT_REFUSED` for any other event, and for a body that is none. */
+/** Returns the created document. Throws PermanentError `EVENT_REFUSED` for any other event or a malformed body. */
 export function readCreatedDocument({ headers, rawBody }: DocumentEvent): EventDocument {
   const type = headerOf(headers, 'ce-type');
   if (type === undefined || !CREATED_TYPES.includes(type)) {
-    throw refusedEvent(`header ce-type is ${shown(type)}; accepted: ${CREATED}`);
+    throw refusedEvent(`Header ce-type is ${shown(type)}. Expected: ${CREATED}.`);
   }
   const contentType = headerOf(headers, 'content-type');
   if (contentType?.split(';', 1)[0]?.trim().toLowerCase() !== PROTOBUF) {
-    throw refusedEvent(`header content-type is ${shown(contentType)}; accepted: ${PROTOBUF}`);
+    throw refusedEvent(`Header content-type is ${shown(contentType)}. Expected: ${PROTOBUF}.`);
   }
   const value = fieldOf(rawBody, VALUE);
-  if (value === undefined) throw refusedEvent('the body has no document (field 1, value)');
+  if (value === undefined) throw refusedEvent('The event body has no document (field 1, value).');
   const name = fieldOf(value, NAME);
   return documentOf(name === undefined ? '' : textOf(name));
 }
@@ -56,7 +55,7 @@ function documentOf(name: string): EventDocument {
   const isDocument = segments.length >= 2 && segments.length % 2 === 0 && !segments.includes('');
   if (project === undefined || database === undefined || !isDocument) {
     const accepted = 'projects/PROJECT/databases/DATABASE/documents/COLLECTION/ID';
-    throw refusedEvent(`the name of the document is ${shown(name)}; accepted: ${accepted}`);
+    throw refusedEvent(`The document name is ${shown(name)}. Expected: ${accepted}.`);
   }
   return { project, database, collection: segments.slice(0, -1).join('/'), id: segments.at(-1) ?? '' };
 }
@@ -74,7 +73,7 @@ const FIXED_64 = 1;
 const BYTES = 2;
 const FIXED_32 = 5;
 
-/** The bytes of a field of a message; where it is there more than once the last counts. */
+/** Returns the bytes of a protobuf field. If the field occurs several times, the last one counts. */
 function fieldOf(message: Uint8Array, wanted: number): Uint8Array | undefined {
   let found: Uint8Array | undefined;
   for (let at = 0; at < message.length; ) {
@@ -99,7 +98,7 @@ function lengthOf(message: Uint8Array, kind: number, from: number): number {
     case FIXED_32:
       return 4;
     default:
-      // Groups, which this message has none of, and kinds that there are not.
+      // This message has no groups, and other wire types do not exist.
       throw notProtobuf();
   }
 }
@@ -112,7 +111,7 @@ function varintAt(message: Uint8Array, from: number): Readonly<{ value: number; 
   for (let index = 0; index < MOST_BYTES; index += 1) {
     const byte = message[from + index];
     if (byte === undefined) break;
-    // Exact up to 2^53; what is above is no length that a body has.
+    // Exact up to 2^53, which exceeds any real length.
     value += (byte % 128) * 128 ** index;
     if (byte < 128) return { value, end: from + index + 1 };
   }
@@ -123,16 +122,16 @@ function textOf(bytes: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (error) {
-    throw refusedEvent('the name of the document is not UTF-8', error);
+    throw refusedEvent('The document name is not UTF-8.', error);
   }
 }
 
-const notProtobuf = (): PermanentError => refusedEvent('the body is no DocumentEventData in protobuf');
+const notProtobuf = (): PermanentError => refusedEvent('The event body is not a DocumentEventData protobuf.');
 
 export const refusedEvent = (text: string, cause?: unknown): PermanentError =>
   new PermanentError('EVENT_REFUSED', text, { cause });
 
-/** For error texts: short. */
+/** Shortens a value for an error message. */
 export function shown(value: string | undefined): string {
   const text = value === undefined ? 'missing' : JSON.stringify(value);
   return text.length > 120 ? `${text.slice(0, 120)}…` : text;

@@ -1,9 +1,8 @@
 /**
- * What Firestore's errors mean, by their numeric gRPC codes and never by their text, which differs between the service
- * and the emulators: https://cloud.google.com/firestore/docs/reference/rpc/google.rpc#code
+ * Classifies Firestore errors by gRPC code, because their text differs between the service and the emulators:
+ * https://cloud.google.com/firestore/docs/reference/rpc/google.rpc#code
  *
- * Nothing here is the message's fault, so nothing is permanent: a missing permission would otherwise send every
- * message to the dead letters.
+ * No Firestore error is permanent. Otherwise a missing permission would dead-letter every message.
  */
 import { storeUnavailable, textOf, TransientError } from '../core/errors.ts';
 import { verdictOf } from '../core/faults.ts';
@@ -17,25 +16,22 @@ const CODE = {
   outOfRange: 11,
 } as const;
 
-/**
- * Whether a write was refused because the document is not as the caller thought: it exists, has another update time, or
- * is gone.
- */
+/** Whether a precondition failed: the document exists, has another update time, or is missing. */
 export function isRefused(error: unknown): boolean {
   const code = codeOf(error);
   return code === CODE.alreadyExists || code === CODE.failedPrecondition || code === CODE.notFound;
 }
 
-/** Whether other transactions won each time: the last attempt, at least, was not applied. */
+/** Whether the transaction lost to concurrent writers. Its last attempt was not applied. */
 export const isContention = (error: unknown): boolean => codeOf(error) === CODE.aborted;
 
 /**
- * Whether a write alone, without a transaction, was refused: ABORTED is among the codes because REST answers 409 for it
- * and for ALREADY_EXISTS alike, and because a lock that the official emulator does not get has this code.
+ * Whether a write outside a transaction was rejected. ABORTED counts, because REST returns 409 for both it and
+ * ALREADY_EXISTS, and because Google's emulator uses it for a lock conflict.
  */
 export const isWriteRefused = (error: unknown): boolean => isRefused(error) || isContention(error);
 
-/** `STORE_UNAVAILABLE` with the server's error as its cause. `name` says what was called. */
+/** Wraps a server error in `STORE_UNAVAILABLE`. `name` describes the call. */
 export function unavailable(error: unknown, name = 'a call'): TransientError {
   const code = codeOf(error);
   const { text: hint } = verdictOf('firestore', error);
@@ -44,10 +40,7 @@ export function unavailable(error: unknown, name = 'a call'): TransientError {
   return storeUnavailable(text, error);
 }
 
-/**
- * Of the commit of a transaction. Nothing of it was applied where the code says so, as far as the last attempt goes; the
- * handler's writes are in it, so what is wrong with it may be theirs.
- */
+/** Codes that mean that the last commit attempt was not applied. The handler's own writes may be the cause. */
 const NOT_COMMITTED: ReadonlySet<unknown> = new Set([
   CODE.invalidArgument,
   CODE.notFound,
@@ -56,19 +49,19 @@ const NOT_COMMITTED: ReadonlySet<unknown> = new Set([
   CODE.outOfRange,
 ]);
 
-/** A transaction's failure that is not the caller's own: refused, in others' way, or of unknown outcome. */
+/** Classifies a failed transaction as rejected, contended or of unknown outcome. */
 export function transactionFailure(error: unknown): TransientError {
   const options = { cause: error };
   if (NOT_COMMITTED.has(codeOf(error))) {
-    const text = `Firestore did not take the commit: ${textOf(error)}`;
+    const text = `Firestore rejected the commit: ${textOf(error)}`;
     return new TransientError('TRANSACTION_REFUSED', text, options);
   }
   if (!isContention(error)) return unavailable(error, 'the transaction');
-  const text = 'other writers were in the way of the transaction each time';
+  const text = 'The transaction conflicted with other writers on every attempt.';
   return new TransientError('TRANSACTION_CONTENTION', text, options);
 }
 
-/** Of the server's error, or of what `unavailable` has made of it. */
+/** Returns the gRPC code of a server error, also if `unavailable` has wrapped it. */
 function codeOf(error: unknown): number | undefined {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const code: unknown = cause instanceof Error && 'code' in cause ? cause.code : undefined;

@@ -1,6 +1,4 @@
-/**
- * Pages of documents in the order of one sorted text: what Firestore indexes by itself, and no index of several fields.
- */
+/** Paginates documents by one sortable string field, so that no composite index is needed. */
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 
 /** `from` inclusive, `to` exclusive. */
@@ -16,7 +14,7 @@ export const inRange = (
   return (after === undefined ? query : query.startAfter(after)).limit(limit);
 };
 
-/** `items`, made of these documents, and behind what the next page begins, where there may be one. */
+/** Returns `items` with the cursor for the next page, if there may be one. */
 export function pageOf<Item>(
   docs: readonly QueryDocumentSnapshot[],
   field: string,

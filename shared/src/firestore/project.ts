@@ -1,12 +1,12 @@
-/** The project of a client of Firestore, which its types do not have. */
+/** Reads a Firestore client's project ID, which its types do not expose. */
 import type { Firestore } from '@google-cloud/firestore';
 
 type Client = Readonly<{ projectId: string }>;
 
-/** Known from the first request on, and so in every transaction. Throws before, where the client was not given it. */
+/** Throws if the client was created without a project ID and has not sent a request yet. */
 export const projectOf = (firestore: Firestore): string => (firestore as unknown as Client).projectId;
 
-/** Undefined where the client was not given it, and has not asked for it yet. */
+/** Like `projectOf`, but returns undefined instead of throwing. */
 export function givenProjectOf(firestore: Firestore): string | undefined {
   try {
     return projectOf(firestore);

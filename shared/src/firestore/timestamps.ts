@@ -1,7 +1,4 @@
-/**
- * Times of documents: when something is due, and the update time as the version of a document, with writes that may be
- * refused for it.
- */
+/** Helpers for Firestore timestamps, and for using a document's update time as its version in conditional writes. */
 import type { Precondition, Timestamp, WriteResult } from '@google-cloud/firestore';
 import type { Calls } from './calls.ts';
 import { isRefused } from './errors.ts';
@@ -15,17 +12,17 @@ export const isTimestamp = (value: unknown): value is Timestamp =>
 export const timestampAt = (sdk: FirestoreSdk, milliseconds: number): Timestamp =>
   sdk.Timestamp.fromMillis(Math.ceil(milliseconds));
 
-/** An update time as a text: seconds, then nine digits of nanoseconds. */
+/** Formats an update time as its seconds followed by nine digits of nanoseconds. */
 export const toVersion = (time: Timestamp): string =>
   `${time.seconds}${String(time.nanoseconds).padStart(9, '0')}`;
 export const toTime = (sdk: FirestoreSdk, version: string): Timestamp =>
   new sdk.Timestamp(Number(version.slice(0, -9)), Number(version.slice(-9)));
-/** That the document has this version still. */
+/** The precondition that the document still has this version. */
 export const at = (sdk: FirestoreSdk, version: string): Precondition => ({
   lastUpdateTime: toTime(sdk, version),
 });
 
-/** The document's new version; undefined when the write was refused. */
+/** Runs a conditional write. Resolves with the new version, or with undefined if the precondition failed. */
 export const refusable =
   ({ call }: Calls) =>
   async (name: string, write: () => Promise<WriteResult | undefined>): Promise<string | undefined> => {

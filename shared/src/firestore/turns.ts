@@ -1,8 +1,8 @@
 /**
- * Writes and reads of one turn of the event loop share requests: a burst of deliveries costs a few of them where it would
- * cost hundreds, and a delivery alone goes out as it is. Each write is applied or refused by itself, and billed as before.
+ * Batches the Firestore reads and writes of one event-loop tick into shared requests. Each write still succeeds or
+ * fails separately, and is billed as usual.
  *
- * A request that fails fails for all that share it, as unknown. Nothing is delayed for the sake of sharing.
+ * If a shared request fails, the outcome is unknown for all of its writes. Nothing waits for a batch to fill.
  */
 import type {
   BulkWriter,
@@ -16,13 +16,13 @@ import type {
 import { turnBatch } from '../async/turn-batch.ts';
 
 export type DocumentTurns = Readonly<{
-  /** Rejects with code 6 when the document is there. */
+  /** Rejects with code 6 (ALREADY_EXISTS) if the document exists. */
   create(id: string, fields: DocumentData): Promise<WriteResult>;
   update(id: string, fields: DocumentData, precondition: Precondition): Promise<WriteResult>;
   get(id: string): Promise<DocumentSnapshot>;
 }>;
 
-/** Documents in one read. Writes are split by the client itself, 20 to a request. */
+/** The maximum number of documents per read. The client splits writes into requests of 20. */
 const READS = 100;
 
 export function documentTurns(collection: CollectionReference): DocumentTurns {
@@ -33,7 +33,7 @@ export function documentTurns(collection: CollectionReference): DocumentTurns {
       first.answer(alone(first.item));
       return;
     }
-    // No ramp-up: this adds no traffic. The client repeats a whole request; what it says of one write is judged above.
+    // Throttling is off because batching adds no traffic. Failed writes are not retried here.
     const writer = firestore.bulkWriter({ throttling: false });
     writer.onWriteError(() => false);
     try {
@@ -64,7 +64,7 @@ export function documentTurns(collection: CollectionReference): DocumentTurns {
   };
 }
 
-/** Without a precondition: a creation. */
+/** A write without a precondition creates the document. */
 type Write = Readonly<{ document: DocumentReference; fields: DocumentData; precondition?: Precondition }>;
 
 const alone = ({ document, fields, precondition }: Write): Promise<WriteResult> =>
@@ -76,6 +76,6 @@ const together = (writer: BulkWriter, { document, fields, precondition }: Write)
     : writer.update(document, fields, precondition);
 
 function theOne(snapshot: DocumentSnapshot | undefined, { path }: DocumentReference): DocumentSnapshot {
-  if (snapshot?.ref.path !== path) throw new Error(`the read did not answer about ${path}`);
+  if (snapshot?.ref.path !== path) throw new Error(`Firestore returned no result for ${path}.`);
   return snapshot;
 }

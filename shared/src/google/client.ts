@@ -1,11 +1,9 @@
 /**
- * Google's clients without credentials: the call fails, and nothing else.
+ * Keeps missing credentials from crashing the process.
  *
- * A generated client looks for credentials at its first call and keeps what comes of it. Where that fails, the call
- * rejects, and so does a second promise that each method makes of the same failure and leaves behind
- * (`this.initialize().catch((err) => { throw err; })`): Node ends a process for it, with whatever else it is doing.
- * And the failure is kept: the client would never look again. Here the second promise is observed, and a failure is
- * forgotten, so that the next call looks anew.
+ * A generated Google client looks for credentials on its first call. If that fails, the call rejects, but so does a
+ * second, unhandled promise (`this.initialize().catch((err) => { throw err; })`), which ends the process. The client
+ * also caches the failure forever. These wrappers handle the second promise and clear the cached failure.
  */
 
 type Startable = { initialize(): Promise<unknown> };
@@ -15,7 +13,7 @@ const UNAUTHENTICATED = 16;
 
 const guarded = new WeakSet<object>();
 
-/** The client itself, changed as said above. Calling it twice changes nothing. */
+/** Patches and returns the client. A second call changes nothing. */
 export function guardedStart<Client extends object>(client: Client): Client {
   if (guarded.has(client) || !isStartable(client)) return client;
   guarded.add(client);
@@ -28,7 +26,7 @@ function observed(client: Startable, stub: Promise<unknown>): Promise<unknown> {
     for (const [name, value] of Object.entries<unknown>(client)) {
       if (value === stub) Reflect.set(client, name, undefined);
     }
-    // Without a code Firestore's client tries four times more, for eight seconds, and the text is lost in a time-out.
+    // Without a code, Firestore's client retries for eight seconds, and a timeout then hides the real error.
     if (error instanceof Error && !('code' in error)) Object.assign(error, { code: UNAUTHENTICATED });
     throw error;
   });
@@ -47,8 +45,7 @@ const isStartable = (client: object): client is Startable =>
   typeof Reflect.get(client, 'initialize') === 'function';
 
 /**
- * Firestore's client makes generated clients as it needs them, in a pool that it does not show. Where a version of it
- * has another pool, nothing is changed.
+ * Firestore creates generated clients on demand in a private pool. If a version has no such pool, nothing is patched.
  */
 export function guardedFirestore<Client extends object>(firestore: Client): Client {
   const pool: unknown = Reflect.get(firestore, '_clientPool');
@@ -66,7 +63,7 @@ export function guardedFirestore<Client extends object>(firestore: Client): Clie
   return firestore;
 }
 
-/** The client for Pub/Sub makes one generated client for each of its services, when it is first asked for. */
+/** The Pub/Sub client creates one generated client per service, on first use. */
 export function guardedPubsub<Client extends object>(pubsub: Client): Client {
   const get: unknown = Reflect.get(pubsub, 'getClientAsync_');
   if (guarded.has(pubsub) || typeof get !== 'function') return pubsub;

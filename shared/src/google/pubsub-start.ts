@@ -1,6 +1,6 @@
 /**
- * The usual mistakes at the start of a subscriber or a publisher, each as one line that says what to do. By itself
- * Google's client waits five minutes in silence for an emulator that does not run.
+ * Reports common startup mistakes of subscribers and publishers, with advice. Google's client would wait silently for
+ * five minutes if the emulator is not running.
  */
 import { connect } from 'node:net';
 import type { PubSub } from '@google-cloud/pubsub';
@@ -9,13 +9,13 @@ import { statusOf } from '../core/faults.ts';
 import type { Log } from '../core/log.ts';
 
 const OLDEST_NODE = 22;
-/** For an address that neither accepts nor refuses. The kernel accepts for a server that is merely busy. */
+/** The timeout for an address that never responds. The kernel accepts connections even for a busy server. */
 const CONNECT_MS = 3_000;
 /** https://grpc.io/docs/guides/status-codes/ */
 const NOT_FOUND = 5;
 const UNAUTHENTICATED = 16;
 
-/** Throws ConfigError. npm only warns of `engines`, and an older Node would fail at each message instead. */
+/** Throws ConfigError on an old Node version. npm only warns about `engines`, and every message would fail later. */
 export function checkNode(version = process.versions.node): void {
   if (Number.parseInt(version, 10) < OLDEST_NODE) throw refusedAs('Node', version, `${OLDEST_NODE} or later`);
 }
@@ -32,8 +32,8 @@ export function checkEmulator(client: PubSub, log: Log): void {
   const address = emulatorOf(client);
   if (address === undefined) return;
   const report = (): void => {
-    const advice = 'start the local stack, or correct PUBSUB_EMULATOR_HOST';
-    log.error(`no Pub/Sub answers at ${address}: ${advice}`, { event: 'emulator_unreachable' });
+    const advice = 'Start the local stack, or correct PUBSUB_EMULATOR_HOST.';
+    log.error(`No Pub/Sub emulator is listening at ${address}. ${advice}`, { event: 'emulator_unreachable' });
   };
   if (!URL.canParse(`tcp://${address}`)) return report();
   const { hostname, port } = new URL(`tcp://${address}`);
@@ -44,16 +44,16 @@ export function checkEmulator(client: PubSub, log: Log): void {
   socket.once('timeout', () => setImmediate(() => socket.destroy(new Error('no answer'))));
 }
 
-/** The client's own text, and what to do where the cause is probably a setting. */
+/** Returns the client's error message, with advice if the likely cause is a setting. */
 export function textWithAdvice(error: unknown, client: PubSub): string {
   const status = statusOf(error);
   const text = textOf(error).replace(/\.$/, '');
   if (status === NOT_FOUND) {
-    return `${text}; create it, or correct its name or the project (GOOGLE_CLOUD_PROJECT)`;
+    return `${text}. Create it, or correct its name or the project (GOOGLE_CLOUD_PROJECT).`;
   }
   // The client keeps this placeholder while it finds no project, which it would read from the credentials.
   if (!client.isEmulator && (status === UNAUTHENTICATED || client.projectId === '{{projectId}}')) {
-    return `${text}; for the local stack, export PUBSUB_EMULATOR_HOST and the other variables that it prints`;
+    return `${text}. For the local stack, export PUBSUB_EMULATOR_HOST and the other variables that it prints.`;
   }
   return textOf(error);
 }

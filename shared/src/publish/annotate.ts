@@ -1,19 +1,16 @@
-/**
- * Writes the toolkit's own attributes on a message, as many as find room. A publisher may have left little: then what
- * is needed least is left out. What the publisher wrote is never left out.
- */
+/** Adds as many of the toolkit's attributes as fit on a message. The publisher's own attributes are never dropped. */
 import { type Attributes, hasRoom, LIMITS, type Message, type OutgoingMessage } from '../core/message.ts';
 
 export type Annotated = Readonly<{
   message: OutgoingMessage;
-  /** Names of attributes that found no room. */
+  /** The names of the attributes that did not fit. */
   dropped: readonly string[];
 }>;
 
 /**
- * `annotations` begin with the most needed one. Each is an attribute, or several that mean nothing alone, and replaces
- * what the message carries under these names; an empty one is nothing. From the first one that finds no room on, none
- * is written. The message may still be too large, or against another limit: the check before a publish says so.
+ * Adds `annotations`, most important first, and stops at the first one that does not fit. Each annotation is a group
+ * of attributes that is added as a whole and replaces existing values. The caller must still check the result against
+ * Pub/Sub's limits.
  */
 export function annotate(
   message: OutgoingMessage,
@@ -30,7 +27,7 @@ export function annotate(
   }
 }
 
-/** A received message on its way to `topic`, with these attributes instead of its own. */
+/** Addresses a received message to `topic`, with new attributes. */
 export const outgoing = (
   topic: string,
   { data, orderingKey }: Pick<Message, 'data' | 'orderingKey'>,

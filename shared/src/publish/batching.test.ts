@@ -180,7 +180,10 @@ test('what has been answered is not sent any more', async () => {
   await clock.advance(5);
   const late = publish('2', 'k');
   await clock.advance(10_000);
-  await assert.rejects(late, { code: 'PUBLISH_FAILED', message: 'a publish before it failed' });
+  await assert.rejects(late, {
+    code: 'PUBLISH_FAILED',
+    message: 'The message was not sent because an earlier publish failed.',
+  });
   const third = publish('3', 'k');
   await requests[0]?.succeed();
   assert.deepEqual(sent(), ['1', '3']);

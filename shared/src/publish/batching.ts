@@ -1,11 +1,10 @@
 /**
- * Collects messages into requests, and answers each publish on its own.
- *
- * - Messages of one ordering key: one request outstanding, so that none overtakes another. After a failure whose
- *   outcome is unknown, what waits behind it is rejected too, and the key is free again at once. What is published after
- *   its caller could know of the failure is not rejected: it goes once the request that failed is over.
- * - A message never fails for another's fault: a request that is refused for its content is sent again one by one.
- * - Every publish is answered within `timeoutMs`. One that has been answered is not sent any more.
+ * Collects messages into Publish requests and settles each publish separately.
+ * - Each ordering key has at most one request in flight. If its outcome is unknown, the messages that were already
+ *   waiting are rejected too. Later publishes with that key are accepted, and are sent after the failed request ends.
+ * - If Pub/Sub rejects a request for its content, the messages are resent one at a time, so only the invalid one
+ *   fails.
+ * - Every publish settles within `timeoutMs`. A message that has timed out is not sent afterward.
  */
 import type { Cancel, Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
@@ -23,7 +22,7 @@ export type BatchingOptions = Readonly<{
 
 export type Batching = Readonly<{
   publish(message: OutgoingMessage): Promise<string>;
-  /** Resolves when every publish so far has been answered. */
+  /** Resolves when all publishes so far have settled. */
   idle(): Promise<void>;
 }>;
 
@@ -32,7 +31,7 @@ type Lane = {
   bytes: number;
   cancel: Cancel | undefined;
   isSending: boolean;
-  /** A publish of the request on its way was answered in time, as unknown, and so was what waited behind it. */
+  /** True if a message of the request in flight has timed out, and the messages waiting after it have been rejected. */
   isAnswered: boolean;
 };
 
@@ -68,7 +67,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
 
   const isFull = (lane: Lane): boolean => lane.waiting.length >= maxMessages || lane.bytes >= maxBytes;
 
-  /** As many as fit in one request; one alone may be larger. */
+  /** Takes as many messages as fit in one request. A single message may exceed the limit. */
   const take = (lane: Lane): Entry[] => {
     const taken: Entry[] = [];
     let bytes = 0;
@@ -100,7 +99,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
     }
   };
 
-  /** One that was answered in time: on its way, or waiting. */
+  /** Rejects the messages after one that timed out, whether it was in flight or waiting. */
   const afterTimeout = (lane: Lane, entry: Entry): void => {
     if (!lane.isSending) return;
     const index = lane.waiting.indexOf(entry);
@@ -150,4 +149,4 @@ const emptyLane = (): Lane => ({
 });
 
 export const timedOut = (timeoutMs: number): TransientError =>
-  new TransientError('PUBLISH_TIMEOUT', `the publish was not confirmed within ${timeoutMs} ms`);
+  new TransientError('PUBLISH_TIMEOUT', `The publish was not confirmed within ${timeoutMs} ms.`);

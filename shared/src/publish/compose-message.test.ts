@@ -36,10 +36,10 @@ test('text is sent as UTF-8, bytes as they are', () => {
 });
 
 test('B50: refuses data that is neither, and says what to do with an object', () => {
-  refuses({ data: { a: 1 } }, /^data is of type object; accepted: .*JSON.stringify/);
+  refuses({ data: { a: 1 } }, /^data is of type object\. Expected: .*JSON.stringify/);
   refuses({ data: 7 }, /^data is of type number/);
   refuses({ data: null }, /^data is of type null/);
-  refuses({ data: '\ud800' }, /^data is text with half a surrogate pair/);
+  refuses({ data: '\ud800' }, /^data is a string with half a surrogate pair/);
 });
 
 test('B50: refuses attributes that are not text, and an empty message', () => {
@@ -124,7 +124,7 @@ test('B41: a due time is a Date or RFC 3339 with a zone, at most ten years ahead
   refuses({ deliverAt: '2026-03-29T02:30:00' }, /deliverAt is .*RFC 3339/);
   refuses({ deliverAt: new Date(8.64e15) }, /deliverAt is /);
   refuses({ deliverAt: new Date(NOW + 315_360_000_001) }, /deliverAt is .*ten years/);
-  refuses({ deliverAt: new Date(NOW), delay: '1s' }, /deliverAt is .*not together with delay/);
+  refuses({ deliverAt: new Date(NOW), delay: '1s' }, /deliverAt is .*either delay or deliverAt/);
   refuses({ deliverAt: 1_774_661_400_000 }, /deliverAt/);
 });
 
@@ -139,27 +139,27 @@ test('every option stands for its attribute', () => {
 });
 
 test('B29: the contract is checked as a whole before anything leaves', () => {
-  refuses({ sequence: 1 }, /only with a sequenceKey/);
-  refuses({ sequence: 0, sequenceKey: 'k' }, /attribute sequence is "0"/);
-  refuses({ sequence: 1.5, sequenceKey: 'k' }, /attribute sequence is "1.5"/);
-  refuses({ sequence: 2 ** 53, sequenceKey: 'k' }, /attribute sequence is /);
-  refuses({ sequence: 1, sequenceKey: 'k', delay: '1s' }, /attribute sequence is .*without delay/);
-  refuses({ cancel: true }, /only together with scheduleKey/);
-  refuses({ cancel: false, scheduleKey: 'k' }, /attribute cancel is "false"/);
-  refuses({ dedupId: '' }, /attribute dedupId is ""/);
+  refuses({ sequence: 1 }, /a sequenceKey attribute or an ordering key/);
+  refuses({ sequence: 0, sequenceKey: 'k' }, /Attribute sequence is "0"/);
+  refuses({ sequence: 1.5, sequenceKey: 'k' }, /Attribute sequence is "1.5"/);
+  refuses({ sequence: 2 ** 53, sequenceKey: 'k' }, /Attribute sequence is /);
+  refuses({ sequence: 1, sequenceKey: 'k', delay: '1s' }, /Attribute sequence is .*no delay/);
+  refuses({ cancel: true }, /a scheduleKey attribute/);
+  refuses({ cancel: false, scheduleKey: 'k' }, /Attribute cancel is "false"/);
+  refuses({ dedupId: '' }, /Attribute dedupId is ""/);
   refuses({ dedupId: 'é'.repeat(513) }, /1026 bytes/);
-  refuses({ attributes: { delay: 'soon' } }, /attribute delay is "soon"/);
+  refuses({ attributes: { delay: 'soon' } }, /Attribute delay is "soon"/);
   refuses({ attributes: { delay: '60' }, delay: '60s' }, /^delay is given twice/);
 });
 
 test('leaves room for the attributes that the toolkit adds on the way', () => {
   assert.equal(Object.keys(compose({ data: 'x', attributes: many(94) }).attributes).length, 94);
-  refuses({ attributes: many(95) }, /^attributes is 95 of them; accepted: at most 94/);
+  refuses({ attributes: many(95) }, /^The number of attributes is 95\. Expected: at most 94/);
   // A dedupId of one's own needs no room any more.
   assert.equal(Object.keys(compose({ data: 'x', attributes: many(94), dedupId: 'd' }).attributes).length, 95);
   compose({ data: Buffer.alloc(9_997_952) });
-  refuses({ data: Buffer.alloc(9_997_953) }, /9997953 bytes; accepted: at most 9997952 bytes/);
-  assert.throws(() => compose({ data: Buffer.alloc(8_000) }, 10_000), /accepted: at most 7952 bytes/);
+  refuses({ data: Buffer.alloc(9_997_953) }, /9997953 bytes\. The limit is 9997952 bytes/);
+  assert.throws(() => compose({ data: Buffer.alloc(8_000) }, 10_000), /The limit is 7952 bytes/);
 });
 
 test('a limit that leaves no room beside what the toolkit adds is refused', () => {
@@ -172,16 +172,19 @@ test('B10: the caller’s attributes are not written to', () => {
   assert.deepEqual(attributes, { a: 'b' });
 });
 
-test('what is no part of a message is refused, not left out', () => {
+test('what is not a message field is refused, not left out', () => {
   for (const nothing of [undefined, null, 'text', 7, []]) {
     assert.throws(() => compose(nothing as unknown as MessageParts), {
       name: 'PermanentError',
-      message: /^the message is of type .*; accepted: an object of data, attributes/,
+      message: /^The message is of type .*\. Expected: an object with data, attributes/,
     });
   }
-  refuses({ dedupID: 'typo' }, /^"dedupID" is no part of a message; accepted: .*dedupId/);
-  refuses({ attributes: new Map([['a', 'b']]) }, /^attributes is of type object; accepted: .*no Map/);
-  refuses({ delay: 1n }, /^delay is 1n; accepted: /);
+  refuses({ dedupID: 'typo' }, /^"dedupID" is not a message field\. Expected: .*dedupId/);
+  refuses(
+    { attributes: new Map([['a', 'b']]) },
+    /^attributes is of type object\. Expected: .*not an array or a Map/,
+  );
+  refuses({ delay: 1n }, /^delay is 1n\. Expected: /);
 });
 
 test('a schedule key and a cancel leave as attributes, checked together', () => {
@@ -189,6 +192,6 @@ test('a schedule key and a cancel leave as attributes, checked together', () => 
   assert.deepEqual(replaced.attributes, { scheduleKey: 'k', delay: '900' });
   const cancelled = outgoing('t', { scheduleKey: 'k', cancel: true });
   assert.deepEqual(cancelled.attributes, { scheduleKey: 'k', cancel: 'true' });
-  refuses({ data: 'x', scheduleKey: 'k', cancel: true, delay: '1s' }, /attribute cancel is "true"/);
-  refuses({ data: 'x', scheduleKey: '' }, /attribute scheduleKey/);
+  refuses({ data: 'x', scheduleKey: 'k', cancel: true, delay: '1s' }, /Attribute cancel is "true"/);
+  refuses({ data: 'x', scheduleKey: '' }, /Attribute scheduleKey/);
 });

@@ -1,8 +1,8 @@
 /**
- * The friendly form of an outgoing message for publishers in TypeScript: `delay: '15m'`, a `Date`, text as data.
- * What leaves is the strict form of the wire contract, checked here, before a number is taken or a row is written.
+ * Builds an outgoing message from typed options, such as `delay: '15m'` or a `Date`, and validates it before anything
+ * is stored or sent.
  *
- * Stricter than the wire in one thing: there must be room left for the attributes that the toolkit adds on the way.
+ * It is stricter than the wire contract in one way: the message must leave room for the toolkit's own attributes.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -14,38 +14,44 @@ import { shownValue } from '../core/shown-value.ts';
 
 /** The content of a message for `outgoing`, and the guarantees that it asks for. */
 export type MessageParts = Readonly<{
-  /** Text is sent as UTF-8. Default: none, which needs at least one attribute. */
+  /** The message body. A string is sent as UTF-8. A message without data needs at least one attribute. */
   data?: string | Uint8Array | undefined;
   attributes?: Attributes | undefined;
   orderingKey?: string | undefined;
-  /** 1 to 1,024 bytes: your own name for this message, the same in every attempt to publish it. */
+  /** Your ID for the message, 1 to 1,024 bytes. Use the same ID every time you retry the publish. */
   dedupId?: string | undefined;
-  /** From the publish on: a Duration, or a number of seconds. Rounded up to whole seconds; at most ten years. */
+  /**
+   * How long after the publish to deliver: a duration or a number of seconds, at most ten years. It is rounded up to
+   * whole seconds.
+   */
   delay?: Duration | number | undefined;
-  /** A Date, or RFC 3339 with `Z` or an offset; at most ten years ahead. Not together with `delay`. */
+  /**
+   * When to deliver: a Date or an RFC 3339 time with a zone, at most ten years ahead. You cannot combine it with
+   * `delay`.
+   */
   deliverAt?: Date | string | undefined;
-  /** 1 to 1,024 bytes: a later message of this key replaces the pending delivery. Where a schedule ledger is behind. */
+  /** Names the delivery so that a later message with the same key can replace or cancel it. 1 to 1,024 bytes. */
   scheduleKey?: string | undefined;
-  /** Withdraws the pending delivery of `scheduleKey`. Without a delay. */
+  /** Cancels the pending delivery of `scheduleKey`. You cannot combine it with `delay` or `deliverAt`. */
   cancel?: true | undefined;
-  /** From 1 to 2^53 - 1. */
+  /** The message's position in its ordered stream, from 1 to 2^53 - 1. */
   sequence?: number | undefined;
-  /** Default: the ordering key. */
+  /** The name of the ordered stream. Default: the ordering key. */
   sequenceKey?: string | undefined;
   sequenceEpoch?: string | undefined;
 }>;
 
 export type ComposeOptions = Readonly<{
-  /** Against whose time `deliverAt` is checked (default: the machine's). */
+  /** The clock that `deliverAt` is checked against. Default: the system clock. */
   clock?: Pick<Clock, 'now'>;
   /**
-   * The limit on data and attributes together, in bytes (default 10,000,000, Pub/Sub's own; at least 2,049, of which
-   * 2,048 are kept for what the toolkit adds).
+   * The size limit for data and attributes, in bytes (default 10,000,000, at least 2,049). Of these, 2,048 bytes are
+   * reserved for the toolkit's attributes.
    */
   maxBytes?: number;
 }>;
 
-/** What the toolkit may add: see `forward` and `deadLettering`. */
+/** The attributes that `forward` and `deadLettering` may add. */
 const ADDED = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.originPublishTime,
@@ -54,10 +60,10 @@ const ADDED = [
   ATTRIBUTE.deadLetterReason,
   ATTRIBUTE.deadLetterError,
 ];
-/** Their names and values with a full-length error text and a source of 500 bytes, rounded up. */
+/** The size of those attributes with a full-length error text and a 500-byte source, rounded up. */
 const ADDED_BYTES = 2_048;
 
-/** Every part. One that is not here is a misspelling, and what it asks for would be left out silently. */
+/** The valid fields. Any other name is rejected, because a misspelled field would be ignored silently. */
 const PARTS: ReadonlySet<string> = new Set<keyof MessageParts>([
   'data',
   'attributes',
@@ -73,7 +79,8 @@ const PARTS: ReadonlySet<string> = new Set<keyof MessageParts>([
 ]);
 
 /**
- * Throws a PermanentError that names the part, its value and what is accepted. `undefined` parts are ignored.
+ * Builds and validates a message for `topic`. Fields that are `undefined` are ignored. Throws a PermanentError that
+ * names an invalid field and the expected value.
  *
  * @example
  * await publisher.publish(outgoing('orders', { data: 'x', dedupId: 'order-17', delay: '15m' }));
@@ -102,17 +109,18 @@ export function outgoing(topic: string, parts: MessageParts, options: ComposeOpt
 function checkParts(parts: unknown): void {
   if (typeof parts !== 'object' || parts === null || Array.isArray(parts)) {
     const type = parts === null ? 'null' : typeof parts;
-    throw refuse('the message', `of type ${type}`, `an object of ${[...PARTS].join(', ')}`);
+    throw refuse('The message', `of type ${type}`, `an object with ${[...PARTS].join(', ')}`);
   }
   const unknown = Object.keys(parts).find((name) => !PARTS.has(name));
   if (unknown !== undefined)
-    throw refuse(JSON.stringify(unknown), 'no part of a message', [...PARTS].join(', '));
+    throw refuse(JSON.stringify(unknown), 'not a message field', `one of ${[...PARTS].join(', ')}`);
 }
 
 function bytesOf(data: unknown): Uint8Array {
   if (data === undefined) return new Uint8Array();
   if (typeof data === 'string') {
-    if (!data.isWellFormed()) throw refuse('data', 'text with half a surrogate pair', 'well-formed text');
+    if (!data.isWellFormed())
+      throw refuse('data', 'a string with half a surrogate pair', 'well-formed Unicode');
     return Buffer.from(data, 'utf8');
   }
   if (data instanceof Uint8Array) return data;
@@ -120,7 +128,7 @@ function bytesOf(data: unknown): Uint8Array {
   throw refuse(
     'data',
     `of type ${type}`,
-    'a string, a Buffer or a Uint8Array; JSON.stringify an object yourself',
+    'a string, a Buffer or a Uint8Array. Use JSON.stringify for an object',
   );
 }
 
@@ -139,11 +147,15 @@ function deliveryOptions(parts: MessageParts): Attributes {
   return Object.fromEntries(given);
 }
 
-/** Two values for one option: it cannot be known which was meant. */
+/** Rejects a value that is set both as an option and as an attribute. */
 function merge(attributes: Attributes, added: Attributes): Attributes {
-  // Neither spread nor entries find anything in a Map.
+  // A Map would look empty to spread syntax and to Object.entries.
   if (typeof attributes !== 'object' || Symbol.iterator in attributes) {
-    throw refuse('attributes', `of type ${typeof attributes}`, 'an object of strings, no array and no Map');
+    throw refuse(
+      'attributes',
+      `of type ${typeof attributes}`,
+      'a plain object with string values, not an array or a Map',
+    );
   }
   for (const name of Object.keys(added)) {
     if (Object.hasOwn(attributes, name)) {
@@ -158,7 +170,11 @@ function seconds(delay: Duration | number): string {
   const exact = typeof delay === 'number' ? delay : toSeconds(delay);
   const whole = Math.ceil(exact);
   if (!Number.isSafeInteger(whole) || exact < 0) {
-    throw refuse(ATTRIBUTE.delay, String(delay), 'seconds from 0, or a duration such as "15m"');
+    throw refuse(
+      ATTRIBUTE.delay,
+      String(delay),
+      'a non-negative number of seconds, or a duration such as "15m"',
+    );
   }
   return String(whole + 0);
 }
@@ -170,7 +186,7 @@ function toSeconds(delay: Duration): number {
     throw refuse(
       ATTRIBUTE.delay,
       typeof delay === 'bigint' ? `${String(delay)}n` : shownValue(delay),
-      'seconds from 0, or a duration such as "15m"',
+      'a non-negative number of seconds, or a duration such as "15m"',
       cause,
     );
   }
@@ -178,7 +194,7 @@ function toSeconds(delay: Duration): number {
 
 function dueTimeText(deliverAt: Date | string): string {
   if (!(deliverAt instanceof Date)) return deliverAt;
-  if (Number.isNaN(deliverAt.getTime())) throw refuse(ATTRIBUTE.deliverAt, 'an invalid Date', 'a valid one');
+  if (Number.isNaN(deliverAt.getTime())) throw refuse(ATTRIBUTE.deliverAt, 'an invalid Date', 'a valid Date');
   return deliverAt.toISOString();
 }
 
@@ -187,11 +203,15 @@ function checkRoom(message: OutgoingMessage, maxBytes: number): void {
   const most = LIMITS.attributes - missing.length;
   const count = Object.keys(message.attributes).length;
   if (count > most) {
-    throw refuse('attributes', `${count} of them`, `at most ${most}, so that the toolkit can add its own`);
+    throw refuse(
+      'The number of attributes',
+      `${count}`,
+      `at most ${most}, so that the toolkit can add its own`,
+    );
   }
-  // The same check against less room: it names the field and the limit.
+  // Checks the size again with the reserved bytes subtracted.
   checkOutgoing(message, maxBytes - ADDED_BYTES);
 }
 
 const refuse = (name: string, value: string, accepted: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_MESSAGE', `${name} is ${value}; accepted: ${accepted}`, { cause });
+  new PermanentError('INVALID_MESSAGE', `${name} is ${value}. Expected: ${accepted}.`, { cause });

@@ -1,9 +1,8 @@
 /**
- * The handler of the functions: sends a message on to another topic, its data untouched. What it adds lets the next
- * one recognise the message: a redelivery is forwarded again, with the same `dedupId`.
+ * The handler of the ready-made functions, which republishes a message to another topic with its data unchanged. A
+ * redelivery is forwarded with the same `dedupId`.
  *
- * A publisher may have left no room. Then what the toolkit added is left out, in a fixed order and with a warning;
- * what the publisher wrote never is.
+ * If the message is too full, the toolkit's attributes are dropped in a fixed order, with a warning.
  */
 import { ATTRIBUTE, parseDeliveryOptions, refuseSchedule, without } from '../core/attributes.ts';
 import type { Handler } from '../core/handler.ts';
@@ -22,15 +21,13 @@ import { originOf } from './origin.ts';
 import { schemaAttributes } from './schema.ts';
 
 export type ForwardOptions = Readonly<{
-  /**
-   * The limit on data and attributes of a message together, in bytes (default 10,000,000, Pub/Sub's own; at least 1).
-   */
+  /** The size limit for a message's data and attributes, in bytes (default 10,000,000, at least 1). */
   maxBytes?: number;
 }>;
 
 /**
- * `topic` is a short name in the publisher's project or `projects/…/topics/…`. Throws a PermanentError (a dead
- * letter) for a message that asks for something invalid, or that no topic would take.
+ * Creates a handler that forwards each message to `topic`, which is a topic ID in the publisher's project or
+ * `projects/…/topics/…`. A message with invalid attributes, a `scheduleKey` or too much data is dead-lettered.
  *
  * @example
  * const handler = guarded(forward('orders-once'), {
@@ -48,9 +45,9 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     refuseSchedule(deliveryOptions);
     const { sequence } = deliveryOptions;
     const { attributes } = message;
-    // How often the message was rescheduled says nothing to the next subscriber, and would be counted on there.
+    // The next subscriber must start its own retry count.
     const theirs = without(publishable(attributes), [ATTRIBUTE.retryAttempt, ...CARRIED]);
-    // The most needed first.
+    // Most important first.
     const ours = [
       identityOf(message, context),
       schemaAttributes(attributes),
@@ -62,7 +59,7 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     ];
     const { message: roomy, dropped } = annotate(outgoing(topic, message, theirs), ours, maxBytes);
     if (dropped.length > 0) {
-      context.log.warn('no room for attributes of the toolkit', {
+      context.log.warn("The forwarded message has no room for some of the toolkit's attributes.", {
         messageId: message.id,
         dropped: dropped.join(' '),
       });
@@ -84,8 +81,8 @@ const only = (attributes: Attributes, name: string): Attributes => {
 };
 
 /**
- * So that an ordered subscription behind keeps the order that was just made. Without room for the key the message
- * goes without: it carries its sequence anyway.
+ * Sets the ordering key, so that a subscription with message ordering keeps the order. The key is omitted if it does
+ * not fit.
  */
 function ordered(message: OutgoingMessage, key: string, maxBytes: number): OutgoingMessage {
   const keyed = { ...message, orderingKey: key };

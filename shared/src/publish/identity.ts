@@ -1,6 +1,6 @@
 /**
- * What a message is called from here on. Its ID is unique within its topic only, and a forwarded message gets a new
- * one; so a message that brings no `dedupId` is named after the source that it came through and the ID it had there.
+ * Gives a message an identity that survives forwarding. A forwarded message gets a new ID, so a message without a
+ * `dedupId` gets one that consists of its source subscription and its original ID.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
@@ -13,7 +13,7 @@ export const dedupIdOf = (
   context: Pick<Context, 'source'>,
 ): string => message.attributes[ATTRIBUTE.dedupId] ?? `${context.source}/${message.id}`;
 
-/** To be written on a message that goes out; nothing where its publisher named it. */
+/** The `dedupId` attribute to add to an outgoing message, or nothing if the publisher set one. */
 export const identityOf = (
   message: Pick<Message, 'id' | 'attributes'>,
   context: Pick<Context, 'source'>,
@@ -23,8 +23,8 @@ export const identityOf = (
     : {};
 
 /**
- * `message`, still as it was received, under a name that it keeps wherever it goes from here. Unchanged where there is
- * no room for one: a later publish must not take the name for the publisher's, which is never left out.
+ * Adds `dedupId` to a received message that has none. If it does not fit, the message is unchanged, because a later
+ * publish would treat it as the publisher's attribute and could not drop it.
  */
 export function withDedupId(message: Message, dedupId: string): Message {
   const { attributes } = message;
@@ -35,8 +35,8 @@ export function withDedupId(message: Message, dedupId: string): Message {
 }
 
 /**
- * What may be published again of a received message: a key that is empty or the service's own would be refused. The
- * schema that the service names goes on under our names, see `schemaAttributes`.
+ * Removes the attributes that Pub/Sub would reject: empty and reserved names. `schemaAttributes` preserves the schema
+ * under other names.
  */
 export const publishable = (attributes: Attributes): Attributes =>
   withoutOlderSchema(

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/publish`: the stages that publish, and what a message may be. Pub/Sub's client is under `/publish/pubsub`. */
+/**
+ * `pubsub-guarantees/publish`: forwarding, publishing middleware and Pub/Sub's limits. The publisher for Google's
+ * client is in `/publish/pubsub`.
+ */
 export { checkOutgoing, LIMITS } from '../core/message.ts';
 export { type ForwardOptions, forward } from './forward.ts';
 export { type PublishingOptions, publishing } from './publishing.ts';

@@ -1,12 +1,12 @@
 /**
- * When the publisher's own message was published. The first stage of the toolkit writes it on what it hands on, and
- * later stages keep it: a message that is forwarded, delayed or sent again has a new publish time each time.
+ * Tracks when the original message was published. Forwarding, delaying or retrying a message gives it a new publish
+ * time, so the first stage writes `originPublishTime` and later stages keep it.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
 
-/** What an earlier stage wrote, milliseconds since the epoch. The epoch itself is a default and no time. */
+/** Returns `originPublishTime` in milliseconds since the epoch. The epoch itself counts as unset. */
 export function originMsOf(attributes: Attributes): number | undefined {
   const text = attributes[NAME];
   const time = text === undefined ? undefined : parseTimestamp(text);
@@ -14,8 +14,8 @@ export function originMsOf(attributes: Attributes): number | undefined {
 }
 
 /**
- * To be written on a message that goes out with `attributes`: the time of its first publish, which an earlier stage may
- * have written. A publish time that was only assumed is not passed on: a reader would take it for the server's.
+ * The `originPublishTime` attribute for an outgoing message. An assumed publish time is not passed on, because
+ * readers would mistake it for Pub/Sub's.
  */
 export function originOf(
   attributes: Attributes,

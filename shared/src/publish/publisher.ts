@@ -1,15 +1,14 @@
-/**
- * The publishing port.
- */
+/** The interface through which the library publishes messages. */
 import type { OutgoingMessage } from '../core/message.ts';
 
 /** Publishes messages: `pubsubPublisher` in production, `memoryPublisher` in tests. */
 export type Publisher = Readonly<{
   /**
-   * Resolves with the message ID once the service has confirmed the message, never before.
-   * Messages of one ordering key, published one after the other, keep that order.
-   * Rejects with PermanentError when the service can never take it (unknown topic, a limit), with TransientError
-   * otherwise; a transient rejection does not say that the message was not published.
+   * Resolves with the message ID after Pub/Sub has confirmed the message. Messages with the same ordering key keep
+   * the order of the calls.
+   *
+   * Rejects with PermanentError if the message is invalid or too large, and otherwise with TransientError. After a
+   * TransientError, the message may still have been published.
    */
   publish(message: OutgoingMessage): Promise<string>;
   /**

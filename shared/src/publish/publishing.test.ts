@@ -144,7 +144,7 @@ test('nothing is published once the lease is lost', async () => {
 
 test('an invalid message is a permanent error that names the field: another try would not help', async () => {
   const bad: [unknown, RegExp][] = [
-    [undefined, /the message is of type undefined/],
+    [undefined, /The message is of type undefined/],
     [{ topic: 't', data: Buffer.from('x') }, /attributes is of type undefined/],
     [{ topic: 't', data: 'text', attributes: {} }, /data is of type string/],
     [{ topic: 't', data: Buffer.from('x'), attributes: { n: 1 } }, /"n" is of type number/],

@@ -1,7 +1,6 @@
 /**
- * The innermost middleware: publishes what a handler wants published, one after the other, before anything outside
- * counts the message as done. A crash in between publishes again from the first; what comes twice has the same
- * `dedupId` both times.
+ * The innermost middleware, which publishes the messages that a handler returns. After a crash they are all published
+ * again, each with the same `dedupId` as before.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { TransientError } from '../core/errors.ts';
@@ -15,14 +14,16 @@ import type { Publisher } from './publisher.ts';
 import { checkOptions, publisher as aPublisher, whole } from '../core/options.ts';
 
 export type PublishingOptions = Readonly<{
-  /**
-   * The limit on data and attributes of a message together, in bytes (default 10,000,000, Pub/Sub's own; at least 1).
-   */
+  /** The size limit for a message's data and attributes, in bytes (default 10,000,000, at least 1). */
   maxBytes?: number;
 }>;
 
 /**
- * Place it innermost. Throws ConfigError `INVALID_OPTION`; what cannot be published is a retry, or a dead letter where it is the message's fault.
+ * Creates middleware that publishes the messages in a handler's `ack` outcome, in order, before the incoming message
+ * counts as done. A message without a `dedupId` gets one. `guarded` adds this middleware for you. With `compose`,
+ * place it innermost.
+ *
+ * A failed publish causes a retry, or a dead letter if the message is invalid. Throws ConfigError `INVALID_OPTION`.
  *
  * @example
  * const handler = compose(book, [deadLettering(publisher, 'dead-letters'), publishing(publisher)]);
@@ -36,7 +37,7 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
     if (outcome.kind !== 'ack' || outcome.publish === undefined) return outcome;
     try {
       for (const [position, outgoing] of outcome.publish.entries()) {
-        // Without the lease another delivery may be at work on the same message.
+        // If the lease is lost, another delivery may be processing the same message.
         if (context.signal.aborted) throw aborted(context.signal.reason);
         const named = identified(outgoing, position, message, context, maxBytes);
         await observePublish(named, message, maxBytes, (traced) => publisher.publish(traced));
@@ -48,7 +49,7 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
   };
 }
 
-/** A rerun of the handler makes the same messages again, so their place names them. */
+/** Derives the `dedupId` from the message's position, so that a rerun of the handler produces the same IDs. */
 function identified(
   outgoing: OutgoingMessage,
   position: number,
@@ -62,13 +63,14 @@ function identified(
   const input = own === undefined ? ['message ID', context.source, message.id] : ['dedupId', own];
   const dedupId = hashOf(context.consumer, ...input, String(position));
   const { message: named, dropped } = annotate(outgoing, [{ [ATTRIBUTE.dedupId]: dedupId }], maxBytes);
-  if (dropped.length > 0) context.log.warn('no room for a dedupId', { messageId: message.id, position });
+  if (dropped.length > 0)
+    context.log.warn('An outgoing message has no room for a dedupId.', { messageId: message.id, position });
   return named;
 }
 
 const aborted = (cause: unknown): unknown =>
   cause instanceof TransientError
     ? cause
-    : new TransientError('DELIVERY_ABORTED', 'the delivery was over before everything was published', {
+    : new TransientError('DELIVERY_ABORTED', 'The delivery was aborted before all messages were published.', {
         cause,
       });

@@ -1,13 +1,13 @@
 /**
- * What Pub/Sub's answers mean for a message, by the table of faults.
+ * Converts Pub/Sub's errors with the table in core/faults.ts.
  *
- * Permanent means that this message can never be published and becomes a dead letter. What an operator has to set right
- * at the project (a topic, permissions, credentials, keys) is not the message's fault: it is tried again.
+ * Only an invalid message causes a permanent error. A missing topic, permission or key is transient, because an
+ * operator can fix it.
  */
 import { PermanentError, textOf, TransientError } from '../core/errors.ts';
 import { verdictOf } from '../core/faults.ts';
 
-/** What an operator has to correct is not corrected within a second. */
+/** The retry delay for a failure that an operator must fix. */
 const DEPLOYMENT_PAUSE_MS = 10_000;
 
 /** Statuses that are not in the table, and errors without one (no credentials, no network), are transient. */
@@ -18,7 +18,7 @@ export function publishError(
 ): PermanentError | TransientError {
   if (error instanceof PermanentError || error instanceof TransientError) return error;
   const { fault, code } = verdictOf('pubsub', error);
-  const text = `publish to ${topic}: ${reason}`;
+  const text = `Could not publish to ${topic}: ${reason}`;
   if (fault === 'message') return new PermanentError(code, text, { cause: error });
   const pause = fault === 'deployment' ? { retryAfterMs: DEPLOYMENT_PAUSE_MS } : {};
   return new TransientError(code, text, { cause: error, ...pause });

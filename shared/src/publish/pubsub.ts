@@ -1,12 +1,10 @@
 /**
- * The publishing port over Google's client for Pub/Sub.
+ * A Publisher on top of Google's Pub/Sub client.
  *
- * It makes its requests with the client's generated `v1.PublisherClient` and not with `Topic.publishMessage`, which
- * rewrites `{{projectId}}` inside attributes, writes into the caller's objects, fails every message of a request for
- * one that is refused, and lets the requests of an ordering key grow beyond what the service takes.
+ * It uses the low-level `v1.PublisherClient`. `Topic.publishMessage` rewrites `{{projectId}}` in attributes, mutates
+ * the caller's objects, fails a whole request for one invalid message, and can exceed the request size limit.
  *
- * A publish whose answer is lost is sent again by the client: the topic then has the message twice, under one
- * `dedupId`.
+ * If a reply is lost, the client resends the request, so the topic can receive a message twice.
  */
 import { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -38,40 +36,40 @@ import {
 
 export type PubsubPublisherOptions = Readonly<{
   /**
-   * How long one publish may take with all its repeats (default `10s`, at least `1ms`); then it rejects with a
-   * TransientError.
+   * The timeout for one publish, including retries (default `10s`, at least `1ms`). A timeout rejects with
+   * TransientError `PUBLISH_TIMEOUT`.
    */
   publishTimeout?: Duration;
-  /** How long the first message of a request waits for others (default `0ms`, below `publishTimeout`). */
+  /** How long a message waits for others to share its request (default `0ms`, below `publishTimeout`). */
   batchDelay?: Duration;
-  /**
-   * The most messages of a request (default 100, 1 to 1,000: https://cloud.google.com/pubsub/quotas#resource_limits).
-   */
+  /** The maximum number of messages per request (default 100, from 1 to 1,000). */
   batchMessages?: number;
-  /**
-   * The limit on data and attributes of a message together, in bytes (default 10,000,000, Pub/Sub's own; at least 1).
-   */
+  /** The size limit for a message's data and attributes, in bytes (default 10,000,000, at least 1). */
   maxBytes?: number;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** Gets a line if no emulator answers at the first publish. Default: JSON on standard error. */
+  /** Receives an error if the emulator is unreachable at the first publish. Default: JSON lines on standard error. */
   log?: Log;
 }>;
 
-/** A publisher with a connection to Pub/Sub, which its owner closes. */
+/** A publisher with its own connection to Pub/Sub. Call `close` when you no longer need it. */
 export type PubsubPublisher = Publisher &
   Readonly<{
-    /** Resolves when every publish has been answered. What is published after it is refused. May be called twice. */
+    /**
+     * Waits for pending publishes and closes the connection. Later publishes are rejected. You can call it more than
+     * once.
+     */
     close(): Promise<void>;
   }>;
 
-/** The two types of the client's own packages differ in how they spell an absent option. */
+/** Google's packages declare optional fields differently, so the options need a cast. */
 type ClientOptions = ConstructorParameters<typeof v1.PublisherClient>[0];
 
-const aPubsub = port(['getClientConfig', 'topic'], 'a client for Pub/Sub, for example new PubSub()');
+const aPubsub = port(['getClientConfig', 'topic'], 'a Pub/Sub client, for example new PubSub()');
 
 /**
- * `client` stays the caller's: it gives the project, the endpoint and the credentials, and is not closed here.
+ * Creates a publisher that uses the project, endpoint and credentials of `client`. Closing the publisher does not
+ * close `client`.
  *
  * @example
  * const publisher = pubsubPublisher(new PubSub(), { batchDelay: '5ms' });
@@ -99,7 +97,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
   checkBelow(
     { path: 'batchDelay', given: options.batchDelay, standard: batchDelay },
     { path: 'publishTimeout', given: options.publishTimeout, standard: publishTimeout },
-    'a message would wait for others until its publish is over',
+    'a message would time out while it waits for its batch',
   );
   const timeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
   let connection: Promise<v1.PublisherClient> | undefined;
@@ -110,7 +108,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     connection ??= client
       .getClientConfig()
       .then((config) => guardedStart(new v1.PublisherClient(config as ClientOptions)));
-    // No credentials now need not mean none later.
+    // Credentials may become available later.
     connection.catch(() => {
       connection = undefined;
     });
@@ -136,7 +134,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     // Older clients would merge the requests of different ordering keys.
     isBundling: false,
     retry: {
-      // Short pauses: what does not come back soon is delivered again anyway.
+      // Retries are short, because Pub/Sub redelivers the incoming message after a longer failure.
       backoffSettings: {
         initialRetryDelayMillis: 50,
         retryDelayMultiplier: 2,
@@ -158,7 +156,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
 
   const batchRequests = new Set<Promise<unknown>>();
   const assertOpen = (): void => {
-    if (closing !== undefined) throw new TransientError('PUBLISHER_CLOSED', 'the publisher is closed');
+    if (closing !== undefined) throw new TransientError('PUBLISHER_CLOSED', 'The publisher is closed.');
   };
 
   return {
@@ -195,9 +193,8 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
 }
 
 /**
- * A client for production, or for an emulator at `emulatorHost` (`127.0.0.1:8085`, `[::1]:8085`). Google's client reads
- * `PUBSUB_EMULATOR_HOST` by itself and takes an IPv6 address apart at its first colon; this one does not. The caller
- * closes it.
+ * Creates a Pub/Sub client for Google Cloud, or for the emulator at `emulatorHost`. Unlike `new PubSub()`, it
+ * supports IPv6 addresses such as `[::1]:8085`. You must close the client yourself.
  *
  * @example
  * const client = pubsubClient({ projectId: 'p', emulatorHost: process.env.PUBSUB_EMULATOR_HOST });
@@ -227,14 +224,14 @@ function checkBatch(messages: readonly OutgoingMessage[], maxBytes: number): voi
   }
 }
 
-/** The caller may go on and change its objects while the message waits. An empty ordering key means none. */
+/** Copies the message, because the caller may change it while it waits. An empty ordering key counts as none. */
 function copyOf(message: OutgoingMessage): OutgoingMessage {
   const { topic, data, orderingKey } = message;
   const attributes = { ...message.attributes };
   return { topic, data: Buffer.from(data), attributes, ...(orderingKey && { orderingKey }) };
 }
 
-/** A message of attributes alone goes without data. */
+/** Omits the data field if the message has only attributes. */
 function toWire({ data, attributes, orderingKey }: OutgoingMessage): {
   data?: Uint8Array;
   attributes: Record<string, string>;

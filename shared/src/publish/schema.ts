@@ -1,14 +1,12 @@
 /**
- * The schema of the topic that a message came through. Pub/Sub writes it on each message of a topic with a schema, under
- * names that begin with `googclient_` (https://cloud.google.com/pubsub/docs/schemas). The service keeps these names for
- * itself, so a message that is published again carries them under names of the wire contract, and a subscriber behind
- * the toolkit can still decode its data.
+ * Preserves a topic's schema information when a message is republished. Pub/Sub writes it in reserved `googclient_`
+ * attributes (https://cloud.google.com/pubsub/docs/schemas), so the toolkit copies it to `sourceSchema…` attributes.
  */
 import { ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Attributes } from '../core/message.ts';
 import { isObject } from '../core/options.ts';
 
-/** The service's name, and ours. */
+/** Maps Pub/Sub's attribute names to the toolkit's. */
 const NAMES: Readonly<Record<string, string>> = {
   googclient_schemaname: ATTRIBUTE.sourceSchemaName,
   googclient_schemarevisionid: ATTRIBUTE.sourceSchemaRevisionId,
@@ -19,15 +17,15 @@ const NAMES: Readonly<Record<string, string>> = {
 export type MessageSchema = Readonly<{
   /** `projects/…/schemas/…` */
   name: string;
-  /** Absent where the service did not name it. */
+  /** The schema's revision, if Pub/Sub provided it. */
   revisionId?: string;
   /** `JSON` or `BINARY`. */
   encoding: string;
 }>;
 
 /**
- * The schema that a received message was checked against when it was first published, whichever topic it comes from now;
- * `undefined` where that topic had none. Throws ConfigError for what is no message.
+ * Returns the topic schema that Pub/Sub last validated the message against, even if the toolkit has republished the
+ * message since. Returns undefined if no topic had a schema. Throws ConfigError if the argument is not a message.
  *
  * @example
  * const schema = schemaOf(message);
@@ -46,9 +44,8 @@ export function schemaOf(message: Readonly<{ attributes: Attributes }>): Message
 }
 
 /**
- * What the service wrote on a received message, under our names; nothing where it wrote nothing. It is newer than what
- * the message carries under our names: the data was checked against it last. To be written all or not at all: a revision
- * without its encoding decodes nothing.
+ * Returns Pub/Sub's schema attributes under the toolkit's names. Add all of them or none, because a revision is
+ * useless without its encoding.
  */
 export function schemaAttributes(attributes: Attributes): Attributes {
   const found = Object.entries(NAMES).flatMap(([theirs, ours]) => {
@@ -58,7 +55,7 @@ export function schemaAttributes(attributes: Attributes): Attributes {
   return Object.fromEntries(found);
 }
 
-/** `attributes` without an older schema under our names, where the service wrote a newer one on what was received. */
+/** Removes the toolkit's schema attributes if Pub/Sub wrote a newer schema on the received message. */
 export const withoutOlderSchema = (attributes: Attributes, received: Attributes): Attributes =>
   Object.keys(schemaAttributes(received)).length === 0
     ? attributes

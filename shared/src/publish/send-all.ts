@@ -1,14 +1,14 @@
 /**
- * One request of messages, and an answer to each of its publishes: what the content of one is refused for is not the
- * others' fault, and what is unknown of one stops those behind it.
+ * Sends one Publish request and settles each of its messages. An invalid message does not fail the others, but an
+ * unknown outcome stops the messages after it.
  */
 import { PermanentError, TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 
-/** Publishes all of them to one topic, under one ordering key or none, in one request; answers their IDs. */
+/** Publishes messages with one topic and one ordering key in a single request, and returns their IDs. */
 export type Send = (messages: readonly OutgoingMessage[]) => Promise<readonly string[]>;
 
-/** The code with which `Send` says that something in the request is refused for its content. */
+/** The error code for a request that contains an invalid message. */
 export const REFUSED = 'PUBLISH_REFUSED';
 
 export type Entry = Readonly<{
@@ -20,9 +20,8 @@ export type Entry = Readonly<{
 }>;
 
 /**
- * Answers every entry. `stop` is called when the entries behind must not be sent, in the same turn in which those of the
- * request are rejected: callers that publish again at once, each on its own rejection, then do so in the order of the
- * messages.
+ * Settles every entry. `stop` is called if later entries must not be sent. It runs in the same tick as the
+ * rejections, so callers that retry immediately do so in message order.
  */
 export async function sendAll(
   send: Send,
@@ -65,6 +64,11 @@ async function sendEach(
 }
 
 export const unconfirmed = (): TransientError =>
-  new TransientError('PUBLISH_UNCONFIRMED', 'the service answered without an ID for the message');
+  new TransientError(
+    'PUBLISH_UNCONFIRMED',
+    'Pub/Sub returned no ID for the message, so the publish is unconfirmed.',
+  );
 export const behind = (cause: unknown): TransientError =>
-  new TransientError('PUBLISH_FAILED', 'a publish before it failed', { cause });
+  new TransientError('PUBLISH_FAILED', 'The message was not sent because an earlier publish failed.', {
+    cause,
+  });

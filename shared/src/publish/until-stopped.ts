@@ -1,15 +1,12 @@
-/**
- * A publisher that stops when the process has to end: a publish that is not confirmed by then is rejected, so that the
- * layers outside release the claim or the lease that they hold, instead of leaving it to run out.
- */
+/** Rejects unconfirmed publishes at shutdown, so that outer middleware can release its claims and leases. */
 import { onAbort } from '../async/on-abort.ts';
 import { TransientError } from '../core/errors.ts';
 import { publisher as aPublisher } from '../core/options.ts';
 import type { Publisher } from './publisher.ts';
 
 /**
- * Rejects with TransientError `PUBLISH_STOPPED` from the moment `stop` is aborted. The message may have been published,
- * or be published yet, as after a crash: what comes twice has the same `dedupId` both times.
+ * Wraps a publisher so that pending and new publishes reject with TransientError `PUBLISH_STOPPED` after `stop` is
+ * aborted. A rejected message may still reach the topic.
  *
  * @example
  * const end = new AbortController();
@@ -20,7 +17,13 @@ export function untilStopped(publisher: Publisher, stop: AbortSignal): Publisher
   aPublisher('publisher', publisher);
   const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
     new Promise((resolve, reject) => {
-      const end = (): void => reject(new TransientError('PUBLISH_STOPPED', 'the process has to end'));
+      const end = (): void =>
+        reject(
+          new TransientError(
+            'PUBLISH_STOPPED',
+            'The process is shutting down, so the publish was not confirmed.',
+          ),
+        );
       if (stop.aborted) return end();
       const forget = onAbort(stop, end);
       send().then(resolve, reject).finally(forget);

@@ -1,10 +1,9 @@
 /**
- * A limit on the bytes that a process has in flight. An instance takes many requests at once, and one message may have
- * 10 MB: without a limit they need more memory than there is, the process dies, and every message that it has loses a
- * delivery attempt. What does not fit is refused at once, before it is read, and comes again.
+ * Limits the message bytes that a process holds at once. Many concurrent 10 MB messages could otherwise exhaust its
+ * memory, and the crash would cost every message a delivery attempt. A request that does not fit is rejected before
+ * its body is read, and is redelivered later.
  *
- * One request always fits where no other holds anything: a limit that is too small for one message must not keep it out
- * for ever.
+ * A request always fits if no other request holds any bytes, so a small limit cannot block a large message forever.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -16,33 +15,36 @@ import { ATTR, type Capability, count } from '../telemetry/instruments.ts';
 
 /** Limits the bytes that the requests of one process hold at once. */
 export type BytesInFlight = Readonly<{
-  /** Runs the work of one request. What it takes is given back when the result settles. */
+  /** Runs one request. The bytes that it takes are released when `work` settles. */
   during<Result>(work: () => Promise<Result>): Promise<Result>;
-  /** Runs a part of the calling request. What the part takes counts as the request's until the part settles. */
+  /** Runs part of the current request. The bytes that the part takes are released when it settles. */
   duringPart<Result>(work: () => Promise<Result>): Promise<Result>;
-  /** For the request whose work calls it. False: there is no room, and nothing is taken. Outside any: always true. */
+  /**
+   * Reserves bytes for the current request, or returns false if they do not fit. Outside `during`, it always returns
+   * true.
+   */
   take(bytes: number): boolean;
 }>;
 
 export type BytesInFlightOptions = Readonly<{
-  /** In bytes, more than zero. */
+  /** The limit in bytes, at least 1. `bytesFor` computes a safe value. */
   limit: number;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
-  /** What is measured, as an attribute of the metric of refusals. */
+  /** The `capability` attribute of the metric that counts rejections. */
   capability: Capability;
 }>;
 
 /** What a request, or a part of it, has taken. `request.own` is the sum over the request and its parts. */
 type Share = { readonly request: { own: number }; bytes: number; isOver: boolean };
 
-/** A line of the log for the first refusal, and then one a minute at most: refusals come in bursts. */
+/** Rejections come in bursts, so they are logged at most once a minute. */
 const LINE_EVERY_MS = 60_000;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates a limit on the bytes that concurrent requests hold in memory. Throws ConfigError `INVALID_OPTION`.
  *
  * @example
  * const room = bytesInFlight({ limit: bytesFor(512 * 1_048_576), clock, log, capability: 'delivery' });
@@ -66,7 +68,7 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
     refused += 1;
     if (clock.monotonic() - saidAt >= LINE_EVERY_MS) {
       saidAt = clock.monotonic();
-      log.warn('refused for the moment: too many bytes are in flight', {
+      log.warn('Rejected a request because too many bytes are in flight. It will be retried.', {
         event: 'memory_full',
         bytes,
         inFlightBytes: total,
@@ -112,7 +114,8 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
 }
 
 /**
- * A payload store that loads only what fits. `get` rejects with TransientError `MEMORY_FULL` where it does not.
+ * Wraps a payload store so that loaded payloads count toward `room`. `get` rejects with TransientError `MEMORY_FULL`
+ * if a payload does not fit.
  *
  * @example
  * const room = bytesInFlight({ limit: bytesFor(512 * 1_048_576), capability: 'delivery' });
@@ -126,7 +129,7 @@ export function payloadsThatFit(payloads: PayloadStore, room: BytesInFlight): Pa
       if (!room.take(ref.bytes)) {
         throw new TransientError(
           'MEMORY_FULL',
-          `a payload of ${ref.bytes} bytes does not fit beside the others`,
+          `A payload of ${ref.bytes} bytes cannot be loaded now, because too many bytes are in flight.`,
         );
       }
       return payloads.get(ref);

@@ -67,7 +67,7 @@ export function cloudEventHandler(
     try {
       return messageFromEvent(event, clock.now());
     } catch (error) {
-      log.error('could not read the event', { code: codeOf(error), error: textOf(error) });
+      log.error('Could not read the event.', { code: codeOf(error), error: textOf(error) });
       throw error;
     }
   };

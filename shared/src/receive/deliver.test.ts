@@ -143,5 +143,5 @@ test('a handler that throws late what has no text ends nothing else', async () =
   assert.equal(codeOf(await delivered), 'HANDLER_TIMEOUT');
   fail(Object.create(null));
   await new Promise((resolve) => setImmediate(resolve));
-  assert.deepEqual(warnings, ['a handler answered after its deadline an object']);
+  assert.deepEqual(warnings, ['A handler finished after its deadline, so its outcome is ignored. an object']);
 });

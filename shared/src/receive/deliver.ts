@@ -1,6 +1,6 @@
 /**
- * One delivery: makes the context, runs the handler, and ends at the deadline whatever the handler does. What a
- * handler does after the deadline may be repeated: its signal is aborted, its late answer is logged and ignored.
+ * Runs one delivery: creates the context, calls the handler and enforces the deadline. After the deadline, the
+ * handler's signal is aborted, and its late outcome is logged and ignored.
  */
 import { types } from 'node:util';
 import { onAbort } from '../async/on-abort.ts';
@@ -31,26 +31,26 @@ import {
 } from '../core/options.ts';
 
 export type DeliverOptions = Readonly<{
-  /** Names the consuming function or subscriber; scopes everything that is stored for it. */
+  /** The name of your function or subscriber. Each consumer has its own stored records. */
   consumer: string;
-  /** The subscription. Default: as delivered. */
+  /** The name that scopes stored records, together with `consumer`. Default: `message.subscription`. */
   source?: string;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
   /**
-   * How long a handler may take (at least `1ms`, above the `minimumHandlerTime` of `dedup` or `inbox`). Keep it
-   * below the subscription's ack deadline (at most 600 s for push).
+   * How long the handler may run. It must be more than the `minimumHandlerTime` of `dedup` or `inbox`. Keep it below
+   * the subscription's ack deadline, which is at most 600 s.
    */
   handlerTimeout: Duration;
-  /** Ends the delivery before its deadline: the process that received the message is about to end (default: never). */
+  /** Abort this signal at shutdown to end the delivery early with a retry. Default: none. */
   stop?: AbortSignal;
-  /** Whether the message is dead-lettered if its handler returns no outcome once more (default: false). */
+  /** If true, a handler that returns no outcome causes a dead letter instead of a retry. Default: false. */
   isLastTry?: boolean;
   /**
-   * Called once with the outcome, before `deliver` resolves; the log names the trace of the delivery (default:
-   * nothing is called).
+   * Called once with the outcome before `deliver` resolves. Its `log` is linked to the delivery's trace. Default:
+   * none.
    */
   report?: (outcome: Outcome, log: Log) => void;
 }>;
@@ -68,8 +68,10 @@ const SHAPE: Shape<Required<DeliverOptions>> = {
 };
 
 /**
- * Rejects with ConfigError only for invalid arguments, such as an event in place of a Message. A failure of the handler
- * is an outcome, which you must settle. In a function, use `cloudEventHandler`, which does that for you.
+ * Runs a handler for one message, with a timeout, and returns the outcome. Use it to build your own receiver, and
+ * pass the outcome to `settle`. In an event-driven function, use `cloudEventHandler` instead.
+ *
+ * A handler's failure is returned as an outcome. The promise rejects only with ConfigError, for an invalid argument.
  *
  * @example
  * const outcome = await deliver(handler, message, { consumer: 'billing', handlerTimeout: '60s' });
@@ -89,7 +91,7 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
   const parts = { consumer, source: source ?? 'unknown', clock, log: withoutIdentifiers(given) };
   return observeDelivery(message, parts, async (log) => {
     if (message.assumedPublishTime !== undefined) {
-      log.warn('the publish time is not usable: the time of arrival counts', {
+      log.warn('The message has no usable publish time, so its arrival time is used.', {
         event: 'publish_time_assumed',
         messageId: message.id,
         publishTime: message.assumedPublishTime,
@@ -122,12 +124,12 @@ function checkMessage(message: unknown): void {
   );
 }
 
-/** An error in the log is no reason for another delivery. */
+/** A failure of `report` must not cause a redelivery. */
 function callReport({ report }: DeliverOptions, outcome: Outcome, log: Log): void {
   try {
     report?.(outcome, log);
   } catch {
-    // No log is left for it.
+    // The log itself may be what failed.
   }
 }
 
@@ -154,27 +156,31 @@ function run(handler: Handler, message: Message, source: string, options: Run): 
       controller.abort(error);
       resolve(retry(error));
     };
-    const onStop = (): void => end(new TransientError('DELIVERY_STOPPED', 'the receiver is closing'));
+    const onStop = (): void => end(new TransientError('DELIVERY_STOPPED', 'The receiver is closing.'));
     const cancel = clock.after(timeoutMs, () => {
-      end(new TransientError('HANDLER_TIMEOUT', `the handler took longer than ${options.handlerTimeout}`));
+      end(new TransientError('HANDLER_TIMEOUT', `The handler took longer than ${options.handlerTimeout}.`));
     });
     const forget = options.stop && onAbort(options.stop, onStop);
     const release = (): void => {
       cancel();
       forget?.();
     };
-    // An event of an earlier outcome is not logged again.
+    // An abort listener is not called for a signal that is already aborted.
     if (options.stop?.aborted === true) return onStop();
     void compose(handler, [])(message, context).then((outcome) => {
       release();
-      if (over) log.warn('a handler answered after its deadline', outcomeFields(message, outcome));
+      if (over)
+        log.warn(
+          'A handler finished after its deadline, so its outcome is ignored.',
+          outcomeFields(message, outcome),
+        );
       const isLeftOver = outcome.kind === 'ack' && !isPublished(outcome);
       resolve(isLeftOver ? retry(unpublished()) : outcome);
     });
   });
 }
 
-/** For a log line about an outcome: never a payload. */
+/** Returns the log fields for an outcome. They never include the payload. */
 export function outcomeFields(message: Message, outcome: Outcome): Record<string, string> {
   return {
     messageId: message.id,
@@ -189,19 +195,18 @@ function failureFields(error: unknown): Record<string, string> {
 }
 
 /**
- * The one line of a delivery. Successful deliveries are logged at debug level: metrics count them, and a burst of
- * duplicates must not become a burst of lines. An error without a code is logged with its stack, so that Error
- * Reporting shows where it came from.
+ * Logs a delivery's outcome. Successes use the DEBUG level, so a burst of duplicates does not flood the log. An
+ * unexpected error is logged with its stack trace for Error Reporting.
  */
 export function logOutcome(message: Message, outcome: Outcome, log: Log): void {
   const fields: LogFields = { ...outcomeFields(message, outcome), ...identifiersOf(message) };
   if (outcome.kind === 'ack') return log.debug?.('done', fields);
-  // Only a DEBUG line has whole identifiers: it shows to which message the hashes of the next line belong.
+  // Only DEBUG lines show full identifiers, so this line explains the hashes in the next one.
   log.debug?.('not done', { messageId: message.id, ...identifiersOf(message) });
   const isDone = outcome.kind === 'deadLetter' && outcome.published === true;
-  const text = isDone ? 'dead-lettered' : 'not done: asked for another delivery';
+  const text = isDone ? 'dead-lettered' : 'The delivery failed, and the message will be redelivered.';
   const fault = faultOf(outcome.error);
-  // An operator has to correct it, and until then each of these lines is a message that waits.
+  // The message cannot succeed until an operator fixes the deployment.
   if (fault === 'deployment') log.error(text, { event: 'deployment_fault', ...fields });
   else if (fields['stack_trace'] !== undefined) log.error(text, fields);
   else log.warn(text, fields);
@@ -218,18 +223,17 @@ function identifiersOf({ attributes, orderingKey }: Message): LogFields {
 }
 
 /**
- * The deployment is at fault and not the message, which is delivered again until the source is configured. Without a
- * source, equal message IDs of two topics would count as one message.
+ * The message is retried until a source is configured. Without one, equal message IDs from two topics would collide.
  */
 const unknownSource = (message: Message): ConfigError =>
   new ConfigError(
     'SOURCE_UNKNOWN',
-    `message ${message.id} came without a subscription, and no source is configured; set the source`,
+    `Message ${message.id} does not name its subscription. Set the source option, or SOURCE_SUBSCRIPTION in a function.`,
   );
 
-/** Acknowledged, what the handler wanted published would be lost silently. */
+/** Acknowledging the message would silently lose the messages that the handler returned. */
 const unpublished = (): ConfigError =>
   new ConfigError(
     'NOT_PUBLISHED',
-    'the outcome holds messages that no stage has published; put the publishing middleware around the handler',
+    'The handler returned messages that were not published. Wrap it in guarded, or in the publishing middleware.',
   );

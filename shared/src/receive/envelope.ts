@@ -1,9 +1,9 @@
 /**
- * The JSON body of a wrapped push, `{ message, subscription, deliveryAttempt }`, which Eventarc's events carry too.
+ * Reads the `{ message, subscription, deliveryAttempt }` body of a wrapped push, which Eventarc's events also
+ * contain.
  *
- * Fields come in camel case, in snake case, or in both; the camel case counts. What is absent stays absent: nothing
- * is invented but the publish time, which some senders leave out and which is then the event's own time or, failing
- * that, the time of arrival (publish-time.ts).
+ * Field names may be in camel case or snake case, and camel case takes precedence. A missing publish time is replaced
+ * by the event's time or the arrival time (publish-time.ts).
  */
 import type { Attributes, Message } from '../core/message.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
@@ -19,18 +19,18 @@ import {
   typeName,
 } from './fields.ts';
 
-/** What stands in for a publish time that the message does not name. */
+/** The fallbacks for a missing publish time. */
 export type Arrival = Readonly<{
   /** The wall clock of the process. */
   nowMs: number;
-  /** The time of the event around the message, where there is one. */
+  /** The time of the enclosing event, if there is one. */
   eventMs?: number | undefined;
 }>;
 
 /** `path` precedes the names of fields in errors. */
 export function readEnvelope(body: Fields, path: string, arrival: Arrival): Message {
   const { message } = body;
-  if (!isFields(message)) throw invalidBody(`${path}message`, `is ${typeName(message)}; accepted: an object`);
+  if (!isFields(message)) throw invalidBody(`${path}message`, `is ${typeName(message)}. Expected: an object`);
   return {
     ...readMessage(message, `${path}message.`, arrival),
     ...delivery(
@@ -43,7 +43,7 @@ export function readEnvelope(body: Fields, path: string, arrival: Arrival): Mess
 /** The message alone, in the JSON form of `google.pubsub.v1.PubsubMessage`. */
 export function readMessage(message: Fields, path: string, { nowMs, eventMs }: Arrival): Message {
   const id = optionalText(field(message, 'messageId', 'message_id'), `${path}messageId`);
-  if (id === undefined) throw invalidBody(`${path}messageId`, 'is missing; accepted: a message ID');
+  if (id === undefined) throw invalidBody(`${path}messageId`, 'is missing. Expected: a message ID');
   const orderingKey = optionalText(field(message, 'orderingKey', 'ordering_key'), `${path}orderingKey`);
   const ownMs = readTime(field(message, 'publishTime', 'publish_time'), `${path}publishTime`);
   return {
@@ -55,35 +55,35 @@ export function readMessage(message: Fields, path: string, { nowMs, eventMs }: A
   };
 }
 
-/** The fields of a delivery, as a Message has them: absent rather than empty. */
+/** Returns a Message's delivery fields, and omits those without a value. */
 export function delivery(
   attempt: unknown,
   subscription: string | undefined,
 ): Pick<Message, 'deliveryAttempt' | 'subscription'> {
   const number = typeof attempt === 'string' ? Number(attempt) : attempt;
-  // Emulators say 0 where there is no dead-letter policy; it means that the service does not count.
+  // Emulators send 0 if the subscription has no dead-letter policy.
   const counted = typeof number === 'number' && Number.isSafeInteger(number) && number > 0;
   return { ...(counted && { deliveryAttempt: number }), ...(subscription !== undefined && { subscription }) };
 }
 
-/** Milliseconds since the epoch; undefined where there is nothing. What is there and is no time is refused. */
+/** Returns milliseconds since the epoch, or undefined for an absent value. Throws for an invalid time. */
 export function readTime(value: unknown, path: string): number | undefined {
   if (value === undefined || value === '') return undefined;
   const time = typeof value === 'string' ? parseTimestamp(value) : undefined;
-  if (time === undefined) throw invalidBody(path, `is ${shown(value)}; accepted: an RFC 3339 time`);
+  if (time === undefined) throw invalidBody(path, `is ${shown(value)}. Expected: an RFC 3339 time`);
   return time;
 }
 
 function readAttributes(value: unknown, path: string): Attributes {
   if (value === undefined || value === null) return {};
-  if (!isFields(value)) throw invalidBody(path, `is ${typeName(value)}; accepted: an object of strings`);
+  if (!isFields(value)) throw invalidBody(path, `is ${typeName(value)}. Expected: an object of strings`);
   for (const [key, text] of Object.entries(value)) {
     const name = `${path}[${shown(key)}]`;
-    if (typeof text !== 'string') throw invalidBody(name, `is ${shown(text)}; accepted: a string`);
+    if (typeof text !== 'string') throw invalidBody(name, `is ${shown(text)}. Expected: a string`);
     if (!key.isWellFormed() || !text.isWellFormed()) {
-      throw invalidBody(name, 'holds half a surrogate pair; accepted: well-formed text');
+      throw invalidBody(name, 'contains half a surrogate pair');
     }
   }
-  // Copied by definition and not by assignment: a key named __proto__ is a key like any other.
+  // Object.fromEntries treats a key named __proto__ like any other key.
   return Object.fromEntries(Object.entries(value)) as Attributes;
 }

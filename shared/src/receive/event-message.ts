@@ -25,7 +25,7 @@ const EVENT = Symbol('CloudEvent');
 export function messageFromEvent(event: CloudEvent, nowMs: number): Message {
   for (const name of ['id', 'source', 'type']) {
     if (optionalText(propertyOf(event, name), `event.${name}`) === undefined) {
-      throw invalidBody(`event.${name}`, 'is missing. Pass the CloudEvent of a second-generation function.');
+      throw invalidBody(`event.${name}`, 'is missing. Pass the CloudEvent of a second-generation function');
     }
   }
   const message = event.type === EVENT_TYPE ? fromPubsub(event, nowMs) : fromOtherService(event, nowMs);
@@ -34,7 +34,7 @@ export function messageFromEvent(event: CloudEvent, nowMs: number): Message {
 
 function fromPubsub({ data, time }: CloudEvent, nowMs: number): Message {
   if (!isFields(data))
-    throw invalidBody('event.data', `is ${typeName(data)}; accepted: an object with a message`);
+    throw invalidBody('event.data', `is ${typeName(data)}. Expected: an object with a message`);
   return readEnvelope(data, 'event.data.', { nowMs, eventMs: readTime(time ?? undefined, 'event.time') });
 }
 

@@ -1,4 +1,4 @@
-/** `pubsub-guarantees/receive/fetch`: a push endpoint for Hono, Next.js and other hosts of the Fetch API. */
+/** `pubsub-guarantees/receive/fetch`: a push endpoint for Hono, Next.js and other frameworks that use the Fetch API. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { refused, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
@@ -75,7 +75,7 @@ export function fetchHandler(
     );
 
   const reject = ({ status, reason }: Rejection): Response => {
-    log.warn('refused a request', { status, error: reason });
+    log.warn('Rejected a request.', { status, error: reason });
     return toResponse({ status, body: JSON.stringify({ error: reason }) });
   };
 

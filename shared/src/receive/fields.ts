@@ -1,17 +1,14 @@
-/**
- * Reading fields of a body that another program wrote. Every refusal names the field, so that a dead letter can be
- * understood without the sender's source.
- */
+/** Reads the fields of a request body. Every error names the field, so that the dead letter explains itself. */
 import { PermanentError, textOf } from '../core/errors.ts';
 import { checkJsonDepth } from '../input/json.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** The body came from Pub/Sub or Eventarc, or says so, and cannot be understood: a dead letter. */
+/** The error for a malformed delivery from Pub/Sub or Eventarc, which is dead-lettered. */
 export const invalidBody = (field: string, problem: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_BODY', `${field} ${problem}`, { cause });
+  new PermanentError('INVALID_BODY', `${field} ${problem}.`, { cause });
 
-/** The request is no delivery at all: there is nothing to save. */
+/** The error for a request that is not a delivery, so there is no message to save. */
 export const notFromPubsub = (problem: string): PermanentError =>
   new PermanentError('NOT_FROM_PUBSUB', problem);
 
@@ -21,7 +18,7 @@ export const isFields = (value: unknown): value is Fields =>
 /** Returns undefined for bytes that are not JSON in UTF-8. Throws `NOT_FROM_PUBSUB` for JSON that nests too deeply. */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
-    checkJsonDepth(bytes, 'the body');
+    checkJsonDepth(bytes, 'The body');
   } catch (error) {
     throw notFromPubsub(textOf(error));
   }
@@ -37,7 +34,7 @@ export function parseAnyJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** The first of the spellings that is there; `null` counts as absent, as in proto3 JSON. */
+/** Returns the value of the first spelling that is present. `null` counts as absent, as in proto3 JSON. */
 export function field(fields: Fields, ...spellings: readonly string[]): unknown {
   for (const spelling of spellings) {
     const value = fields[spelling];
@@ -46,36 +43,35 @@ export function field(fields: Fields, ...spellings: readonly string[]): unknown 
   return undefined;
 }
 
-/** A string that is there and not empty, or undefined. */
+/** Returns a non-empty string, or undefined if the value is absent or empty. */
 export function optionalText(value: unknown, path: string): string | undefined {
   if (value === undefined || value === null || value === '') return undefined;
-  if (typeof value !== 'string') throw invalidBody(path, `is ${shown(value)}; accepted: a string`);
-  if (!value.isWellFormed())
-    throw invalidBody(path, 'holds half a surrogate pair; accepted: well-formed text');
+  if (typeof value !== 'string') throw invalidBody(path, `is ${shown(value)}. Expected: a string`);
+  if (!value.isWellFormed()) throw invalidBody(path, 'contains half a surrogate pair');
   return value;
 }
 
-/** For error texts about what may hold a payload, which is never in one: errors are logged. */
+/** Describes a value by its type only. Use it for fields that may contain a payload, because errors are logged. */
 export function typeName(value: unknown): string {
   if (value === undefined) return 'missing';
   if (value === null) return 'null';
   return `of type ${Array.isArray(value) ? 'array' : typeof value}`;
 }
 
-/** For error texts: short, and of any type. For fields that hold no payload. */
+/** Shortens a value for an error message. Do not use it for a payload. */
 export function shown(value: unknown): string {
   const text = value === undefined ? 'missing' : (JSON.stringify(value) ?? typeof value);
   return text.length > 60 ? `${text.slice(0, 60)}…` : text;
 }
 
 /**
- * Standard base64 with padding, checked by writing it again: a lenient decoder skips what it does not know, and the
- * subscriber would get other bytes than were sent.
+ * Decodes standard, padded base64. The result is re-encoded and compared, because Node's decoder silently skips
+ * invalid characters.
  */
 export function decodeBase64(value: unknown, path: string): Buffer {
   if (value === undefined || value === null || value === '') return Buffer.alloc(0);
   // The payload itself is never in an error: errors are logged.
-  if (typeof value !== 'string') throw invalidBody(path, `is of type ${typeof value}; accepted: base64`);
+  if (typeof value !== 'string') throw invalidBody(path, `is of type ${typeof value}. Expected: base64`);
   const bytes = Buffer.from(value, 'base64');
   if (bytes.toString('base64') !== value) throw invalidBody(path, 'is not base64 with padding');
   return bytes;

@@ -1,36 +1,35 @@
 /**
- * Google's keys, kept in the process. New keys take the place of the kept ones only once they have been read: an
- * address that does not answer makes no token that was good a bad one.
+ * Caches Google's signing keys. The cached keys are replaced only after new keys have been fetched, so an outage does
+ * not invalidate good tokens.
  *
- * One reading is in flight at a time, and all tokens that need it share it. A failed reading is not repeated for each
- * request: the next one starts after a pause, doubled with each failure. Keys that are older than their reply allowed
- * count for a day more while no others can be read; after that, requests get 503 and their sender retries them.
+ * All tokens share one fetch at a time, and failed fetches are retried with backoff. Expired keys stay valid for one
+ * more day while no others can be fetched. After that, requests get status 503.
  */
 import { type Certificates, OAuth2Client } from 'google-auth-library';
 
-/** The keys by key ID, as PEM, and for how long their reply allows to keep them. */
+/** The PEM keys by key ID, and how long they may be cached. */
 type KeyReading = Readonly<{ certificates: Certificates; maxAgeMs: number }>;
 
-/** One reading. Rejects where the keys cannot be had. */
+/** Fetches the keys once. Rejects if they are unavailable. */
 export type KeyReader = () => Promise<KeyReading>;
 
-/** The keys to judge a token of this key by. Rejects where they cannot be had and the key is not known. */
+/** Returns the keys for verifying a token with this key ID. Rejects if the key is unknown and the fetch fails. */
 export type KeySource = (keyId: string) => Promise<Certificates>;
 
 const READ_TIMEOUT_MS = 10_000;
-/** Any caller can send a token of an unknown key: such tokens cause at most one reading a minute. */
+/** Anyone can send a token with an unknown key ID, so such tokens cause at most one fetch a minute. */
 const REREAD_MS = 60_000;
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 60_000;
-/** Long enough for an outage; a key that Google withdrew must not count for good. */
+/** Long enough to survive an outage, but a revoked key must not stay valid forever. */
 const STALE_MS = 86_400_000;
 
 /** Reads Google's own keys. `address` is for tests; default: Google's. */
 export function googleKeys(address?: string): KeyReader {
   return async () => {
-    // A client keeps what it has read, and reads anew for each call once that has run out: one client for each reading.
+    // Each fetch uses a new client, because a client has its own cache.
     const client = new OAuth2Client({
-      // The client repeats a request that failed: the bound is on all of them together.
+      // The timeout covers the client's own retries too.
       transporterOptions: { signal: AbortSignal.timeout(READ_TIMEOUT_MS) },
       ...(address !== undefined && { endpoints: { oauth2FederatedSignonPemCertsUrl: address } }),
     });
@@ -66,7 +65,8 @@ export function keptKeys(read: KeyReader, monotonic: () => number): KeySource {
   };
   const refreshed = (): Promise<Kept> => {
     if (reading !== undefined) return reading;
-    if (monotonic() < pausedUntil) return Promise.reject(new Error('the last reading failed a moment ago'));
+    if (monotonic() < pausedUntil)
+      return Promise.reject(new Error('The previous fetch failed a moment ago.'));
     reading = readOnce();
     return reading;
   };
@@ -75,7 +75,7 @@ export function keptKeys(read: KeyReader, monotonic: () => number): KeySource {
     if (kept === undefined || now >= kept.freshUntil + STALE_MS) return (await refreshed()).certificates;
     const { certificates, readAt, freshUntil } = kept;
     if (!Object.hasOwn(certificates, keyId)) {
-      // A key that Google began to use after the others were read is read when its first token comes.
+      // A new key is fetched when its first token arrives.
       return now - readAt < REREAD_MS && failures === 0 ? certificates : (await refreshed()).certificates;
     }
     if (now < freshUntil) return certificates;

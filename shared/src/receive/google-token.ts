@@ -26,7 +26,7 @@ export type Verdict =
 
 /** Both are Google's (https://developers.google.com/identity/openid-connect/openid-connect#validatinganidtoken). */
 const ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
-/** What a clock may be off, as the library has it for `iat`. */
+/** The allowed clock skew, which matches the library's allowance for `iat`. */
 const SKEW_MS = 300_000;
 
 /** Returns a function that checks the value of an Authorization header and never rejects. */
@@ -39,17 +39,22 @@ export function tokenVerifier(
   return async (authorization) => {
     const token = /^Bearer ([\w.~+/=-]+)$/i.exec(authorization)?.[1];
     if (token === undefined)
-      return { allowed: false, status: 401, reason: 'the request has no bearer token', proof: 'none' };
+      return { allowed: false, status: 401, reason: 'The request has no bearer token.', proof: 'none' };
     const { alg, kid } = headerOf(token);
-    // Google signs with nothing else; whatever a token says of itself, no other way of checking it is tried.
+    // Google uses only this algorithm, so a token cannot choose another.
     if (alg !== 'RS256' || typeof kid !== 'string') {
-      return refused(401, 'the token is not signed with RS256 by a named key');
+      return refused(401, 'The token is not signed with RS256, or has no key ID.');
     }
     let certificates: Certificates;
     try {
       certificates = await keysFor(kid);
     } catch {
-      return { allowed: false, status: 503, reason: "Google's keys cannot be read", proof: 'not judged' };
+      return {
+        allowed: false,
+        status: 503,
+        reason: "Google's signing keys could not be fetched.",
+        proof: 'not judged',
+      };
     }
     return verdictOn(await payloadOf(token, certificates, audiences), serviceAccounts, clock.now());
   };
@@ -64,7 +69,7 @@ function headerOf(token: string): Readonly<{ alg?: unknown; kid?: unknown }> {
   }
 }
 
-/** The payload of a token that is signed, of the right issuer, audience and time; undefined for every other. */
+/** Returns the payload if the signature, issuer, audience and time are valid, and otherwise undefined. */
 async function payloadOf(
   token: string,
   certificates: Certificates,
@@ -79,7 +84,7 @@ async function payloadOf(
     );
     return ticket.getPayload();
   } catch {
-    // Its error texts hold the token, which belongs into no log.
+    // The error message contains the token, so it must not be logged.
     return undefined;
   }
 }
@@ -90,17 +95,17 @@ function verdictOn(
   nowMs: number,
 ): Verdict {
   if (payload === undefined) {
-    return refused(401, 'the token is not signed by Google, for another audience, or out of its time');
+    return refused(401, "The token's signature, issuer, audience or time is invalid.");
   }
   // The library allows five minutes after the end; a token lives for an hour, so there is no need.
-  if (payload.exp * 1_000 <= nowMs) return refused(401, 'the token has expired');
+  if (payload.exp * 1_000 <= nowMs) return refused(401, 'The token has expired.');
   const { nbf } = payload as Readonly<{ nbf?: unknown }>;
   if (nbf !== undefined && !(typeof nbf === 'number' && nbf * 1_000 <= nowMs + SKEW_MS)) {
-    return refused(401, 'the token is not valid yet');
+    return refused(401, 'The token is not valid yet.');
   }
-  if (payload.email_verified !== true) return refused(403, 'the e-mail address of the token is not verified');
+  if (payload.email_verified !== true) return refused(403, "The token's email address is not verified.");
   if (payload.email === undefined || !serviceAccounts.includes(payload.email)) {
-    return refused(403, 'the token is of another account');
+    return refused(403, 'The token belongs to a different service account.');
   }
   return { allowed: true };
 }

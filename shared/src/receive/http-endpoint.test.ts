@@ -80,7 +80,7 @@ test('a handler that returns nothing is answered 503 with one line each time, an
   const { endpoint, lines, publisher, handled } = setUp(async () => undefined as never);
   for (let request = 1; request <= 5; request += 1) {
     const response = await endpoint(post(BODY));
-    const error = 'NO_OUTCOME: the handler answered with undefined; accepted: an outcome, for example ack()';
+    const error = 'NO_OUTCOME: The handler returned undefined. Expected: an outcome, for example ack().';
     assert.deepEqual([response.status, json(response)], [503, { error, messageId: '42' }]);
     assert.deepEqual([handled.length, lines.length], [request, request]);
   }
@@ -88,7 +88,7 @@ test('a handler that returns nothing is answered 503 with one line each time, an
     const { severity, message, messageId, code, outcome } = JSON.parse(line) as Record<string, string>;
     assert.deepEqual(
       [severity, message, messageId, code, outcome],
-      ['WARNING', 'not done: asked for another delivery', '42', 'NO_OUTCOME', 'retry'],
+      ['WARNING', 'The delivery failed, and the message will be redelivered.', '42', 'NO_OUTCOME', 'retry'],
     );
   }
   assert.equal(publisher.published.length, 0);
@@ -138,7 +138,7 @@ test('B18: a dead letter that is not published leaves the delivery where it is',
   publisher.failOn(1, 'refused');
   const response = await endpoint(post({ message: {} }));
   assert.equal(response.status, 503);
-  assert.match(lines.join('\n'), /was not published/);
+  assert.match(lines.join('\n'), /Could not publish the dead letter/);
   const without = setUp(undefined, {
     publisher: undefined,
     deadLetterTopic: undefined,
@@ -176,7 +176,7 @@ test('a request that is no delivery is refused with 400, and nothing is publishe
     const { endpoint, publisher, lines, handled } = setUp();
     const response = await endpoint(post(body));
     assert.equal(response.status, 400, body);
-    assert.match(json(response)['error'] ?? '', /accepted: a Pub\/Sub push/);
+    assert.match(json(response)['error'] ?? '', /Expected: a Pub\/Sub push/);
     assert.ok(!response.body.includes('\n'));
     assert.deepEqual([publisher.published.length, handled.length, lines.length], [0, 0, 1]);
   }
@@ -187,7 +187,7 @@ test('another method than POST is refused with 405', async () => {
   for (const method of ['GET', 'HEAD', 'PUT', 'DELETE', 'OPTIONS']) {
     const response = await endpoint({ method, headers: {}, rawBody: new Uint8Array() });
     assert.equal(response.status, 405);
-    assert.match(json(response)['error'] ?? '', new RegExp(`${method}; accepted: POST`));
+    assert.match(json(response)['error'] ?? '', new RegExp(`${method}\\. Expected: POST`));
   }
   assert.equal(publisher.published.length, 0);
 });
@@ -211,7 +211,7 @@ test('options are checked when the endpoint is made', () => {
   const topicAlone = { ...options, handlerTimeout: '60s', deadLetterTopic: 'dead' } as const;
   assert.throws(
     () => httpEndpoint(async () => ack(), topicAlone),
-    refusal('publisher', /deadLetterTopic \("dead"\)$/),
+    refusal('publisher', /deadLetterTopic is set \("dead"\)\.$/),
   );
   const publisherAlone = { ...options, handlerTimeout: '60s', publisher: memoryPublisher() } as const;
   assert.throws(() => httpEndpoint(async () => ack(), publisherAlone), refusal('deadLetterTopic'));

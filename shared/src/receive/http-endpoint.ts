@@ -1,9 +1,9 @@
 /**
- * The HTTP endpoint: a delivery by push or Eventarc in, a status out. 2xx acknowledges, everything else asks for
- * another delivery (https://cloud.google.com/pubsub/docs/push#receive_push).
+ * Turns a push or Eventarc request into an HTTP status. A 2xx status acknowledges the message, and any other status
+ * causes a redelivery (https://cloud.google.com/pubsub/docs/push#receive_push).
  *
- * A delivery that cannot be read is published to the dead letters as it came, and only then acknowledged. A request
- * that is no delivery is refused with 400 and changes nothing: had it been one, Pub/Sub would still have the message.
+ * A malformed delivery is dead-lettered unchanged and then acknowledged. A request that does not look like a delivery
+ * gets status 400, so Pub/Sub keeps the message if it was one.
  */
 import type { Duration } from '../core/duration.ts';
 import { composeDeadLetter, legalAttributes } from '../dead-letter/compose-dead-letter.ts';
@@ -36,35 +36,37 @@ import { headerAttributes } from './unwrapped.ts';
 
 export type { HttpRequest } from './http-request.ts';
 
-/** What the server is to answer. A status of 2xx acknowledges the push. */
+/** The response for your server to send. A 2xx status acknowledges the message. */
 export type HttpResponse = Readonly<{ status: number; body: string }>;
 
 type DeadLetters = Readonly<{ publisher: Publisher; topic: string }>;
 
 export type HttpEndpointOptions = Readonly<{
-  /** Names the consuming function or subscriber; scopes everything that is stored for it. */
+  /** The name of your function or subscriber. Each consumer has its own stored records. */
   consumer: string;
-  /** The subscription. Default: as delivered. */
+  /**
+   * The name that scopes stored records, together with `consumer`. Default: the subscription that the request names.
+   */
   source?: string;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
   /**
-   * How long a handler may take (at least `1ms`, above the `minimumHandlerTime` of `dedup` or `inbox`); below the
-   * subscription's ack deadline and the platform's request timeout.
+   * How long a handler may run. It must be more than the `minimumHandlerTime` of `dedup` or `inbox`. Keep it below
+   * the subscription's ack deadline and the platform's request timeout.
    */
   handlerTimeout: Duration;
-  /** Publishes deliveries that cannot be read. Without it they are refused with 503, so that Pub/Sub keeps them. */
+  /** Dead-letters malformed deliveries. Without it, they get status 503 and Pub/Sub redelivers them. */
   publisher?: Publisher;
   /**
-   * Where `publisher` publishes them: an ID in its project, or `projects/…/topics/…`. Given together with
-   * `publisher`, or without it not at all.
+   * The topic for malformed deliveries, as an ID or `projects/…/topics/…`. Set it together with `publisher`. Default:
+   * none.
    */
   deadLetterTopic?: string;
   /**
-   * Aborted when the process has to end: a delivery that is not done then is answered 503, and its signal aborted
-   * (default: never).
+   * Abort this signal at shutdown. Unfinished deliveries then get status 503, and their handlers' signals are
+   * aborted. Default: none.
    */
   stop?: AbortSignal;
 }>;
@@ -81,10 +83,11 @@ export const ENDPOINT_SHAPE: Shape<Required<HttpEndpointOptions>> = {
 };
 
 /**
- * A handler that returns no outcome is answered 503 each time, with a warning of code `NO_OUTCOME`: the subscription's retry
- * policy spaces the deliveries, and its dead-letter policy ends them.
+ * Creates a push endpoint that works with any HTTP framework. It returns status 204 to acknowledge a message, 503 to
+ * request a retry, and 400 if the request is not a Pub/Sub push. It does not authenticate the caller.
  *
- * Throws ConfigError for a handler, a consumer or a source that is none, and for a `handlerTimeout` that is not a duration or too short for a part of the handler.
+ * If the handler returns no outcome, every delivery gets status 503 and logs `NO_OUTCOME`. Throws ConfigError if the
+ * handler or an option is invalid, or if `handlerTimeout` is too short for the handler's middleware.
  *
  * @example
  * const endpoint = httpEndpoint(handler, {
@@ -109,8 +112,8 @@ export function httpEndpoint(
 
   return async (request) => {
     if (request.method !== 'POST') {
-      log.warn('refused a request', { status: 405, method: request.method });
-      return json(405, { error: `method ${request.method}; accepted: POST` });
+      log.warn('Rejected a request.', { status: 405, method: request.method });
+      return json(405, { error: `The method is ${request.method}. Expected: POST.` });
     }
     let message: Message;
     try {
@@ -131,8 +134,8 @@ export function httpEndpoint(
 function deadLettersOf(publisher?: Publisher, topic?: string): DeadLetters | undefined {
   if (publisher !== undefined && topic !== undefined) return { publisher, topic };
   if (publisher === undefined && topic === undefined) return undefined;
-  if (topic === undefined) throw refused('deadLetterTopic', topic, 'a topic, with publisher');
-  throw refused('publisher', publisher, `a publisher, with deadLetterTopic ("${topic}")`);
+  if (topic === undefined) throw refused('deadLetterTopic', topic, 'a topic, because publisher is set');
+  throw refused('publisher', publisher, `a publisher, because deadLetterTopic is set ("${topic}")`);
 }
 
 type Unread = Readonly<{ deadLetters: DeadLetters | undefined; log: Log; consumer: string; source?: string }>;
@@ -144,12 +147,12 @@ async function unreadable(
 ): Promise<HttpResponse> {
   const [code, reason] = [codeOf(error), textOf(error)];
   if (!(error instanceof PermanentError) || code === 'NOT_FROM_PUBSUB') {
-    log.warn('refused a request that is no delivery', { status: 400, code, error: reason });
+    log.warn('Rejected a request that is not a Pub/Sub delivery.', { status: 400, code, error: reason });
     return json(400, { error: reason });
   }
   if (deadLetters === undefined) {
-    log.error('a delivery cannot be read, and no dead-letter topic is configured', { code, error: reason });
-    return json(503, { error: `${reason}; no dead-letter topic is configured` });
+    log.error('A delivery is malformed, and no dead-letter topic is configured.', { code, error: reason });
+    return json(503, { error: `${reason} No dead-letter topic is configured.` });
   }
   try {
     const { data, attributes } = asReceived(request);
@@ -161,23 +164,25 @@ async function unreadable(
       from: { consumer, source },
     });
     const messageId = await deadLetters.publisher.publish(letter.message);
-    log.warn('dead-lettered a delivery that cannot be read', {
+    log.warn('Dead-lettered a malformed delivery.', {
       code,
       error: reason,
       deadLetterId: messageId,
     });
     return json(200, { deadLetterReason: code, deadLetterError: reason, deadLetterId: messageId });
   } catch (failure) {
-    log.error('the dead letter of a delivery that cannot be read was not published', {
+    log.error('Could not publish the dead letter of a malformed delivery.', {
       code: codeOf(failure),
       error: textOf(failure),
       deadLetterError: reason,
     });
-    return json(503, { error: `${reason}; its dead letter was not published: ${textOf(failure)}` });
+    return json(503, { error: `${reason} Could not publish the dead letter: ${textOf(failure)}` });
   }
 }
 
-/** The body, and of the headers what may belong to the message: `ce-` headers and an unwrapped push's attributes. */
+/**
+ * Returns the body and the headers that may belong to the message: `ce-` headers and an unwrapped push's attributes.
+ */
 function asReceived(request: HttpRequest): { data: Uint8Array; attributes: Attributes } {
   const headers = headersOf(request);
   const contentType = headers.get('content-type');

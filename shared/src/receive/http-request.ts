@@ -1,16 +1,14 @@
-/**
- * What endpoints need of an HTTP request: nothing of any framework, and the body as the bytes that came in.
- */
+/** An HTTP request in a form that does not depend on a framework. */
 
 export type HttpRequest = Readonly<{
   method: string;
-  /** Names in any case. */
+  /** The request headers. Names are case-insensitive. */
   headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  /** As received: not parsed, not decoded. */
+  /** The request body as raw bytes. Do not parse it first. */
   rawBody: Uint8Array;
 }>;
 
-/** Names in lower case; a header that came more than once is joined as RFC 9110 section 5.3 says. */
+/** Headers with lowercase names. Repeated headers are joined as in RFC 9110, section 5.3. */
 export type Headers = ReadonlyMap<string, string>;
 
 export function headersOf(request: HttpRequest): Headers {

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/receive`: from a request to an outcome, and what is in flight. Pull subscribers are under `/receive/pubsub`. */
+/**
+ * `pubsub-guarantees/receive`: receivers for push requests and CloudEvents, and memory limits. The pull receiver is
+ * in `/receive/pubsub`.
+ */
 export { type BytesInFlight, bytesInFlight, payloadsThatFit } from './bytes-in-flight.ts';
 export { bytesFor } from '../core/memory-limit.ts';
 export { cloudEventHandler, type CloudEventHandlerOptions } from './cloud-event-handler.ts';

@@ -1,6 +1,6 @@
 /**
- * The event of a first-generation background function, `{ context, data }`, which the functions framework still
- * accepts. It names the topic but not the subscription: the source has to be configured where such events come in.
+ * Reads the `{ context, data }` event of a first-generation background function. It does not name the subscription,
+ * so the receiver needs the `source` option.
  */
 import type { Message } from '../core/message.ts';
 import { delivery, readMessage, readTime } from './envelope.ts';
@@ -16,10 +16,10 @@ export function isLegacyEvent(body: Fields): boolean {
 
 export function readLegacyEvent(body: Fields, nowMs: number): Message {
   const { context, data } = body;
-  if (!isFields(context)) throw invalidBody('context', `is ${shown(context)}; accepted: an object`);
-  if (!isFields(data)) throw invalidBody('data', `is ${shown(data)}; accepted: an object`);
+  if (!isFields(context)) throw invalidBody('context', `is ${shown(context)}. Expected: an object`);
+  if (!isFields(data)) throw invalidBody('data', `is ${shown(data)}. Expected: an object`);
   const messageId = optionalText(field(context, 'eventId', 'event_id'), 'context.eventId');
-  if (messageId === undefined) throw invalidBody('context.eventId', 'is missing; accepted: a message ID');
+  if (messageId === undefined) throw invalidBody('context.eventId', 'is missing. Expected: a message ID');
   const eventMs = readTime(field(context, 'timestamp'), 'context.timestamp');
   return {
     ...readMessage({ ...data, messageId }, 'data.', { nowMs, eventMs }),

@@ -1,10 +1,9 @@
 /**
- * How long a message that failed waits here before it is given back. A subscription without a retry policy delivers what
- * is given back at once, so a handler that fails fast would otherwise run hundreds of times a second.
+ * Computes the backoff before a failed message is nacked. Without a retry policy, Pub/Sub redelivers immediately, so
+ * a handler that fails fast would run hundreds of times a second.
  *
- * Per message, growing with each failure in a row, and forgotten when it succeeds. A crash forgets all of them: they
- * begin small again. What is known is bounded: of many thousands of messages that fail, the one that failed longest ago
- * is forgotten first.
+ * Failure counts are kept in memory per message, and reset on success. If too many messages fail, the oldest count is
+ * dropped.
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { codeOf, refused } from '../core/errors.ts';
@@ -12,9 +11,9 @@ import { askedPauseMs, type Outcome } from '../core/outcome.ts';
 import { type RetryPauses, retryPauses } from '../core/options.ts';
 
 export type Pauses = Readonly<{
-  /** Counts a failure, and says how long the message waits: `longestMs` at most. In milliseconds. */
+  /** Records a failure and returns the backoff in milliseconds, at most `longestMs`. */
   failed(messageId: string, outcome: Failed, longestMs: number): number;
-  /** How often in a row the handler has answered nothing for this message. */
+  /** How many consecutive times the handler has returned no outcome for this message. */
   noOutcomes(messageId: string): number;
   /** The message is done. */
   forget(messageId: string): void;
@@ -28,15 +27,11 @@ const MAX = '60s';
 /** About 100 bytes each. */
 const MOST_KNOWN = 10_000;
 
-/** `roomMs`: how long the client holds a message beyond its handler. Throws ConfigError. */
+/** `roomMs` is how long the client can keep a message after its handler's timeout. Throws ConfigError. */
 export function growingPauses(retry: RetryPauses, roomMs: number): Pauses {
   const { minMs, maxMs } = retryPauses(retry, MIN, MAX);
   if (retry.max !== undefined && maxMs > roomMs) {
-    throw refused(
-      'retry.max',
-      retry.max,
-      `at most what maxExtension leaves beside handlerTimeout (${roomMs} ms)`,
-    );
+    throw refused('retry.max', retry.max, `at most maxExtension minus handlerTimeout (${roomMs} ms)`);
   }
   const known = new Map<string, Known>();
   return {

@@ -1,20 +1,20 @@
 /**
- * The publish time of a delivery, or the time of its arrival where the sender names none.
+ * Chooses a delivery's publish time, and falls back to the arrival time.
  *
- * Senders fill what they do not know with a default of their language: an empty text, the Unix epoch (firebase-tools),
- * the year 1 (Go). None of these is a time at which Pub/Sub published anything, and a delay counted from one would be over
- * long ago. A time that is ahead of this process is kept for up to a day, because this process may have the slow clock.
+ * Some senders fill in a default, such as an empty string, the Unix epoch (firebase-tools) or the year 1 (Go). A
+ * delay that counted from such a time would already be over. A future time is accepted for up to a day, because this
+ * process's clock may be behind.
  */
 import type { Message } from '../core/message.ts';
 
 export type PublishTime = Pick<Message, 'publishTime' | 'assumedPublishTime'>;
 
-/** A clock that is further behind than this would fail at everything else first: certificates, tokens, leases. */
+/** A clock that is further behind would already break certificates and tokens. */
 const MOST_AHEAD_MS = 86_400_000;
 
 /**
- * `candidates` in milliseconds since the epoch: the message's own time, then that of the event around it. `nowMs` is the
- * wall clock at the arrival. A redelivery without a usable time counts a `delay` anew: late, and never early.
+ * `candidates` are the message's publish time and then the event's time, in milliseconds since the epoch. `nowMs` is
+ * the arrival time. If no candidate is usable, each redelivery restarts a `delay`.
  */
 export function publishTimeOf(candidates: readonly (number | undefined)[], nowMs: number): PublishTime {
   const usable = candidates.find((time) => isSet(time) && time <= nowMs + MOST_AHEAD_MS);

@@ -1,6 +1,4 @@
-/**
- * The messages of Google's client for Pub/Sub: read into a Message, and answered.
- */
+/** Converts, acks and nacks the messages of Google's Pub/Sub client. */
 import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
@@ -9,13 +7,13 @@ import { releaseNacked } from '../google/pubsub-versions.ts';
 import { delivery } from './envelope.ts';
 import { publishTimeOf } from './publish-time.ts';
 
-/** Waits for the service's answer where the subscription is exactly-once; elsewhere the client answers at once. */
+/** Acks or nacks a message. It waits for Pub/Sub's confirmation only on an exactly-once subscription. */
 export async function answer(received: ClientMessage, isDone: boolean, log: Log): Promise<void> {
   try {
     await (isDone ? received.ackWithResponse() : received.nackWithResponse());
     if (!isDone) releaseNacked(received);
   } catch (error) {
-    log.warn('an answer was refused: the message comes again', {
+    log.warn('Pub/Sub rejected an ack or nack, so the message will be redelivered.', {
       messageId: received.id,
       answer: isDone ? 'ack' : 'nack',
       code: codeOfClient(error),
@@ -24,7 +22,7 @@ export async function answer(received: ClientMessage, isDone: boolean, log: Log)
   }
 }
 
-/** `nowMs`, the wall clock, stands in for a publish time that the server did not send. */
+/** `nowMs` is the arrival time, which replaces a missing publish time. */
 export function toMessage(received: ClientMessage, subscription: string, nowMs: number): Message {
   const { id, orderingKey, publishTime } = received;
   const isFiner = publishTime.getMicroseconds() > 0 || publishTime.getNanoseconds() > 0;
@@ -32,7 +30,7 @@ export function toMessage(received: ClientMessage, subscription: string, nowMs: 
     id,
     data: Buffer.from(received.data),
     attributes: { ...received.attributes },
-    // A time that was not sent is the epoch to the client, or no time at all.
+    // The client reports a missing time as the epoch or as an invalid date.
     ...publishTimeOf([publishTime.getTime() + (isFiner ? 1 : 0)], nowMs),
     ...(orderingKey !== undefined && orderingKey !== '' && { orderingKey }),
     ...delivery(received.deliveryAttempt, subscription),
@@ -43,7 +41,7 @@ export function toMessage(received: ClientMessage, subscription: string, nowMs: 
 export const nameOf = (subscription: Subscription): string =>
   subscription.name.replace('{{projectId}}', subscription.pubsub.projectId);
 
-/** The client's errors have a number of gRPC or, for acks, a word. */
+/** The client's errors have a numeric gRPC code, or a string code for acks. */
 export function codeOfClient(error: unknown): string {
   if (typeof error !== 'object' || error === null) return codeOf(error);
   if ('errorCode' in error) return String(error.errorCode);

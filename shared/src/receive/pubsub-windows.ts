@@ -1,8 +1,4 @@
-/**
- * What a subscription is set to, for `checkTimeouts`. It is only looked at to say what does not fit: a subscription that
- * may not be read (`pubsub.subscriptions.get`, in roles/pubsub.viewer) or does not answer is simply not known, and so are
- * its topic's snapshots (`pubsub.snapshots.list` in the project).
- */
+/** Reads a subscription's settings for `checkTimeouts`. Settings that cannot be read are treated as unknown. */
 import type { PubSub } from '@google-cloud/pubsub';
 import { withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -14,7 +10,11 @@ import { checkOptions, clock as aClock, durationFrom, port, text } from '../core
 type ProtoDuration = Readonly<{ seconds?: unknown; nanos?: unknown }>;
 
 /**
- * Within `callTimeout`, default 5 s; undefined when nothing is known. Rejects with ConfigError for wrong arguments alone. `client` stays the caller's.
+ * Reads a subscription's timeouts and retention periods for `checkTimeouts`. It needs `pubsub.subscriptions.get` and
+ * `pubsub.snapshots.list`, which are both in roles/pubsub.viewer.
+ *
+ * Returns undefined if the subscription cannot be read within `callTimeout` (default `5s`). Rejects only with
+ * ConfigError, for an invalid argument.
  *
  * @example
  * const subscription = await subscriptionWindows(pubsub, 'orders-sub', { callTimeout: '2s' });
@@ -25,10 +25,7 @@ export async function subscriptionWindows(
   subscription: string,
   options: Readonly<{ callTimeout?: Duration; clock?: Clock }> = {},
 ): Promise<SubscriptionWindows | undefined> {
-  port(['subscription', 'getClientConfig'], 'a client for Pub/Sub, for example new PubSub()')(
-    'client',
-    client,
-  );
+  port(['subscription', 'getClientConfig'], 'a Pub/Sub client, for example new PubSub()')('client', client);
   text('subscription', subscription);
   checkOptions<typeof options>(options, { callTimeout: durationFrom('1ms'), clock: aClock });
   const { callTimeout = '5s', clock = systemClock() } = options;
@@ -64,7 +61,7 @@ type Metadata = Readonly<{
   }> | null;
 }>;
 
-/** https://cloud.google.com/pubsub/docs/dead-letter-topics: five attempts where the policy names no number. */
+/** Pub/Sub's default for a dead-letter policy: https://cloud.google.com/pubsub/docs/dead-letter-topics */
 const DEFAULT_ATTEMPTS = 5;
 
 function windowsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionWindows {
@@ -83,7 +80,7 @@ function windowsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionW
   };
 }
 
-/** A length of time that is there and not zero: emulators leave out what they do not keep, or say zero. */
+/** Returns undefined for a missing or zero duration, which is how emulators report an unsupported setting. */
 function milliseconds(duration: ProtoDuration | null | undefined): number | undefined {
   if (duration === null || duration === undefined) return undefined;
   const value = Number(duration.seconds ?? 0) * 1_000 + Number(duration.nanos ?? 0) / 1_000_000;

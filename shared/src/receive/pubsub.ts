@@ -1,14 +1,11 @@
 /**
- * The pull subscriber: a handler behind a subscription of Google's client for Pub/Sub. It alone acks and nacks; every
- * message that arrives is settled, whatever the handler does.
+ * The pull receiver, which runs a handler for the messages of a subscription and acks or nacks every one of them.
  *
- * The client extends the leases of the messages in flight, by default for 60 minutes; a crash lets them expire, and
- * they are delivered again. An ack that the service refuses is logged: the message comes again, and the
- * guarantees inside must recognise it.
+ * Google's client extends the ack deadlines of messages in flight. After a crash they expire, and the messages are
+ * redelivered. If Pub/Sub rejects an ack, that is logged and the message is redelivered too.
  *
- * A message that failed waits here before it is given back, longer each time (pauses.ts): its lease is extended
- * meanwhile, so that no other subscriber gets it, and it takes a place of the client's flow control. Closing gives it
- * back at once.
+ * A failed message waits here during its backoff (pauses.ts) and is then nacked. It counts toward the client's flow
+ * control meanwhile. Closing the receiver nacks it immediately.
  */
 import {
   Duration as ClientDuration,
@@ -54,64 +51,62 @@ import { settle } from './settle.ts';
 export { subscriptionWindows } from './pubsub-windows.ts';
 
 export type ReceiveOptions = Readonly<{
-  /** Names the consuming subscriber; scopes everything that is stored for it. */
+  /** The name of your subscriber. Each consumer has its own stored records. */
   consumer: string;
-  /** The subscription. Default: its full name. */
+  /** The name that scopes stored records, together with `consumer`. Default: the subscription's full name. */
   source?: string;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /**
-   * Gets a line at the start, and one for everything that is not acknowledged. Default: that first line, warnings and
-   * errors as JSON on standard error.
-   */
+  /** Receives a line at startup and one for each failed delivery. Default: JSON lines on standard error. */
   log?: Log;
   /**
-   * How long a handler may take (default `60s`, at least `1ms`, at most `maxExtension`, and
-   * above the `minimumHandlerTime` of `dedup` or `inbox`).
+   * How long a handler may run (default `60s`, at most `maxExtension`). It must be more than the `minimumHandlerTime`
+   * of `dedup` or `inbox`.
    */
   handlerTimeout?: Duration;
   /** How many handlers run at once (default 100, at least 1). */
   concurrency?: number;
   /**
-   * How long a message that failed waits before it is given back (default `100ms` to `60s`): longer with each failure
-   * in a row, and at least as long as its handler asked for. Beside the subscription's own retry policy, which begins
-   * when it is given back.
+   * The backoff before a failed message is nacked (default `100ms` to `60s`). It doubles after each consecutive
+   * failure, and a handler can ask for a longer delay. The subscription's own retry policy adds to it.
    */
   retry?: RetryPauses;
   /**
-   * How many messages wait after a failure without keeping a handler from running (default: half of `concurrency`; at
-   * least 0). Where more fail, the rest waits in the place of a handler, and the receiver is slower. The client holds
-   * up to `concurrency` and this many messages.
+   * How many failed messages can wait in backoff without reducing `concurrency` (default half of `concurrency`, at
+   * least 0). Each further failed message occupies a handler's slot while it waits.
    */
   maxWaiting?: number;
-  /** How long the client goes on extending a lease (default `60m`, the client's own; at least `handlerTimeout`). */
+  /** How long the client keeps extending a message's ack deadline (default `60m`, at least `handlerTimeout`). */
   maxExtension?: Duration;
-  /**
-   * How long `close` waits for handlers that are running (default `30s`, from `0s`); then their signals are aborted.
-   */
+  /** How long `close` waits for running handlers before it aborts their signals (default `30s`, at least `0s`). */
   closeTimeout?: Duration;
   /**
-   * Closes on SIGTERM too, and then lets the process end unless it listens to SIGTERM itself: default true. Platforms
-   * send SIGKILL soon after (Cloud Run after 10 s, Kubernetes after 30 s by default): keep `closeTimeout` below that.
+   * Closes the receiver on SIGTERM (default true). The process then exits, unless you have your own SIGTERM listener.
+   * Keep `closeTimeout` below your platform's grace period, which is 10 s on Cloud Run.
    */
   drainOnSigterm?: boolean;
   /**
-   * After an error that ends the stream (the subscription is gone, access is denied) it is opened again, so much
-   * later (default `5s`, from `0s`).
+   * How long to wait before reconnecting after a fatal error, such as a missing subscription or a denied permission
+   * (default `5s`, at least `0s`).
    */
   reopenAfter?: Duration;
 }>;
 
 /** A pull subscriber that is running. */
 export type Receiver = Readonly<{
-  /** Takes no more, waits for what is running, gives the rest back. May be called twice. Never rejects. */
+  /**
+   * Stops pulling, waits for running handlers and nacks the other messages. It never rejects, and you can call it
+   * more than once.
+   */
   close(): Promise<void>;
 }>;
 
 /**
- * The listener and the options of `subscription` belong to the receiver from here on; its client stays the caller's.
- * Throws ConfigError for invalid options, and `SUBSCRIPTION_IN_USE` where another receiver listens: the client gives
- * each message to all listeners, and the first ack would settle it for those that have not done it.
+ * Pulls messages from `subscription` and runs `handler` for each. The receiver overwrites the subscription object's
+ * options, but does not close its Pub/Sub client.
+ *
+ * Throws ConfigError if an option is invalid, and `SUBSCRIPTION_IN_USE` if the subscription object already has a
+ * message listener. With two listeners, the first ack would settle a message for both.
  *
  * @example
  * const receiver = receive(pubsub.subscription('orders-sub'), handler, {
@@ -121,10 +116,10 @@ export type Receiver = Readonly<{
  */
 export function receive(subscription: Subscription, handler: Handler, options: ReceiveOptions): Receiver {
   checkNode();
-  port(
-    ['on', 'setOptions', 'close'],
-    'a subscription of Google’s client, for example pubsub.subscription(name)',
-  )('subscription', subscription);
+  port(['on', 'setOptions', 'close'], 'a Subscription object, for example pubsub.subscription(name)')(
+    'subscription',
+    subscription,
+  );
   isObject('subscription.pubsub', subscription.pubsub);
   callable('handler', handler);
   checkOptions<ReceiveOptions>(options, RECEIVE_SHAPE);
@@ -145,17 +140,17 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   checkAtMost(
     { path: 'handlerTimeout', given: options.handlerTimeout, standard: handlerTimeout },
     { path: 'maxExtension', given: options.maxExtension, standard: maxExtension },
-    'messages would come again while they are handled',
+    'messages would be redelivered while their handler is running',
   );
   const maxWaiting = options.maxWaiting ?? Math.ceil(concurrency / 2);
   const pauses = growingPauses(retry, maxExtensionMs - timeoutMs);
   if (subscription.listenerCount('message') > 0) {
-    const text = `${subscription.name} has a listener for messages; accepted: a subscription object of this receiver's own`;
+    const text = `${subscription.name} already has a message listener. Give each receiver its own Subscription object.`;
     throw new ConfigError('SUBSCRIPTION_IN_USE', text);
   }
 
   const waiting: Arrived[] = [];
-  /** Deliveries that have begun and are not answered. */
+  /** Deliveries that have started and are not yet acked or nacked. */
   const begun = new Set<Promise<void>>();
   let running = 0;
   let pausing = 0;
@@ -181,11 +176,11 @@ export function receive(subscription: Subscription, handler: Handler, options: R
         ...(source !== undefined && { source }),
       });
     } catch (error) {
-      log.error('a delivery failed', { messageId: received.id, code: codeOf(error), error: textOf(error) });
+      log.error('A delivery failed.', { messageId: received.id, code: codeOf(error), error: textOf(error) });
       return { kind: 'retry', error };
     }
   };
-  /** Frees the handler's place while the message waits, as long as there is one for waiting. */
+  /** Waits out the backoff. The handler's slot is freed unless `maxWaiting` messages are already waiting. */
   const pause = async ({ received, at }: Arrived, outcome: Failed, free: () => void): Promise<void> => {
     const pauseMs = pauses.failed(received.id, outcome, maxExtensionMs - (clock.monotonic() - at));
     if (pauses.noOutcomes(received.id) >= MOST_NO_OUTCOMES) return stopFor(received.id);
@@ -227,20 +222,23 @@ export function receive(subscription: Subscription, handler: Handler, options: R
     waiting.push({ received, at: clock.monotonic() });
     fill();
   };
-  /** The program is at fault and not the message: other messages would fail in the same way. */
+  /** Stops the receiver, because the handler has a bug that would affect other messages too. */
   const stopFor = (messageId: string): void => {
     if (closing !== undefined) return;
-    log.error('the handler answers nothing, the receiver stops: return an outcome, for example ack()', {
-      event: 'receiver_stopped',
-      code: 'NO_OUTCOME',
-      subscription: nameOf(subscription),
-      messageId,
-      attempts: MOST_NO_OUTCOMES,
-    });
+    log.error(
+      'The receiver stops because the handler returns nothing. Return an outcome, for example ack().',
+      {
+        event: 'receiver_stopped',
+        code: 'NO_OUTCOME',
+        subscription: nameOf(subscription),
+        messageId,
+        attempts: MOST_NO_OUTCOMES,
+      },
+    );
     void close();
   };
   const onError = (error: unknown): void =>
-    log.error('the subscription reports an error', {
+    log.error('The subscription reported an error.', {
       subscription: nameOf(subscription),
       code: codeOfClient(error),
       error: textWithAdvice(error, subscription.pubsub),
@@ -263,7 +261,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   };
   subscription.setOptions({
     flowControl,
-    // More streams would each bring as many messages.
+    // Each additional stream would fetch the same number of messages.
     streamingOptions: { maxStreams: 1 },
     maxExtensionTime: ClientDuration.from({ milliseconds: maxExtensionMs }),
     batching: { maxMilliseconds: ACK_DELAY_MS },
@@ -280,10 +278,10 @@ export function receive(subscription: Subscription, handler: Handler, options: R
     stop.abort();
     for (const { received } of waiting.splice(0)) void answer(received, false, log);
     const cancel = clock.after(closeTimeoutMs, () => {
-      log.warn('closing although handlers are running', { handlers: running });
+      log.warn('closeTimeout has passed, so the running handlers are aborted.', { handlers: running });
       handlerStop.abort();
     });
-    // Ends the stream at once, then waits until every message in flight is answered.
+    // Ends the stream immediately, then waits until every message in flight is acked or nacked.
     await drainAndClose(subscription, () => Promise.all(begun)).catch(onError);
     await Promise.all(begun);
     cancel();
@@ -325,19 +323,19 @@ const RECEIVE_SHAPE: Shape<Required<ReceiveOptions>> = {
 
 type Arrived = Readonly<{
   received: ClientMessage;
-  /** Time of the monotonic clock. */
+  /** The arrival time on the monotonic clock. */
   at: number;
 }>;
 
-/** A handler that answers nothing this often in a row for one message will do so again. */
+/** How often a handler may return no outcome for one message before that counts as a bug. */
 const MOST_NO_OUTCOMES = 3;
 
-/** `deliver` has made a retry of an ack with messages that no stage has published. */
+/** `deliver` has already converted an ack with unpublished messages to a retry. */
 const asFailed = (outcome: Outcome): Failed =>
   outcome.kind === 'ack' ? { kind: 'retry', error: undefined } : outcome;
 
-/** Short, so that an answer is not delayed; the client's default is 100 ms. */
+/** How long acks are batched. The client's default is 100 ms. */
 const ACK_DELAY_MS = 10;
 
-/** After the last handler, for the answers to leave; the client itself stops a second before its time. */
+/** Time for the last acks to be sent. The client itself gives up a second early. */
 const CLIENT_CLOSE_MS = 3_000;

@@ -225,7 +225,7 @@ test('B30: without metadata it cannot be said whose message it is', () => {
     'hello',
     { 'x-goog-pubsub-publish-time': TIME },
     'INVALID_BODY',
-    /header x-goog-pubsub-message-id is missing/,
+    /Header x-goog-pubsub-message-id is missing/,
   );
 });
 
@@ -242,13 +242,13 @@ test('what came from Pub/Sub and is malformed is refused with the name of the fi
   const bad: [object, RegExp][] = [
     [{ message: message({ messageId: undefined }) }, /^message.messageId is missing/],
     [{ message: message({ messageId: '' }) }, /^message.messageId is missing/],
-    [{ message: message({ messageId: 42 }) }, /^message.messageId is 42; accepted: a string/],
+    [{ message: message({ messageId: 42 }) }, /^message.messageId is 42\. Expected: a string/],
     [{ message: null }, /^message is null/],
-    [{ message: 'hello' }, /^message is of type string; accepted: an object$/],
+    [{ message: 'hello' }, /^message is of type string\. Expected: an object\.$/],
     [{ message: [] }, /^message is of type array/],
-    [{ message: message({ attributes: { n: 1 } }) }, /^message.attributes\["n"\] is 1; accepted: a string/],
+    [{ message: message({ attributes: { n: 1 } }) }, /^message.attributes\["n"\] is 1\. Expected: a string/],
     [{ message: message({ attributes: ['a'] }) }, /^message.attributes is /],
-    [{ message: message({ attributes: { n: '\ud800' } }) }, /^message.attributes\["n"\] holds half/],
+    [{ message: message({ attributes: { n: '\ud800' } }) }, /^message.attributes\["n"\] contains half/],
     [{ message: message({ publishTime: 'yesterday' }) }, /^message.publishTime is "yesterday"/],
     [{ message: message({ orderingKey: 7 }) }, /^message.orderingKey is 7/],
     [{ message: message(), subscription: 7 }, /^subscription is 7/],
@@ -262,9 +262,9 @@ test('malformed CloudEvents are refused with the name of the field', () => {
     body,
     { ...ce, 'ce-type': 'google.cloud.storage.object.v1.finalized' },
     'INVALID_BODY',
-    /^header ce-type is "google.cloud.storage/,
+    /^Header ce-type is "google.cloud.storage/,
   );
-  refuses('{', ce, 'INVALID_BODY', /^the body of a CloudEvent/);
+  refuses('{', ce, 'INVALID_BODY', /^The body of a CloudEvent/);
   refuses({ x: 1 }, ce, 'INVALID_BODY', /^message is missing/);
   refuses(
     { ...structured, data: { message: {} } },
@@ -276,21 +276,21 @@ test('malformed CloudEvents are refused with the name of the field', () => {
     { ...structured, data: 'text' },
     type,
     'INVALID_BODY',
-    /^data is of type string; accepted: an object/,
+    /^data is of type string\. Expected: an object/,
   );
   refuses({ ...structured, data_base64: '!' }, type, 'INVALID_BODY', /^data_base64 is not base64/);
-  refuses({ ...structured, data_base64: 'AAAA' }, type, 'INVALID_BODY', /^data_base64 does not hold/);
+  refuses({ ...structured, data_base64: 'AAAA' }, type, 'INVALID_BODY', /^data_base64 does not contain/);
   refuses(
     [],
     { 'content-type': 'application/cloudevents-batch+json' },
     'INVALID_BODY',
-    /^header content-type is/,
+    /^Header content-type is/,
   );
 });
 
 test('what is no delivery is refused as such', () => {
   for (const junk of ['', '{"x":1}', '[]', 'null', '"text"', '{', 'hello', '{"data":{},"context":{}}']) {
-    refuses(junk, {}, 'NOT_FROM_PUBSUB', /accepted: a Pub\/Sub push/);
+    refuses(junk, {}, 'NOT_FROM_PUBSUB', /Expected: a Pub\/Sub push/);
   }
   refuses(Buffer.from([0xff, 0xfe]), {}, 'NOT_FROM_PUBSUB', /not a JSON object/);
 });
@@ -321,6 +321,6 @@ test('a payload in the wrong place is never in an error, because errors are logg
 test('deep nesting is rejected in an envelope, and is only data in an unwrapped push', () => {
   const deep = '['.repeat(100_000) + ']'.repeat(100_000);
   const body = `{"message":{"messageId":"1","attributes":{"a":${deep}}}}`;
-  refuses(body, {}, 'NOT_FROM_PUBSUB', /the body is nested more than 1000 levels deep/);
+  refuses(body, {}, 'NOT_FROM_PUBSUB', /The body is nested more than 1000 levels deep/);
   assert.equal(read(deep, { 'x-goog-pubsub-message-id': '42' }).data.toString(), deep);
 });

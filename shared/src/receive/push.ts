@@ -1,9 +1,8 @@
 /**
- * HTTP request → Message. One logical message gives one identical Message from every kind of request: wrapped push,
- * unwrapped push, binary and structured CloudEvent, first-generation event.
+ * Converts an HTTP request to a Message. It accepts wrapped and unwrapped pushes, binary and structured CloudEvents,
+ * and first-generation events.
  *
- * Pure. Throws a PermanentError: `INVALID_BODY`, naming the field, for a delivery that cannot be understood, and
- * `NOT_FROM_PUBSUB` for a request that is no delivery.
+ * Throws PermanentError `INVALID_BODY` for a malformed delivery, and `NOT_FROM_PUBSUB` for any other request.
  */
 import type { Message } from '../core/message.ts';
 import { isBinaryEvent, isStructuredEvent, readBinaryEvent, readStructuredEvent } from './cloud-event.ts';
@@ -13,11 +12,11 @@ import { type Headers, headersOf, type HttpRequest, mediaType } from './http-req
 import { isLegacyEvent, readLegacyEvent } from './legacy-event.ts';
 import { headerMessageId, isUnwrapped, readUnwrapped } from './unwrapped.ts';
 
-/** `nowMs`, the wall clock, stands in for a publish time that the sender left out. */
+/** `nowMs` is the arrival time, which replaces a missing publish time. */
 export function readPush(request: HttpRequest, nowMs: number): Message {
   const headers = headersOf(request);
   const { rawBody } = request;
-  // First, because the attributes of an unwrapped message are headers too: one named ce-type makes no CloudEvent.
+  // Checked first, because an unwrapped message may have an attribute named ce-type.
   if (isUnwrapped(headers)) {
     const wrapped = sameMessageInBody(headers, rawBody);
     return wrapped === undefined
@@ -34,7 +33,7 @@ export function readPush(request: HttpRequest, nowMs: number): Message {
   throw notFromPubsub(unknownBody(rawBody, body));
 }
 
-/** A wrapped push that has the metadata headers as well: the body holds the message of that very ID. */
+/** Detects a wrapped push that also has metadata headers, by finding the same message ID in the body. */
 function sameMessageInBody(headers: Headers, rawBody: Uint8Array): Fields | undefined {
   const id = headerMessageId(headers);
   if (id === undefined || mediaType(headers) !== 'application/json') return undefined;
@@ -46,8 +45,8 @@ function sameMessageInBody(headers: Headers, rawBody: Uint8Array): Fields | unde
 
 function unknownBody(rawBody: Uint8Array, body: unknown): string {
   const expected =
-    'accepted: a Pub/Sub push {"message":{…},"subscription":"…"} or a CloudEvent that holds one';
-  if (rawBody.length === 0) return `the body is empty; ${expected}`;
-  if (isFields(body)) return `the body is JSON without a "message"; ${expected}`;
-  return `the body is not a JSON object; ${expected}; for a push without wrapper enable write_metadata`;
+    'Expected: a Pub/Sub push {"message":{…},"subscription":"…"} or a CloudEvent that contains one.';
+  if (rawBody.length === 0) return `The body is empty. ${expected}`;
+  if (isFields(body)) return `The body is JSON without a "message". ${expected}`;
+  return `The body is not a JSON object. ${expected} For an unwrapped push, enable write_metadata.`;
 }

@@ -1,12 +1,10 @@
-/**
- * The one place where an outcome becomes an acknowledgement. A dead letter that is not confirmed is a nack, and so is
- * an outcome with messages that are not published: nothing is acknowledged that is not safe somewhere else.
- */
+/** The only place where an outcome becomes an ack or a nack. */
 import { isOutcome, type Outcome } from '../core/outcome.ts';
 import { refused } from '../core/errors.ts';
 
 /**
- * Throws ConfigError `INVALID_OPTION` for what is no outcome.
+ * Returns whether to ack or nack a message with this outcome. An unconfirmed dead letter is a nack, and so is an
+ * outcome that still has messages to publish. Throws ConfigError `INVALID_OPTION` if the argument is not an outcome.
  *
  * @example
  * const answer = settle(ack()); // 'ack'
@@ -23,7 +21,7 @@ export function settle(outcome: Outcome): 'ack' | 'nack' {
   }
 }
 
-/** `publishing` takes from the outcome what it has published. A handler in JavaScript may put anything there. */
+/** `publishing` removes the messages that it has published. A JavaScript handler may have set any value. */
 export function isPublished({ publish = [] }: Outcome & { kind: 'ack' }): boolean {
   return Array.isArray(publish) && publish.length === 0;
 }

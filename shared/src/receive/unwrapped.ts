@@ -1,12 +1,10 @@
 /**
- * Push without a wrapper: the body is the message's data, its attributes are HTTP headers, and with `write_metadata`
- * the message's own fields are `x-goog-pubsub-` headers
- * (https://cloud.google.com/pubsub/docs/payload-unwrapping).
+ * Reads an unwrapped push (https://cloud.google.com/pubsub/docs/payload-unwrapping). The body is the message's data,
+ * attributes are HTTP headers, and `write_metadata` adds the `x-goog-pubsub-` headers.
  *
- * What HTTP takes away cannot be given back: header names have no case, so an attribute `tenantId` arrives as
- * `tenantid`. The names of the wire contract are known and get their case again. Attributes that are called like a
- * header of the transport or of the platform (`content-type`, `x-goog-…`, `authorization`, …) are not read: they
- * cannot be distinguished from the real ones, and a publisher must not be able to pass for the platform.
+ * Header names are case-insensitive, so `tenantId` arrives as `tenantid`. Only the wire contract's names get their
+ * case back. Attributes that are named like transport or platform headers are ignored, because they cannot be told
+ * apart from the real headers.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
@@ -34,32 +32,32 @@ const CONTRACT = new Map<string, string>(Object.values(ATTRIBUTE).map((name) => 
 export const isUnwrapped = (headers: Headers): boolean =>
   [...headers.keys()].some((name) => name.startsWith(PREFIX));
 
-/** The ID that the headers give, where they give one. */
+/** Returns the message ID from the headers, if there is one. */
 export const headerMessageId = (headers: Headers): string | undefined => headers.get(`${PREFIX}message-id`);
 
 export function readUnwrapped(headers: Headers, rawBody: Uint8Array, nowMs: number): Message {
-  const text = (name: string): string | undefined => optionalText(headers.get(name), `header ${name}`);
+  const text = (name: string): string | undefined => optionalText(headers.get(name), `Header ${name}`);
   const id = text(`${PREFIX}message-id`);
-  if (id === undefined) throw invalidBody(`header ${PREFIX}message-id`, 'is missing; accepted: a message ID');
+  if (id === undefined) throw invalidBody(`Header ${PREFIX}message-id`, 'is missing. Expected: a message ID');
   const orderingKey = text(`${PREFIX}ordering-key`) ?? text('x-goog-ordering-key');
   const publishTime = `${PREFIX}publish-time`;
   return {
     id,
     data: Buffer.from(rawBody.buffer, rawBody.byteOffset, rawBody.byteLength),
     attributes: headerAttributes(headers),
-    ...publishTimeOf([readTime(text(publishTime), `header ${publishTime}`)], nowMs),
+    ...publishTimeOf([readTime(text(publishTime), `Header ${publishTime}`)], nowMs),
     ...(orderingKey !== undefined && { orderingKey: utf8(orderingKey) }),
     ...delivery(headers.get(`${PREFIX}delivery-attempt`), text(`${PREFIX}subscription-name`)),
   };
 }
 
-/** Every header that is neither the transport's nor the platform's. */
+/** Returns all headers except those of the transport and the platform. */
 export function headerAttributes(headers: Headers): Attributes {
   const attributes = [...headers].filter(([name]) => !TRANSPORT.has(name) && !PLATFORM.test(name));
   return Object.fromEntries(attributes.map(([name, value]) => [CONTRACT.get(name) ?? name, utf8(value)]));
 }
 
-/** HTTP stacks read header bytes as Latin-1. Where the bytes are UTF-8, that is what the attribute was. */
+/** HTTP stacks decode header bytes as Latin-1. If the bytes are valid UTF-8, decode them as UTF-8 instead. */
 function utf8(value: string): string {
   if (!/[\u0080-\u00ff]/.test(value) || /[\u0100-\uffff]/.test(value)) return value;
   try {

@@ -1,7 +1,7 @@
 /**
- * Records of claims as Firestore documents. State is judged by server timestamps against the read time; `expiresAt` comes
- * from this worker's clock and serves the TTL policy alone, a day late, so that no clock that is wrong by hours removes a
- * record that still counts.
+ * Maps claim records to Firestore documents. Expiry compares server timestamps with the read time. `expiresAt` uses
+ * this process's clock and only serves the TTL policy. It has a day's margin, so a wrong clock cannot delete a valid
+ * record.
  */
 import type { CollectionReference, DocumentData, Timestamp } from '@google-cloud/firestore';
 import type { Clock } from '../../core/clock.ts';
@@ -15,16 +15,16 @@ import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 
 /** Format of the documents. */
 const VERSION = 1;
-/** Beyond the retention, for clocks that are slow. Expired documents are usually gone within another day. */
+/** Added to the retention in `expiresAt`, in case this process's clock is behind. */
 export const GARBAGE_MARGIN_MS = 86_400_000;
-/** No write is later than the read that shows it. The margin is for servers that round. */
+/** A write cannot be later than the read that returns it. The margin allows for servers that round. */
 const FUTURE_MARGIN_MS = 60_000;
 
-/** A completion, for a commit that has other writes too. */
+/** The fields that complete a claim, for a commit that also has other writes. */
 export const completionOf = (sdk: FirestoreSdk, request: ClaimRequest, clock: Clock): DocumentData =>
   fieldsOf(sdk, { kind: 'done', request }, clock);
 
-/** One for all deliveries of a process, which share its requests. */
+/** Create one per process, so that its deliveries share requests. */
 export function firestoreDocuments(collection: CollectionReference, clock: Clock): ClaimDocuments {
   const sdk = sdkOf(collection.firestore);
   const turns = documentTurns(collection);
@@ -83,7 +83,7 @@ function fieldsOf(sdk: FirestoreSdk, write: ClaimWrite, clock: Clock): DocumentD
   };
 }
 
-/** Strict: what is not exactly ours is not judged by. */
+/** Reports any document that does not match the format exactly as unrecognized. */
 function parse(data: DocumentData, revision: string, readAtMs: number): FoundClaim {
   const unrecognised = (what: string): FoundClaim => ({ kind: 'unrecognised', what });
   if (data['v'] !== VERSION) return unrecognised(`format version ${String(data['v'])}, not ${VERSION}`);
@@ -97,7 +97,7 @@ function parse(data: DocumentData, revision: string, readAtMs: number): FoundCla
     isTimestamp(since);
   if (!isWhole) return unrecognised(`a field of the ${state} record is missing or of another type`);
   const sinceMs = since.toMillis();
-  // It would count until then, and block its key for as long.
+  // A future time would block the key until then.
   if (sinceMs > readAtMs + FUTURE_MARGIN_MS) return unrecognised(`a time in the future: ${since.seconds} s`);
   if (leaseMs < 1 || nonce < 0) return unrecognised(`leaseMs ${leaseMs}, nonce ${nonce}`);
   const record: ClaimRecord = { state, owner, fingerprint, messageId, leaseMs, nonce, sinceMs };

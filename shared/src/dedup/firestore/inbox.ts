@@ -1,12 +1,12 @@
 /**
- * The inbox in Firestore. The claim is completed in the handler's own commit under the update time that its holder has
- * seen: a precondition, so the transaction reads and locks nothing of ours while the handler runs.
+ * The inbox in Firestore. The handler's commit also completes the claim, with the claim's update time as a precondition.
+ * The transaction therefore locks none of the library's documents while the handler runs.
  *
  *   <claims>/<key>           the record of the message, as `dedup` keeps it
  *   <rows>/<key>.<…>.<n>     an outgoing message: a row of the outbox, removed once it is published
  *
- * Names of rows begin with a hash, so that no increasing name puts all writes on one server. Rows have no expiry: they
- * are work, and any relay of the outbox publishes them.
+ * Row names start with a hash, which spreads the writes over Firestore's servers. Rows never expire, and any outbox
+ * relay can publish them.
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
@@ -22,34 +22,32 @@ import type { OutboxStore } from '../../outbox/outbox-store.ts';
 import { checkOptions, clock as aClock, durationFrom, port, text, whole } from '../../core/options.ts';
 
 export type FirestoreInboxOptions = Readonly<{
-  /** Records of messages, shared with `firestoreClaims`: default `pubsub-guarantees-claims`. */
+  /** The collection for the message records, shared with `firestoreClaims`. Default: `pubsub-guarantees-claims`. */
   collection?: string;
-  /** Where outgoing messages wait: default `firestoreOutbox(firestore)`. One relay over it serves both. */
+  /** The outbox that stores outgoing messages until they are published. Default: `firestoreOutbox(firestore)`. */
   outbox?: OutboxStore<Transaction>;
-  /** Bound on each operation but the transaction, with all its calls (default `5s`, at least `1ms`). */
+  /** The timeout for each operation other than the transaction (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
   /**
-   * How long one attempt, and so one call of the handler, may take: default `60s`, `1ms` to `270s`. Firestore ends a
-   * transaction after 270 s, and after 60 s in which it gets no request of it:
+   * The timeout for one transaction attempt, including the handler (default `60s`, from `1ms` to `270s`). Firestore
+   * ends a transaction after 270 seconds, or after 60 idle seconds:
    * https://cloud.google.com/firestore/quotas#writes_and_transactions
    */
   attemptTimeout?: Duration;
-  /**
-   * How often the client starts a transaction at most, the first time included (default 5, the client's own; at least
-   * 1).
-   */
+  /** The maximum number of attempts for a transaction, including the first (default 5, at least 1). */
   maxAttempts?: number;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
 const LONGEST_TRANSACTION = '270s';
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for an invalid option.
+ * Creates an inbox store in Firestore. You own the client and must terminate it yourself. Throws ConfigError if an
+ * option is invalid.
  *
- * A commit (the handler's writes, the record, the outgoing messages) has at most 10 MiB, and a document at most 500 field
- * transforms. The older limit of 500 writes is gone; each document and each index entry still costs time.
+ * Firestore limits a commit to 10 MiB. That includes the handler's writes, the message's record and the outgoing
+ * messages.
  *
  * @example
  * const store = firestoreInbox(new Firestore(), { attemptTimeout: '30s' });
@@ -61,7 +59,7 @@ export function firestoreInbox(
   checkedFirestore(firestore);
   checkOptions<FirestoreInboxOptions>(options, {
     collection: text,
-    outbox: port(['writeSlot', 'claim'], 'a store of an outbox, for example firestoreOutbox(firestore)'),
+    outbox: port(['writeSlot', 'claim'], 'an outbox store, for example firestoreOutbox(firestore)'),
     callTimeout: durationFrom('1ms'),
     attemptTimeout: durationFrom('1ms', LONGEST_TRANSACTION),
     maxAttempts: whole(1),

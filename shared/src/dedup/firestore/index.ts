@@ -1,8 +1,7 @@
 /**
- * Claims in Firestore, one document a key, by the protocol of document-claims.ts. A lost reply, a late request and a wrong
- * clock are what it expects; a crash costs a rerun after the lease.
+ * Stores claims in Firestore, one document per key, with the protocol in document-claims.ts.
  *
- * Cost: a fresh message is two writes and no read, a duplicate a failed create and a read.
+ * A new message costs two writes. A duplicate costs a failed create and a read.
  */
 import type { Firestore } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
@@ -16,19 +15,23 @@ import { firestoreDocuments } from './documents.ts';
 export { type FirestoreInboxOptions, firestoreInbox } from './inbox.ts';
 
 export type FirestoreClaimsOptions = Readonly<{
-  /** Default `pubsub-guarantees-claims`. Wants a TTL policy on `expiresAt`, and no single-field indexes. */
+  /**
+   * The collection for the claims (default `pubsub-guarantees-claims`). Give it a TTL policy on `expiresAt`, and
+   * exempt its fields from indexing. `npx pubsub-guarantees indexes` prints both settings.
+   */
   collection?: string;
   /**
-   * Bound on each operation, with all its calls (default `5s`, at least `1ms`): the client itself waits for minutes
-   * when its server is down. With twice of it above the lease a claim may have run out when the store answers.
+   * The timeout for each operation (default `5s`, at least `1ms`). Keep it below half of the lease, or a claim may
+   * expire before it is confirmed.
    */
   callTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for a client of another copy of its package.
+ * Creates a claim store in Firestore. You own the client and must terminate it yourself. Throws ConfigError if the
+ * client or an option is invalid.
  *
  * @example
  * const once = dedup(firestoreClaims(new Firestore()));

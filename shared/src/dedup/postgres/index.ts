@@ -1,9 +1,8 @@
 /**
- * Claims in Postgres 13 and later, one row a key, by the statements of rows.ts. A lost reply, a late request and a
- * wrong clock of a process are what they expect; a crash costs a rerun after the lease.
+ * Stores claims in Postgres 13 or later, one row per key, with the statements in rows.ts.
  *
- * Cost: a fresh message is two statements and two commits, a duplicate one statement that writes nothing. Statements are
- * unnamed and without session state, so all of it works through PgBouncer in transaction mode.
+ * A new message costs two statements and two commits. A duplicate costs one read-only statement. The statements use
+ * no session state, so they work through PgBouncer in transaction mode.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
@@ -23,26 +22,26 @@ import { rowClaims } from '../row-claims.ts';
 export type { WithDeleteExpired };
 
 export type PostgresClaimsOptions = Readonly<{
-  /** Where the table is (default `claims`). */
+  /** The schema that contains the table (default `claims`). */
   schema?: string;
-  /** Bound on each operation, with all its statements (default `5s`, at least `1ms`). */
+  /** The timeout for each operation (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
 }>;
 
 export type MigrateClaimsOptions = Readonly<{
-  /** Default `claims`. It is made if it is not there. */
+  /** The schema for the table (default `claims`). It is created if it does not exist. */
   schema?: string;
-  /** Accounts of the database that may claim (default: none but the owner of the table). */
+  /** The database roles that may use the table. By default, only its owner may. */
   grants?: readonly string[];
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
-/** The store that `postgresClaims` makes for `dedup`. */
+/** The claim store that `postgresClaims` returns. */
 export type PostgresClaims = ClaimStore &
   Readonly<{
     /** Another name for `deleteExpired`. */
@@ -50,8 +49,8 @@ export type PostgresClaims = ClaimStore &
   }>;
 
 /**
- * Makes the table, or brings it to this version, as the account that is to own it. Any number of processes at once. Rejects
- * with ConfigError for an option that is not valid, and with STORE_UNAVAILABLE.
+ * Creates or upgrades the claims table. Run it as the role that should own the table. Several processes can run it at
+ * once. Rejects with ConfigError if an option is invalid, or with `STORE_UNAVAILABLE`.
  *
  * @example
  * await migrateClaims(new Pool(), { schema: 'claims', grants: ['worker'] });
@@ -61,11 +60,11 @@ export async function migrateClaims(pool: PostgresPool, options: MigrateClaimsOp
 }
 
 /**
- * The caller makes the pool and ends it. Throws ConfigError for an option that is not valid. A table of another version is
- * not touched: each call then rejects with STORE_NOT_MIGRATED.
+ * Creates a claim store in Postgres. Run `migrateClaims` first, or every call rejects with `STORE_NOT_MIGRATED`. You
+ * own the pool and must end it yourself. Throws ConfigError if an option is invalid.
  *
- * Fencing tokens are the server's time in microseconds, and always above those that its key had before, for as long as the row
- * is kept: a day longer than the retention.
+ * The store deletes expired rows as new claims arrive. Fencing tokens are the server's time in microseconds. While a
+ * key's row exists, each token is higher than the last, even if the clock goes back.
  *
  * @example
  * const once = dedup(postgresClaims(new Pool({ max: 20 }), { callTimeout: '2s' }));

@@ -1,19 +1,19 @@
 /**
- * Rows of claims in Postgres: one statement and one commit for each call, by the server's clock alone.
+ * The SQL for claims in Postgres. Each call is one statement and one commit, and uses only the server's clock.
  *
- * A claim looks before it writes, in the same statement: a duplicate, or a message in progress, is one read of the primary key
- * and no write. Of two statements that both see a key free, one waits for the other's row and then finds it taken.
+ * A claim reads before it writes, so a duplicate costs one primary key lookup. If two statements both find a key
+ * free, one waits for the other's row and then finds it taken.
  */
 import { jsonOf, type PostgresRow, type Statement } from '../../postgres/connection.ts';
 import { type ClaimRows, ROW_VERSION, type SeenRow } from '../row-claims.ts';
 
 const MILLISECONDS = `* interval '1 ms'`;
-/** The server's time in microseconds: a key that was never seen begins above all that was ever given. */
+/** The server's time in microseconds, so that a new row's token exceeds the tokens of deleted rows. */
 const TOKEN = `(extract(epoch from clock_timestamp()) * 1e6)::bigint`;
-/** How much longer than it counts a row is kept: what a server that takes over may be behind. */
+/** How long an expired row is kept, in case a failover moves to a server whose clock is behind. */
 const LINGER = `interval '1 day'`;
 const STATES = `(array['free', 'claimed', 'done'])`;
-/** A plan that was made while the table was empty must serve a full one. */
+/** A plan that was cached while the table was empty must also suit a full table. */
 const KEPT_PLANS =
   'language plpgsql volatile set enable_seqscan = off set plan_cache_mode = force_generic_plan';
 
@@ -48,7 +48,7 @@ begin
   return json_build_object('token', taken::text, 'seen', seen);
 end $$`;
 
-/** The owner's claim that counts, and is this library's. `$1` key, `$2` owner. */
+/** Matches the owner's claim in the current format. `$1` is the key and `$2` is the owner. */
 const OWN = `key = $1::text and owner = $2::text and state = 1 and v = ${ROW_VERSION}`;
 
 /** `$3` lease in ms. */
@@ -60,7 +60,7 @@ const renewStatement = (s: string): string => `
 const freeStatement = (s: string): string => `
   update ${s}.claim set state = 0, counts_until = clock_timestamp() where ${OWN}`;
 
-/** `$3` fingerprint, `$4` message ID, `$5` retention in ms, `$6` token. An insert where the row has gone. */
+/** `$3` fingerprint, `$4` message ID, `$5` retention in ms, `$6` token. Inserts the row if it is missing. */
 const finishFunction = (s: string): string => `
 create function ${s}.finish_claim(text, text, text, text, float8, bigint) returns boolean ${KEPT_PLANS} as $$
 begin
@@ -76,10 +76,10 @@ begin
   return found;
 end $$`;
 
-/** Every message calls these two. As statements they would be planned with each call, which costs more than running them. */
+/** These run for every message. As functions their plans are cached, and planning costs more than running them. */
 export const claimFunctions = (s: string): readonly string[] => [takeFunction(s), finishFunction(s)];
 
-/** `$1` how many at most. Rows that others are at are left to them. */
+/** Deletes at most `$1` expired rows, and skips locked rows. */
 export const sweepStatement = (s: string): string => `
   with gone as (delete from ${s}.claim where key = any (array(select c.key from ${s}.claim c
       where c.kept_until < statement_timestamp() order by c.kept_until limit $1::integer for update skip locked))

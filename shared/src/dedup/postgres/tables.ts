@@ -1,13 +1,12 @@
 /**
- * The table of claims in Postgres. Version 1.
+ * The claims table in Postgres, version 1.
  *
- * State: 0 free, 1 claimed, 2 done. `counts_until` is the end of a lease or of a retention; `kept_until` is never before it,
- * and a day behind the retention. A row that was released or whose lease has ended is kept as long, so that the next claim on
- * its key has a greater token whatever the server's clock says by then.
+ * `state` is 0 for free, 1 for claimed and 2 for done. `counts_until` is when the lease or retention expires.
+ * `kept_until` is when the row may be deleted, about a day after the retention. Released and expired rows are kept
+ * too, so that the next token is higher whatever the server's clock shows.
  *
- * A renewal, a completion and a release change no indexed column: the new version of the row stays on its page (HOT,
- * https://www.postgresql.org/docs/current/storage-hot.html), and no index grows by it. The room for it is what `fillfactor`
- * leaves.
+ * Renewals, completions and releases normally change no indexed column, so Postgres can update the row on its page
+ * (https://www.postgresql.org/docs/current/storage-hot.html). `fillfactor` leaves room for that.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';

@@ -1,9 +1,8 @@
 /**
- * Sends the scripts of scripts.ts. Calls that are made in the same moment go as one command for many keys, because
- * a command costs a client more than what it does; on a cluster, whose keys live on many servers, one by one.
+ * Runs the scripts of scripts.ts with a timeout. Calls from the same tick share one command, because the client's
+ * cost per command dominates. On a cluster, each key gets its own command.
  *
- * Every call settles within the bound. The calls of one command share its fate: what fails is unknown for each of them,
- * which the claim protocol expects.
+ * If a shared command fails, the outcome is unknown for all of its keys. The claim protocol tolerates that.
  */
 import type { Cluster, Redis } from 'ioredis';
 import { budget } from '../../async/time-limit.ts';
@@ -23,7 +22,7 @@ type Batch = Readonly<{ script: Script; shared: readonly number[]; calls: Call[]
 type Asking = Pick<Call, 'key' | 'argument' | 'record'> & Pick<Batch, 'script' | 'shared'>;
 
 /**
- * One reply of `script` for `key`. Only calls with equal `shared` go together. Rejects with STORE_UNAVAILABLE alone.
+ * Runs `script` for `key`. Only calls with equal `shared` arguments are batched. Rejects only with STORE_UNAVAILABLE.
  */
 export type RedisCalls = (
   script: Script,
@@ -33,7 +32,7 @@ export type RedisCalls = (
   record?: Buffer,
 ) => Promise<unknown>;
 
-/** More would keep the server from others for longer, and leave the client nothing to do meanwhile. */
+/** The maximum number of keys per command. A larger command would block the server for too long. */
 const MOST_KEYS = 32;
 
 /** The adapter never drops the caller's connection itself: ioredis would send the caller's own commands again. */
@@ -53,11 +52,13 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
     const within = budget(clock, timeoutMs, timedOut);
     try {
       if (redis.status !== 'ready' && !(await isConnected())) {
-        throw unavailable(`the connection is "${redis.status}"; check that it runs at the client’s address`);
+        throw unavailable(
+          `the connection is "${redis.status}"; check that Redis runs at the client's address`,
+        );
       }
       const replies = await within(() => evaluate(redis, batch));
       if (!Array.isArray(replies) || replies.length !== calls.length) {
-        throw unavailable(`a script for ${calls.length} keys answered ${JSON.stringify(replies)}`);
+        throw unavailable(`a script for ${calls.length} keys returned ${JSON.stringify(replies)}`);
       }
       calls.forEach(({ resolve }, index) => resolve(replies[index]));
     } catch (error) {
@@ -89,7 +90,7 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
   return (script, shared, key, argument, record) => ask({ script, shared, key, argument, record });
 }
 
-/** Runs when everything that is ready to go on has gone on: all that one reply has woken is in one command. */
+/** Flushes after all pending microtasks, so that the deliveries resumed by one reply share the next command. */
 const atTicksEnd = (flush: () => void): void => process.nextTick(flush);
 
 async function evaluate(redis: Redis | Cluster, { script, shared, calls }: Batch): Promise<unknown> {
@@ -109,8 +110,8 @@ async function evaluate(redis: Redis | Cluster, { script, shared, calls }: Batch
 }
 
 /**
- * Waits for the connection. All that wait share one pair of listeners: a burst at a cold start is no leak. A client that
- * was never asked to connect is asked here, since it would put the command that makes it connect into its queue.
+ * Waits for the connection. All waiters share one pair of listeners. A lazy client is connected here, because a
+ * command would otherwise go to its offline queue.
  */
 function connection(redis: Redis | Cluster, clock: Clock, timeoutMs: number): () => Promise<boolean> {
   let change: AbortController | undefined;
@@ -137,7 +138,7 @@ function connection(redis: Redis | Cluster, clock: Clock, timeoutMs: number): ()
   };
 }
 
-/** What Redis's error codes ask of an operator. None is the message's fault, so none is permanent. */
+/** Hints for the operator. None of these errors is caused by the message, so none is permanent. */
 const HINTS: ReadonlyMap<string, string> = new Map([
   ['READONLY', 'connected to a replica, as during a fail-over'],
   ['OOM', 'maxmemory is reached'],
@@ -145,7 +146,7 @@ const HINTS: ReadonlyMap<string, string> = new Map([
   ['LOADING', 'the server is starting'],
   ['CLUSTERDOWN', 'the cluster has no node for this key'],
   ['MOVED', 'this is a Redis Cluster: use a Cluster client, or restart the function'],
-  ['NOAUTH', 'a password is wanted'],
+  ['NOAUTH', 'a password is required'],
   ['WRONGPASS', 'the password is wrong'],
   ['NOPERM', 'the user may not run scripts on these keys'],
 ]);

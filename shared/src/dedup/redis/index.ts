@@ -1,9 +1,8 @@
 /**
- * Claims in Redis, one key each, by the scripts of scripts.ts. Keys expire by themselves; that of a process which
- * died does 15 minutes after its lease, so that the delivery that takes its work over learns of it.
+ * Stores claims in Redis, one key per message, with the scripts in scripts.ts. Keys expire by themselves.
  *
- * A record that Redis loses (an eviction, a fail-over to a replica that was behind) lets a message run again: it is
- * never lost, and it is no error. Use `maxmemory-policy noeviction`; `evictionWarning` tells when it is something else.
+ * If Redis loses a record through eviction or a failover, a copy of that message can run again. Use `maxmemory-policy
+ * noeviction`, which `evictionWarning` checks.
  */
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import type { Cluster, Redis, RedisOptions } from 'ioredis';
@@ -20,35 +19,34 @@ import { CLAIM, COMPLETE, RELEASE, RENEW } from './scripts.ts';
 import { checkOptions, clock as aClock, durationFrom, port, text } from '../../core/options.ts';
 
 export type RedisClaimsOptions = Readonly<{
-  /** Before every key, default `ps-once:`. Each record keeps it: up to 8 characters cost no memory more. */
+  /** The prefix of every key (default `ps-once:`). A prefix of up to 8 characters needs no extra memory. */
   prefix?: string;
-  /** Bound on each operation (default `5s`, at least `1ms`). */
+  /** The timeout for each operation (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
-const aRedis = port(['evalsha', 'eval', 'once'], 'a client of ioredis, for example new Redis(url)');
+const aRedis = port(['evalsha', 'eval', 'once'], 'an ioredis client, for example new Redis(url)');
 
 type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 export type RedisLookOptions = Readonly<{
-  /** Bound on the look at the server's settings (default `5s`, at least `1ms`). */
+  /** The timeout for reading the server's settings (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
 }>;
 
 /**
- * The caller makes the client, listens to its `error` event (without a listener each outage is a line on standard error)
- * and ends it. While the client is not connected nothing is put into its offline queue: the operation waits for the
- * connection within its bound, because a claim that was queued and sent later would be one that no delivery works on.
+ * Creates a claim store in Redis. You own the client, so listen for its `error` event and close it yourself. While
+ * the client is disconnected, an operation waits up to `callTimeout` and never uses the offline queue.
  *
  * Set `socketTimeout` on the client. Without it, ioredis keeps a connection that has gone silent, and every operation
  * times out until the operating system closes the socket.
  *
- * Fencing tokens are the server's time in microseconds, and never at or below that of a claim which is taken over. A key
- * that was released or has gone is not remembered: then they grow as far as the servers' clocks do.
+ * Fencing tokens are the server's time in microseconds, and a takeover always gets a higher token. After a claim is
+ * released or lost, the next token is higher only if the server's clock has not gone back.
  *
  * @example
  * const redis = new Redis('redis://10.0.0.3', { socketTimeout: 5_000 });
@@ -105,7 +103,7 @@ export async function evictionWarning(
 ): Promise<string | undefined> {
   const policy = await evictionPolicy(redis, options);
   if (policy === undefined || policy === 'noeviction') return undefined;
-  return `Redis has maxmemory-policy ${policy}: evicted records let messages run again; use noeviction`;
+  return `Redis has maxmemory-policy ${policy}. If a record is evicted, its message can run again. Use noeviction.`;
 }
 
 /**
@@ -130,7 +128,7 @@ export async function evictionPolicy(
 }
 
 /**
- * The options with which ioredis accepts the certificate of Memorystore; none for a URL without TLS.
+ * Returns the ioredis options that accept Memorystore's TLS certificate, or no options for a `redis://` URL.
  *
  * @example
  * const redis = new Redis('rediss://10.0.0.3:6378', redisTls('rediss://10.0.0.3:6378'));
@@ -141,8 +139,8 @@ export function redisTls(url: string): Pick<RedisOptions, 'tls'> {
 }
 
 /**
- * Node's own check, and where that fails the common name: Memorystore's documents do not say whether an instance's
- * certificate names its address anywhere else. Node has checked the signature before, in either case.
+ * Runs Node's host name check, and falls back to the common name. Memorystore does not document whether its
+ * certificates have a subject alternative name. Node has already verified the signature.
  */
 function namesTheHost(host: string, certificate: PeerCertificate): Error | undefined {
   const error = checkServerIdentity(host, certificate);
@@ -150,7 +148,7 @@ function namesTheHost(host: string, certificate: PeerCertificate): Error | undef
 }
 
 function answerOf(reply: unknown, request: ClaimRequest): ClaimAnswer {
-  // The common answer is a bare token.
+  // The usual reply is only the token.
   if (!Array.isArray(reply)) return claimedBy(request, String(reply), false);
   const [kind = '', first = '', second = '', third = ''] = reply as readonly string[];
   switch (kind) {
@@ -172,11 +170,11 @@ function answerOf(reply: unknown, request: ClaimRequest): ClaimAnswer {
     case 'unrecognised':
       return { kind: 'unrecognised', what: first };
     default:
-      throw unavailable(`the claim script answered ${JSON.stringify(reply)}`);
+      throw unavailable(`the claim script returned ${JSON.stringify(reply)}`);
   }
 }
 
-/** The token stands for the revision: it is what the completed record keeps. */
+/** The token serves as the revision, because the completed record stores it. */
 const claimedBy = (request: ClaimRequest, token: string, adopted: boolean): Claimed => ({
   kind: 'claimed',
   held: { request, revision: token },
@@ -184,7 +182,7 @@ const claimedBy = (request: ClaimRequest, token: string, adopted: boolean): Clai
   adopted,
 });
 
-/** One line for each outage, where ioredis would print a stack trace for each attempt to connect. */
+/** Logs one line per outage. ioredis would print a stack trace for every connection attempt. */
 function reportOutages(redis: Redis | Cluster): void {
   let isReported = false;
   redis.on('ready', () => (isReported = false));
@@ -193,7 +191,7 @@ function reportOutages(redis: Redis | Cluster): void {
     isReported = true;
     // A name with several addresses fails with an error that has no text of its own.
     const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
-    consoleLog().error('no connection to Redis: start it, or correct the client’s URL', {
+    consoleLog().error("Could not connect to Redis. Start it, or correct the client's URL.", {
       error: textOf(cause),
     });
   });

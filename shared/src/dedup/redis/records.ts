@@ -1,24 +1,23 @@
 /**
- * What is stored under a key in Redis, and how it is read. Short, because a completed record stays for days:
+ * The format of the values in Redis. They are compact, because a completed record stays for days.
+ * - A claim is `2c`, the owner, a space and the token.
+ * - A packed completed record is a format byte, the token's last 16 bits, the fingerprint's first 72 bits and the
+ *   message ID. The format byte is 1 for a decimal ID of up to 19 digits (9 bytes), 2 for a UUID (16 bytes) and 3 for
+ *   any other string.
+ * - A completed record whose fingerprint is not a hash is `2d` followed by the owner, token, fingerprint and message
+ *   ID, separated by spaces. The first release's prefix `1d` is read too.
  *
- * - a claim: `2c`, owner, a space, token;
- * - a completed record, packed: a byte for the form of the message ID (1: a decimal number of up to 19 digits, in 9
- *   bytes; 2: a UUID, in 16; 3: text), the last 16 bits of the token, the first 72 bits of the fingerprint, the ID;
- * - a completed record whose fingerprint is no hash: `2d`, owner, token, fingerprint and message ID, with spaces between.
- *   The first release wrote the same record with the prefix `1d`, which is read too.
- *
- * Of the token there is enough to know one's own record when a completion comes twice: another's passes for it once in
- * 65,536 times, and then a warning about a stolen claim is missing. Of the fingerprint there is enough to tell data
- * apart. Packed records cost at most 60 bytes more than an empty one under so short a key; `bench` measures it.
+ * The token bits let an owner recognize its own record when a completion is repeated. One in 65,536 other records
+ * matches too, which only suppresses a warning about a stolen claim.
  */
 
-/** What `hashOf` makes. Anything else may differ at its end only, and is kept whole. */
+/** Matches a result of `hashOf`. Other values are stored in full, because they may differ only at the end. */
 const HASH = /^[\w-]{43}$/;
-/** Of a key that is a hash: 132 bits. */
+/** The stored length of a hashed key, which is 132 bits. */
 const KEY_LENGTH = 22;
-/** Of a fingerprint that is one: 72 bits. */
+/** The stored length of a hashed fingerprint, which is 72 bits. */
 const FINGERPRINT_LENGTH = 12;
-/** Of a packed record: form, token, fingerprint. */
+/** The size of a packed record's format byte, token and fingerprint. */
 const HEAD_BYTES = 12;
 
 export const recordKey = (prefix: string, key: string): string =>

@@ -1,15 +1,13 @@
 /**
- * The claim protocol as Redis scripts, on the server's clock, so that no two owners ever see a key free. Each takes any
- * number of keys, treats each by itself, and answers for each; on a cluster it is given one at a time.
+ * The claim protocol as Lua scripts, which run atomically on the server's clock. Each script takes several keys and
+ * returns one reply per key.
  *
- * Each may run twice or late, as a client that reconnects sends again what was not answered: a claim of one's own is
- * taken over as it is, a late renewal never touches a completed record, a release deletes nothing but one's own claim.
- * A value without expiry, of another type or in a form that records.ts does not know is unrecognised and stays as
- * it is.
+ * A script may run twice or late, because a client resends unanswered commands after it reconnects. An owner's
+ * repeated claim is adopted, a late renewal never changes a completed record, and a release deletes only the owner's
+ * claim. A value in an unknown format or without an expiry is left unchanged.
  *
- * A claim's key outlives its lease by LINGER_MS: a claim with no more than that to live has run out, and may be taken.
- * So the delivery that takes it can tell that a death came before, at the price of nothing: no field, no command, no reply
- * more.
+ * A claim's key outlives its lease by LINGER_MS, so the delivery that takes it over can detect the crash without an
+ * extra command.
  */
 import { createHash } from 'node:crypto';
 import { READING } from './records.ts';
@@ -17,8 +15,8 @@ import { READING } from './records.ts';
 export type Script = Readonly<{ name: string; source: string; sha: string }>;
 
 /**
- * Longer than the longest pause between two deliveries (600 s: https://cloud.google.com/pubsub/docs/handling-failures).
- * All workers on one Redis must have the same: it is part of the format.
+ * Longer than Pub/Sub's maximum backoff of 600 s (https://cloud.google.com/pubsub/docs/handling-failures). This value
+ * is part of the stored format, so all processes must use the same one.
  */
 export const LINGER_MS = 900_000;
 
@@ -124,7 +122,7 @@ end
 `,
 );
 
-/** `body` defines what is done with one key and its argument; `shared` arguments come before those of the keys. */
+/** `body` defines the Lua function for one key. The first `shared` arguments apply to all keys. */
 function script(name: string, shared: number, body: string): Script {
   const source = `local LINGER = ${LINGER_MS}
 ${READING}${body}
