@@ -97,7 +97,7 @@ test('another queue of the application is refused, and the verdict says that the
   assert.deepEqual(answer, {
     allowed: false,
     status: 403,
-    reason: "the queue mails is none of this republisher's: DELAY_QUEUES, DRAINING_QUEUES",
+    reason: "The queue mails is not in this republisher's DELAY_QUEUES or DRAINING_QUEUES.",
     proof: 'refused',
   });
 });

@@ -1,7 +1,7 @@
 /**
- * Which callers may hand in a task. Only what Google vouches for counts: on App Engine the header that the platform strips
- * from outside requests, elsewhere an OIDC token of the one service account, made for this audience. There is no mode
- * without a proof, and no X-CloudTasks-* header is ever one, because any caller can send those.
+ * Authenticates the caller of a task. On App Engine, the proof is a header that the platform strips from external
+ * requests. Elsewhere it is an OIDC token for an accepted service account and audience. Authentication cannot be
+ * disabled, and X-CloudTasks-* headers are never trusted, because anyone can send them.
  *
  * App Engine: https://cloud.google.com/tasks/docs/creating-appengine-handlers#reading-headers
  * Tokens: https://cloud.google.com/tasks/docs/creating-http-target-tasks#token
@@ -15,17 +15,17 @@ import {
 
 export type Callers = Readonly<{
   /**
-   * Runs on App Engine, where X-AppEngine-QueueName can only come from a queue of this application: of these alone, by
-   * their IDs, because a service that may make tasks in another queue of it could call the republisher.
+   * On App Engine, the queue IDs that X-AppEngine-QueueName may contain. Otherwise anyone who can create tasks in
+   * another queue of the application could call the republisher.
    */
   appEngine: false | Readonly<{ queues: readonly string[] }>;
-  /** Each is enough: tasks that wait in the queue keep the audience and the account that they were made with. */
+  /** Lists are accepted, because waiting tasks keep the audience and account that they were created with. */
   oidc?: AcceptedTokens;
 }>;
 
 type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 
-/** `headers` as Node gives them: names in lower case. The result never rejects. `monotonic` is in milliseconds. */
+/** The returned function expects lowercase header names and never rejects. `monotonic` returns milliseconds. */
 export function authentication(
   callers: Callers,
   keys: KeyReader,
@@ -37,11 +37,11 @@ export function authentication(
     const { authorization, 'x-appengine-queuename': queueName } = headers;
     if (appEngine !== false && typeof queueName === 'string' && queueName !== '') {
       if (appEngine.queues.includes(queueName)) return { allowed: true };
-      const reason = `the queue ${queueName} is none of this republisher's: DELAY_QUEUES, DRAINING_QUEUES`;
+      const reason = `The queue ${queueName} is not in this republisher's DELAY_QUEUES or DRAINING_QUEUES.`;
       return { allowed: false, status: 403, reason, proof: 'refused' };
     }
     if (verify !== undefined) return verify(typeof authorization === 'string' ? authorization : '');
-    const reason = 'the request does not come from a queue of this application';
+    const reason = 'The request does not come from a queue of this application.';
     return { allowed: false, status: 403, reason, proof: 'none' };
   };
 }

@@ -93,7 +93,7 @@ test('on Cloud Run the headers of App Engine prove nothing, whatever else is set
   const alone = { ...onAppEngine, K_SERVICE: 'republisher' };
   assert.throws(
     () => readConfig(alone),
-    /^ConfigError: OIDC_AUDIENCE is not set\. Expected: .*off App Engine/,
+    /^ConfigError: OIDC_AUDIENCE is not set\. Expected: .*outside App Engine/,
   );
 });
 
@@ -115,7 +115,7 @@ test('an instance on App Engine or Cloud Run is not led to an emulator', () => {
     assert.throws(
       () => readConfig({ ...environment, ...emulator }),
       new RegExp(
-        `PUBSUB_EMULATOR_HOST is "127.0.0.1:8085". Expected: not set on a deployed .*${variable} is "i-1".`,
+        `PUBSUB_EMULATOR_HOST is "127.0.0.1:8085". Expected: no value, because this is a deployed .*${variable} is "i-1".`,
       ),
     );
   }
@@ -143,12 +143,12 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
   [
     'queues twice over',
     { ...onAppEngine, DELAY_QUEUES: 'a,b' },
-    /^DELAY_QUEUE is "delay-queue"\. Expected: not together with DELAY_QUEUES/,
+    /^DELAY_QUEUE is "delay-queue"\. Expected: no value, because DELAY_QUEUES is set/,
   ],
   [
     'one queue twice',
     { ...onAppEngine, DELAY_QUEUE: '', DELAY_QUEUES: 'a,b,a' },
-    /^DELAY_QUEUES is "a,b,a"\. Expected: each queue once/,
+    /^DELAY_QUEUES is "a,b,a"\. Expected: a list without duplicates/,
   ],
   [
     'a queue without a name',
@@ -199,9 +199,9 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
   [
     'an account that nothing uses',
     { ...onAppEngine, REPUBLISHER_SERVICE_ACCOUNT: 'a@b' },
-    /^REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: on App Engine only with/,
+    /^REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: no value on App Engine, unless/,
   ],
-  ['nothing that proves the caller', common, /^OIDC_AUDIENCE is not set\. Expected: .*off App Engine/],
+  ['nothing that proves the caller', common, /^OIDC_AUDIENCE is not set\. Expected: .*outside App Engine/],
   ['ALLOW_UNAUTH does nothing', { ...common, ALLOW_UNAUTH: '1' }, /^OIDC_AUDIENCE is not set\. Expected: /],
   [
     'an audience alone',

@@ -1,6 +1,6 @@
 /**
- * The environment of the republisher, read once and validated before it serves anything. An error names the variable,
- * its value and what is accepted; the process does not start with a guess, and never without a way to check its callers.
+ * Reads and validates the republisher's environment variables at startup. It never starts without a way to authenticate
+ * its callers.
  */
 import {
   bad,
@@ -26,25 +26,25 @@ import type { Callers } from './auth.ts';
 export type Config = Readonly<{
   project: string;
   port: number;
-  /** Loopback on the local stack; absent: all interfaces, as App Engine and Cloud Run want it. */
+  /** Loopback on the local stack. If absent, the server listens on all interfaces. */
   host?: string;
   /** `projects/…/topics/…` */
   allowedTopics: readonly string[];
   deadLetterTopic: string;
-  /** `projects/…/locations/…/queues/…`: where the next task of a delay beyond 30 days goes, one of them by its name. */
+  /** The full names of the queues that receive follow-up tasks. */
   queues: readonly string[];
-  /** This republisher, as the queue calls it. */
+  /** The address at which the queue calls this republisher. */
   target:
     | Readonly<{ appEngine: Readonly<{ service?: string }> }>
     | Readonly<{ url: string; serviceAccount: string; audience: string }>;
   callers: Callers;
   /** Where the functions keep their schedules and payloads. */
   firestore: Readonly<{ database: string; collectionPrefix: string }>;
-  /** The queue's limit of attempts, where it has one. */
+  /** The queue's attempt limit, if it has one. */
   maxAttempts?: number;
-  /** How many bytes of tasks and their payloads the process has in flight at most. */
+  /** The limit on task and payload bytes that the process handles at once. */
   maxBytesInFlight: number;
-  /** Local servers in place of Google's. */
+  /** The emulator addresses. */
   emulators: Emulators;
 }>;
 
@@ -75,18 +75,18 @@ export function readConfig(environment: Environment): Config {
 }
 
 function readCallers(environment: Environment, calling: readonly string[]): Callers {
-  // App Engine sets it, and strips its own headers from what comes from outside. Cloud Run, which sets K_SERVICE,
-  // strips nothing: there they prove nothing, whatever else the environment says.
+  // App Engine strips its own headers from external requests. Cloud Run, which sets K_SERVICE, does not, so those
+  // headers cannot be trusted there.
   const isOnAppEngine =
     optional(environment, 'GAE_ENV') === 'standard' && optional(environment, 'K_SERVICE') === undefined;
-  // The header has the ID alone.
+  // The header contains only the queue ID.
   const ids = calling.map((name) => name.slice(name.lastIndexOf('/') + 1));
   const appEngine: Callers['appEngine'] = isOnAppEngine ? { queues: ids } : false;
   const audience = optional(environment, 'OIDC_AUDIENCE');
   const serviceAccount = optional(environment, 'OIDC_SERVICE_ACCOUNT');
   if (isOnAppEngine && audience === undefined && serviceAccount === undefined) return { appEngine };
-  const where = isOnAppEngine ? 'together with the other OIDC variable' : 'off App Engine';
-  const accounts = `the e-mail of the account that calls (needed ${where})`;
+  const where = isOnAppEngine ? 'together with the other OIDC variable' : 'outside App Engine';
+  const accounts = `the email address of the calling service account (needed ${where})`;
   return {
     appEngine,
     oidc: {
@@ -98,13 +98,12 @@ function readCallers(environment: Environment, calling: readonly string[]): Call
   };
 }
 
-/** The first is what new tasks are made with; those behind it are accepted as well. */
+/** New tasks use the first value. All values are accepted. */
 function list(environment: Environment, variable: string, accepted: string): readonly string[] {
   const values = required(environment, variable, accepted)
     .split(',')
     .map((value) => value.trim());
-  if (values.includes(''))
-    throw bad(variable, values.join(','), `${accepted}, or several with a comma between`);
+  if (values.includes('')) throw bad(variable, values.join(','), `${accepted}, or a comma-separated list`);
   return values;
 }
 
@@ -112,28 +111,40 @@ function target(environment: Environment, { appEngine, oidc }: Callers): Config[
   const url = optional(environment, 'REPUBLISHER_URL');
   const service = republisherService(environment);
   if (url !== undefined && service !== undefined) {
-    throw bad('REPUBLISHER_SERVICE', service, 'not together with REPUBLISHER_URL');
+    throw bad('REPUBLISHER_SERVICE', service, 'no value, because REPUBLISHER_URL is set');
   }
   const account = optional(environment, 'REPUBLISHER_SERVICE_ACCOUNT');
   if (url === undefined && appEngine !== false) {
     if (account !== undefined && oidc === undefined) {
-      throw bad('REPUBLISHER_SERVICE_ACCOUNT', account, 'on App Engine only with OIDC_SERVICE_ACCOUNT');
+      throw bad(
+        'REPUBLISHER_SERVICE_ACCOUNT',
+        account,
+        'no value on App Engine, unless OIDC_SERVICE_ACCOUNT is set',
+      );
     }
     const own = service ?? optional(environment, 'GAE_SERVICE');
     return { appEngine: own === undefined ? {} : { service: own } };
   }
-  if (service !== undefined) throw bad('REPUBLISHER_SERVICE', service, 'only on App Engine');
+  if (service !== undefined) throw bad('REPUBLISHER_SERVICE', service, 'no value outside App Engine');
   if (oidc === undefined) {
-    throw bad('REPUBLISHER_URL', url, 'on App Engine only with OIDC_AUDIENCE and OIDC_SERVICE_ACCOUNT');
+    throw bad(
+      'REPUBLISHER_URL',
+      url,
+      'no value on App Engine, unless OIDC_AUDIENCE and OIDC_SERVICE_ACCOUNT are set',
+    );
   }
   const [audience = ''] = oidc.audiences;
   if (url === undefined && !isHttpUrl(audience)) {
-    throw bad('REPUBLISHER_URL', url, 'an https URL: where the queue calls this republisher');
+    throw bad('REPUBLISHER_URL', url, 'the https URL at which the queue calls this republisher');
   }
   const called = calledUrl(environment, 'REPUBLISHER_URL', url ?? audience);
   const serviceAccount = account ?? oidc.serviceAccounts[0] ?? '';
   if (!oidc.serviceAccounts.includes(serviceAccount)) {
-    throw bad('REPUBLISHER_SERVICE_ACCOUNT', serviceAccount, `one of OIDC_SERVICE_ACCOUNT, or nothing`);
+    throw bad(
+      'REPUBLISHER_SERVICE_ACCOUNT',
+      serviceAccount,
+      'an account in OIDC_SERVICE_ACCOUNT, or no value',
+    );
   }
   return { url: called, serviceAccount, audience };
 }
@@ -142,7 +153,7 @@ function number(environment: Environment, variable: string, from: number, to: nu
   const value = optional(environment, variable);
   if (value === undefined) return undefined;
   if (!/^[0-9]{1,7}$/.test(value) || Number(value) < from || Number(value) > to) {
-    throw bad(variable, value, `a whole number from ${from} to ${to}`);
+    throw bad(variable, value, `an integer from ${from} to ${to}`);
   }
   return Number(value);
 }

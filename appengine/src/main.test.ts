@@ -64,7 +64,7 @@ test('a port that is taken ends it with 1 and one line that names it', async (t)
   const { port } = other.address() as { port: number };
   const started = run(t, { PORT: String(port) });
   assert.equal(await started.ended, 1);
-  assert.match(started.text.err, new RegExp(`^cannot start: cannot listen on port ${port}: [^\\n]+\\n$`));
+  assert.match(started.text.err, new RegExp(`^cannot start: Cannot listen on port ${port}: [^\\n]+\\n$`));
 });
 
 test('it answers its health page, refuses strangers, and ends with 0 on SIGTERM', async (t) => {

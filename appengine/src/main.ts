@@ -1,6 +1,6 @@
 /**
- * The republisher as a process. It ends 0 on SIGTERM or SIGINT once what was in flight is answered, and 1 when it
- * cannot start (one line on standard error says why) or cannot stop in time. A task that is cut off is sent again.
+ * The republisher's entry point. After SIGTERM or SIGINT, it finishes running requests and exits with code 0. It exits
+ * with code 1 if it cannot start or does not stop in time. The queue retries interrupted tasks.
  */
 import { ConfigError, jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
@@ -21,14 +21,14 @@ async function main(): Promise<void> {
     if (stopping) return;
     stopping = true;
     const tooLate = (): void => {
-      log.error('did not stop in time');
+      log.error('The process did not stop in time.');
       process.exit(1);
     };
     const { finishMs, respondMs } = shutdownLimits(config);
     // The timers are nested so that a process that got no CPU in the first period still has all of the second.
     setTimeout(() => setTimeout(tooLate, respondMs).unref(), finishMs).unref();
     running.close().catch((error: unknown) => {
-      log.error('did not stop cleanly', { error: describeError(error) });
+      log.error('The process did not stop cleanly.', { error: describeError(error) });
       process.exitCode = 1;
     });
   };

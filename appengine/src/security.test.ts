@@ -176,7 +176,7 @@ test('a proof that is refused is an event of the log, a request without one is n
   }
   const onAppEngine = await republisher(APP_ENGINE);
   await onAppEngine.post(bearer(token()));
-  assert.match(onAppEngine.lines.join('\n'), /^a caller was refused\{"status":403/);
+  assert.match(onAppEngine.lines.join('\n'), /^Rejected a caller that failed authentication\.\{"status":403/);
 });
 
 test('security: on App Engine the platform’s header counts, and neither X-CloudTasks-* nor a token that was not asked for', async () => {

@@ -1,9 +1,8 @@
 /**
- * The republisher's HTTP surface: `POST /republish` for tasks, health and warm-up pages, nothing else. A request is
- * authenticated before a byte of its body is read.
+ * The republisher's HTTP server: `POST /republish` for tasks, plus health and warm-up routes. A task is authenticated
+ * before its body is read.
  *
- * `close` takes no new request, lets those in flight be answered, and resolves when the port is free. A task whose
- * answer is cut off is sent again by its queue.
+ * `close` rejects new requests, waits for running requests and resolves when the port is free.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Log } from 'pubsub-guarantees/internal';
@@ -13,14 +12,14 @@ import type { BytesInFlight } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
 import type { Verdict } from 'pubsub-guarantees/internal/google-token';
 
-/** What runs one task. */
+/** The handler of one task. */
 export type Republish = ReturnType<typeof republish>;
 
 export type ServerPorts = Readonly<{
   authenticate: (headers: IncomingMessage['headers']) => Promise<Verdict>;
   republish: Republish;
   log: Log;
-  /** Absent: without a limit on what is in flight. */
+  /** Limits the bytes in flight. If absent, there is no limit. */
   room?: BytesInFlight;
 }>;
 
@@ -34,12 +33,14 @@ export type ServerOptions = Readonly<{
 export type Running = Readonly<{ port: number; close(): Promise<void> }>;
 
 /**
- * Eight times the largest task (1 MiB), and small enough to go into a dead letter whole. More cannot come from Cloud
- * Tasks, which refuses it at creation: a larger body is answered 413, and no task is lost by it.
+ * Eight times the largest task, and still small enough for a dead letter. Cloud Tasks cannot send more, so status 413
+ * never loses a task.
  */
 const MAX_BODY_BYTES = 8 * 1_048_576;
 
-/** Cloud Run keeps paths that end in `z` to itself (https://cloud.google.com/run/docs/known-issues): `/health`. */
+/**
+ * Cloud Run reserves paths that end in `z` (https://cloud.google.com/run/docs/known-issues), so use `/health` there.
+ */
 const PAGES: ReadonlySet<string> = new Set([
   '/health',
   '/healthz',
@@ -49,7 +50,7 @@ const PAGES: ReadonlySet<string> = new Set([
   '/_ah/health',
 ]);
 
-/** Rejects, naming the port, when it cannot listen. */
+/** Rejects with an error that names the port if it cannot listen. */
 export async function startServer(ports: ServerPorts, { port, host }: ServerOptions): Promise<Running> {
   let closing = false;
   const server = createServer((request, response) => {
@@ -58,7 +59,7 @@ export async function startServer(ports: ServerPorts, { port, host }: ServerOpti
       if (closing) setImmediate(() => server.closeIdleConnections());
     });
     answer(ports, request, response).catch((error: unknown) => {
-      ports.log.error('a request failed', { error: describeError(error) });
+      ports.log.error('A request failed.', { error: describeError(error) });
       send(response, 409, 'failed');
     });
   });
@@ -77,7 +78,7 @@ export async function startServer(ports: ServerPorts, { port, host }: ServerOpti
 
 function listen(server: Server, port: number, host: string | undefined): Promise<void> {
   return new Promise((resolve, reject) => {
-    server.once('error', (error) => reject(new Error(`cannot listen on port ${port}: ${error.message}`)));
+    server.once('error', (error) => reject(new Error(`Cannot listen on port ${port}: ${error.message}`)));
     server.listen({ port, ...(host !== undefined && { host }) }, resolve);
   });
 }
@@ -94,8 +95,8 @@ async function answer(ports: ServerPorts, request: IncomingMessage, response: Se
   const verdict = await authenticate(request.headers);
   if (!verdict.allowed) {
     const { status, reason, proof } = verdict;
-    // Only a refused proof is an event that alerts: a stranger's request without one makes no message late.
-    log.warn('a caller was refused', {
+    // Only invalid credentials trigger an alert. An anonymous request does not mean that a message is late.
+    log.warn('Rejected a caller that failed authentication.', {
       ...(proof === 'refused' && { event: 'caller_refused' }),
       status,
       reason,
@@ -113,16 +114,20 @@ async function answerTask(
 ): Promise<void> {
   const body = await read(request, (bytes) => room?.take(bytes) ?? true);
   // On App Engine only 503 makes Cloud Tasks slow the queue down.
-  if (body === 'no room') return refuse(response, 503, 'too many bytes are in flight');
+  if (body === 'no room') return refuse(response, 503, 'Too many bytes are in flight. Retry later.');
   if (body === undefined) {
-    log.error('a body is larger than any task', { acceptedBytes: MAX_BODY_BYTES });
-    return refuse(response, 413, `accepted: at most ${MAX_BODY_BYTES} bytes`);
+    log.error('Rejected a request whose body is larger than any task.', { acceptedBytes: MAX_BODY_BYTES });
+    return refuse(response, 413, `The body must be at most ${MAX_BODY_BYTES} bytes.`);
   }
   const { status } = await republish({ body, ...taskHeaders(request.headers) });
-  send(response, status, status === 403 ? 'not for this republisher' : status >= 400 ? 'try again' : '');
+  send(
+    response,
+    status,
+    status === 403 ? 'The topic is not in ALLOWED_TOPICS.' : status >= 400 ? 'try again' : '',
+  );
 }
 
-/** Undefined when there is more than any task has, `no room` when `take` refuses. */
+/** Returns the body, undefined if it is too large, or `no room` if `take` rejects its bytes. */
 async function read(
   request: IncomingMessage,
   take: (bytes: number) => boolean,
@@ -133,7 +138,7 @@ async function read(
   if (isKnown && !take(declared)) return 'no room';
   const chunks: Buffer[] = [];
   let bytes = 0;
-  // Left open at its early end, so that the answer can still be sent.
+  // Keep the socket open after an early return, so that the response can be sent.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > MAX_BODY_BYTES) return undefined;
@@ -143,7 +148,7 @@ async function read(
   return Buffer.concat(chunks, bytes);
 }
 
-/** Without reading what else the caller sends. */
+/** Responds and closes the connection without reading the rest of the body. */
 function refuse(response: ServerResponse, status: number, text: string): void {
   response.setHeader('Connection', 'close');
   send(response, status, text);

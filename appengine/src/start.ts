@@ -1,7 +1,6 @@
 /**
- * The republisher put together from its configuration. The caller of `start` closes it: `close` stops taking tasks,
- * ends those that wait for another process (their queue sends them again), gives publishes a short time to finish, aborts
- * what is left then, and closes the clients made here.
+ * Assembles the republisher from its configuration. `close` stops accepting tasks and returns waiting tasks to the
+ * queue. It gives running publishes a short grace period, aborts the rest and closes the clients.
  */
 import type { Firestore } from '@google-cloud/firestore';
 import type { Clock, Log } from 'pubsub-guarantees/internal';
@@ -55,7 +54,7 @@ export async function start(
       {
         clock,
         log,
-        // As the functions name them. Nothing is loaded or read before a task asks for it.
+        // The collection names match the functions'. Firestore loads when a task first needs it.
         ledger: lazyLedger(async () => {
           const { firestoreLedger } = await import('pubsub-guarantees/internal/schedules/firestore');
           return firestoreLedger(await firestore.client(), {
@@ -103,7 +102,7 @@ export async function start(
   }
 }
 
-/** One client for both, made when a task first refers to what it keeps. */
+/** The ledger and the payload store share one client, which is created on first use. */
 function lazyFirestore({ project, firestore }: Config): Readonly<{
   client(): Promise<Firestore>;
   terminate(): Promise<void>;

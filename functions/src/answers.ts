@@ -1,4 +1,4 @@
-/** What every function answers alike: a body within the limits on memory, a sweep, and a request while it stops. */
+/** The HTTP responses that all functions share: body limits, sweeps and shutdown. */
 import type { IncomingMessage } from 'node:http';
 import type { Log } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
@@ -8,20 +8,23 @@ import type { Stopping } from './stopping.ts';
 
 export type Endpoint = (request: HttpRequest) => Promise<HttpResponse>;
 
-/** What a function gets from the process that serves it. */
+/** The services that the process provides to a function. */
 export type Instance = Readonly<{
-  /** Takes a line of the log. */
+  /** Writes a log line. */
   write: (line: string) => void;
   stopping: (log: Log) => Stopping;
 }>;
 
-/** Pub/Sub delivers it again, to an instance that stays. */
+/** Pub/Sub redelivers the message to another instance. */
 export const STOPPING: HttpResponse = {
   status: 503,
-  body: JSON.stringify({ error: 'this instance is stopping' }),
+  body: JSON.stringify({ error: 'This instance is stopping.' }),
 };
-/** Pub/Sub slows down, and delivers it again. */
-const FULL: HttpResponse = { status: 429, body: JSON.stringify({ error: 'too many bytes are in flight' }) };
+/** Pub/Sub backs off and redelivers the message. */
+const FULL: HttpResponse = {
+  status: 429,
+  body: JSON.stringify({ error: 'Too many bytes are in flight. Retry later.' }),
+};
 
 export async function answerBody(
   { room, log }: Readonly<{ room: BytesInFlight; log: Log }>,
@@ -32,24 +35,29 @@ export async function answerBody(
   try {
     rawBody = await bodyOf(request, room.take);
   } catch (error) {
-    log.warn('a request ended early', { error: describeError(error) });
-    return { status: 400, body: JSON.stringify({ error: 'the request ended before its body' }) };
+    log.warn('A request ended before its body was complete.', { error: describeError(error) });
+    return { status: 400, body: JSON.stringify({ error: 'The request body is incomplete.' }) };
   }
   if (rawBody === 'no room') return FULL;
   if (rawBody === undefined) {
-    log.error('a body is larger than any delivery', { acceptedBytes: MAX_BODY_BYTES });
-    return { status: 413, body: JSON.stringify({ error: `accepted: at most ${MAX_BODY_BYTES} bytes` }) };
+    log.error('Rejected a request whose body is larger than any Pub/Sub message.', {
+      acceptedBytes: MAX_BODY_BYTES,
+    });
+    return {
+      status: 413,
+      body: JSON.stringify({ error: `The body must be at most ${MAX_BODY_BYTES} bytes.` }),
+    };
   }
   return endpoint({ method: request.method ?? '', headers: request.headers, rawBody });
 }
 
-/** What a sweep did not get to stays due: the next one finds it. */
+/** The next sweep picks up any remaining work. */
 export async function answerSweep(sweep: () => Promise<object>, log: Log): Promise<HttpResponse> {
   try {
     return { status: 200, body: JSON.stringify(await sweep()) };
   } catch (error) {
     const message = describeError(error);
-    log.error('the sweep failed', { error: message });
+    log.error('The sweep failed.', { error: message });
     return { status: 503, body: JSON.stringify({ error: message }) };
   }
 }

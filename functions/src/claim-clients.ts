@@ -1,4 +1,4 @@
-/** The store of `once` with its client: Firestore's, which the function shares, or one of its own for Redis or Postgres. */
+/** Creates the claim store. Firestore uses the function's shared client, while Redis and Postgres get their own. */
 import type { Firestore } from '@google-cloud/firestore';
 import type { Log } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
@@ -37,7 +37,7 @@ export async function claimStore(
   const policy = Promise.withResolvers<string | undefined>();
   const connection = connectRedis(dedup.redisUrl, {
     callTimeout: claimCall(dedup.lease),
-    onError: (error) => log.warn('Redis is not reachable', { error: describeError(error) }),
+    onError: (error) => log.warn('Redis is not reachable.', { error: describeError(error) }),
     onReady(redis) {
       policy.resolve(evictionPolicy(redis));
       // A flush deletes the marker with the records, which is how the doctor detects it. No delivery depends on it.

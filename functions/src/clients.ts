@@ -1,7 +1,6 @@
 /**
- * The clients of Google and Redis that a function needs, made from its configuration. Only those that it needs are
- * loaded: a cold start pays for what it imports. Firestore behind schedules and payloads is loaded by the first message
- * that has one.
+ * Creates a function's clients from its configuration. It imports only the clients that the function needs, to keep
+ * cold starts short. The ledger and the payload store load Firestore on first use.
  */
 import type { Firestore } from '@google-cloud/firestore';
 import type { Clock, Log, Publisher } from 'pubsub-guarantees/internal';
@@ -32,14 +31,14 @@ export type Ports = Readonly<{
   payloads: PayloadStore | undefined;
   /** The records of newest wins. */
   versions?: LatestStore | undefined;
-  /** Where streams begin, if at the publisher's counter. */
+  /** Reads the publisher's counter, if streams start there. */
   counters?: CounterStart | undefined;
   outbox?: OutboxPorts | undefined;
   wakes?: WakeTasks | undefined;
   sagas?: SagaPorts | undefined;
-  /** What the subscription is set to; undefined when that is not to be had. Within seconds; never rejects. */
+  /** Returns the subscription's settings, or undefined if they cannot be read within seconds. Never rejects. */
   subscriptionWindows: (subscription: string) => Promise<SubscriptionWindows | undefined>;
-  /** What Redis does when its memory is full, once Redis answers. Undefined: no Redis, or it does not say. */
+  /** Redis's eviction policy, once connected. Undefined without Redis, or if Redis does not report it. */
   evictionPolicy: Promise<string | undefined>;
 }>;
 
@@ -50,7 +49,7 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
   const publisher = pubsubPublisher(pubsub, { log });
   const needsCounters = needsOrder && config.order.start === 'counter';
   const [once, tasks, streams, wakes, counterStart, outboxPorts, sagaPorts, versions] = await Promise.all([
-    // A saga's claims are those of its inbox.
+    // A saga stores its claims in its inbox.
     config.saga === undefined && config.dedup ? claimStore(config, config.dedup, firestore, log) : undefined,
     config.delay && taskQueue(config.delay, config.emulators, clock),
     needsOrder ? streamStore(config, firestore, clock) : undefined,
@@ -90,7 +89,7 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
 
 type LazyFirestore = () => Promise<Firestore>;
 
-/** One client for all stores of the process, made when the first of them asks: it is slow to load. */
+/** All stores share one client. It is slow to load, so it is created on first use. */
 function lazyFirestore(config: Config): LazyFirestore {
   let made: Promise<Firestore> | undefined;
   return () => {

@@ -32,7 +32,7 @@ export function checkFunction(
     });
   } catch (error) {
     if (!(error instanceof ConfigError) || error.option === undefined) throw error;
-    // A broken limit is reported on one variable, and `accepted` names the other.
+    // A violated limit is reported on one variable, and `accepted` names the other.
     const { path, accepted } = error.option;
     return [{ variables: [path, ...(accepted.match(/[A-Z]+_[A-Z_]+/g) ?? [])], text: error.message }];
   }

@@ -54,7 +54,7 @@ test('the bytes in flight are a whole number of at least a mebibyte, and by defa
   const bytes = (value: string) => readConfig({ ...BASE, MAX_BYTES_IN_FLIGHT: value }, 'pipeline');
   for (const wrong of ['0', '1000', '-1', '20MB', '1e9']) {
     assert.throws(() => bytes(wrong), {
-      message: `MAX_BYTES_IN_FLIGHT is "${wrong}". Expected: a whole number of bytes, at least 1048576.`,
+      message: `MAX_BYTES_IN_FLIGHT is "${wrong}". Expected: an integer number of bytes, at least 1048576.`,
     });
   }
   assert.ok(readConfig(BASE, 'pipeline').maxBytesInFlight >= 14 * 1_048_576);
@@ -172,13 +172,13 @@ const REFUSED: readonly (readonly [
     'a pipeline in a circle',
     'pipeline',
     { SOURCE_TOPIC: 'out' },
-    /SOURCE_TOPIC is .*another topic than TARGET_TOPIC/,
+    /SOURCE_TOPIC is .*a different topic from TARGET_TOPIC/,
   ],
   [
     'dead letters in a circle',
     'pipeline',
     { SOURCE_TOPIC: 'dead' },
-    /SOURCE_TOPIC is .*than DEAD_LETTER_TOPIC/,
+    /SOURCE_TOPIC is .*different topic from DEAD_LETTER_TOPIC/,
   ],
   ['a lease without time', 'dedup', { DEDUP_LEASE: '1ms' }, /DEDUP_LEASE is "1ms"\. Expected: at least 1s/],
   [
@@ -198,13 +198,13 @@ const REFUSED: readonly (readonly [
     'two republishers',
     'delay',
     { REPUBLISHER_URL: 'https://r.example', REPUBLISHER_SERVICE: 's' },
-    /REPUBLISHER_SERVICE is "s"\. Expected: not together/,
+    /REPUBLISHER_SERVICE is "s"\. Expected: no value, because REPUBLISHER_URL/,
   ],
   [
     'an account for no URL',
     'delay',
     { REPUBLISHER_SERVICE_ACCOUNT: 'a@b' },
-    /REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: only with/,
+    /REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: no value, unless REPUBLISHER_URL/,
   ],
   [
     'an account that is none',
@@ -254,7 +254,7 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
   });
   const refused: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
     [{ POSTGRES_URL: '' }, /^POSTGRES_URL is not set\. Expected: postgresql:/],
-    [{ POSTGRES_URL: 'secret@host' }, /^POSTGRES_URL is not a URL of Postgres/],
+    [{ POSTGRES_URL: 'secret@host' }, /^POSTGRES_URL is not a Postgres URL/],
     [{ POSTGRES_SCHEMA: 'a;b' }, /^POSTGRES_SCHEMA is "a;b"/],
     [{ POSTGRES_IAM: 'on', POSTGRES_URL: 'postgresql://u:secret@/d?host=/s' }, /is a URL with a password/],
     [{ POSTGRES_IAM: 'yes' }, /^POSTGRES_IAM is "yes"\. Expected: off or on\.$/],
@@ -262,11 +262,8 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
       { POSTGRES_IAM: 'on', POSTGRES_URL: 'postgresql://u:secret@h/d' },
       /^POSTGRES_URL is a URL with a password/,
     ],
-    [
-      { POSTGRES_CONNECTIONS: '0' },
-      /^POSTGRES_CONNECTIONS is "0"\. Expected: a whole number from 1 to 100\.$/,
-    ],
-    [{ REDIS_PREFIX: 'a:' }, /^REDIS_PREFIX is "a:"\. Expected: only with DEDUP_STORE=redis\.$/],
+    [{ POSTGRES_CONNECTIONS: '0' }, /^POSTGRES_CONNECTIONS is "0"\. Expected: an integer from 1 to 100\.$/],
+    [{ REDIS_PREFIX: 'a:' }, /^REDIS_PREFIX is "a:"\. Expected: no value, unless DEDUP_STORE=redis\.$/],
   ];
   for (const [variables, message] of refused) {
     assert.throws(
@@ -277,7 +274,7 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
   for (const DEDUP_STORE of ['firestore', 'redis']) {
     assert.throws(
       () => readConfig({ ...given, DEDUP_STORE, REDIS_URL: 'redis://r:6379' }, 'dedup'),
-      /^ConfigError: POSTGRES_URL is set\. Expected: only with DEDUP_STORE=postgres\.$/,
+      /^ConfigError: POSTGRES_URL is set\. Expected: no value, unless DEDUP_STORE=postgres\.$/,
     );
   }
 });
@@ -292,7 +289,7 @@ test('keys in Redis may have a prefix of their own', () => {
   );
   assert.throws(
     () => readConfig({ ...BASE, REDIS_PREFIX: 'run-1:' }, 'dedup'),
-    /REDIS_PREFIX is "run-1:"\. Expected: only with DEDUP_STORE=redis/,
+    /REDIS_PREFIX is "run-1:"\. Expected: no value, unless DEDUP_STORE=redis/,
   );
 });
 
@@ -303,12 +300,12 @@ test('wake-ups and the outbox are read where they mean something, and refused el
   assert.deepEqual(outbox, { isOn: true });
   assert.throws(
     () => readConfig({ ...BASE, ...wake }, 'delay'),
-    /WAKE_QUEUE is .*only for fifo and pipeline/,
+    /WAKE_QUEUE is .*no value, except in a fifo or pipeline function/,
   );
   const scope = { COUNTER_SCOPE: 's', ORDER_START: 'counter' };
   assert.equal(readConfig({ ...BASE, ...scope }, 'fifo').outbox.counterScope, 's');
   assert.throws(
     () => readConfig({ ...BASE, ...scope }, 'delay'),
-    /COUNTER_SCOPE is "s"\. Expected: only with/,
+    /COUNTER_SCOPE is "s"\. Expected: no value, unless OUTBOX/,
   );
 });

@@ -1,7 +1,4 @@
-/**
- * The environment of a function, read once and validated before it serves anything. An error names the variable,
- * its value and what is accepted; the process does not start with a guess.
- */
+/** Reads and validates a function's environment variables at startup. An invalid value stops the process. */
 import type { Duration } from 'pubsub-guarantees/internal';
 import {
   bad,
@@ -38,7 +35,7 @@ export type DedupConfig = Readonly<{
   onConflict: 'deadLetter' | 'ack' | 'process';
   onStoreUnavailable: 'retry' | 'process';
   redisUrl?: string;
-  /** How the names of keys in Redis begin. Absent: as the collections' prefix says. */
+  /** The Redis key prefix. If absent, it is derived from the collection prefix. */
   redisPrefix?: string;
   postgres?: PostgresConfig;
 }>;
@@ -47,15 +44,15 @@ export type Config = Readonly<{
   name: FunctionName;
   project: string;
   consumer: string;
-  /** The subscription, where it is configured; otherwise each message's own. */
+  /** The configured subscription. If absent, each message's own subscription is used. */
   source?: string;
   /** Where messages are forwarded. Absent for `saga`, whose steps name their topics. */
   targetTopic?: string;
   deadLetterTopic: string;
-  /** How long one delivery may take: below the subscription's ack deadline and the function's own timeout. */
+  /** The time limit of one delivery. It must fit within the ack deadline and the function's timeout. */
   timeout: Duration;
   firestore: Readonly<{ database: string; collectionPrefix: string }>;
-  /** Local servers in place of Google's. */
+  /** The emulator addresses. */
   emulators: Emulators;
   order: OrderConfig;
   dedup: DedupConfig | undefined;
@@ -64,20 +61,20 @@ export type Config = Readonly<{
   wake: WakeConfig | undefined;
   saga?: SagaConfig;
   policies?: PolicyConfig;
-  /** The platform's limit on a request, where the deployment has set the variable. */
+  /** The platform's request timeout, if the deployment declares it. */
   functionTimeout?: Duration;
-  /** Whether the subscription and Redis are asked for their settings, to say which windows do not fit. */
+  /** Whether to check the subscription and Redis for conflicting timeouts and retention periods. */
   checkWindows: 'on' | 'off' | 'enforce';
   declaredWindows: ReturnType<typeof declaredWindows>;
-  /** Whether attributes that only look like those of the contract are dead letters. */
+  /** Whether to dead-letter messages with misspelled or unapplied attributes. */
   strictAttributes: boolean;
   /** Whether every delivery gets a line in the log. */
   debug: boolean;
-  /** How many bytes of messages the process has in flight at most. */
+  /** The limit on message bytes that the process handles at once. */
   maxBytesInFlight: number;
 }>;
 
-/** Where a delayed message comes back in, for those that delay. */
+/** The variable that names the destination of delayed messages, for each function that delays. */
 const DELAYED_TO: Readonly<Partial<Record<FunctionName, 'TARGET_TOPIC' | 'SOURCE_TOPIC' | 'SAGA_TOPIC'>>> = {
   delay: 'TARGET_TOPIC',
   pipeline: 'SOURCE_TOPIC',
@@ -155,7 +152,7 @@ function dedupConfig(environment: Environment): DedupConfig {
   const settings = { lease, retention, onConflict, onStoreUnavailable };
   const redisPrefix = optional(environment, 'REDIS_PREFIX');
   if (store !== 'redis' && redisPrefix !== undefined)
-    throw bad('REDIS_PREFIX', redisPrefix, 'only with DEDUP_STORE=redis');
+    throw bad('REDIS_PREFIX', redisPrefix, 'no value, unless DEDUP_STORE=redis');
   if (store === 'postgres') return { ...settings, postgres: postgresConfig(environment) };
   refusePostgres(environment);
   if (store === 'firestore') return settings;
@@ -164,20 +161,20 @@ function dedupConfig(environment: Environment): DedupConfig {
   }
   const redisUrl = required(environment, 'REDIS_URL', 'redis://host:port or rediss://host:port');
   if (!/^rediss?:\/\/.+/.test(redisUrl) || !URL.canParse(redisUrl)) {
-    // The value may hold a password: it is not repeated.
+    // The value may contain a password, so the error omits it.
     throw badSecret('REDIS_URL', 'not a Redis URL', 'redis://host:port or rediss://host:port');
   }
   return { ...settings, redisUrl, ...(redisPrefix !== undefined && { redisPrefix }) };
 }
 
 /**
- * A message that is published to where it came from comes round again: for ever, or, once it has been seen, to be
- * dropped as its own duplicate. A dead letter among the messages is taken for one.
+ * Rejects topics that are the same. A message that is published to its source would loop or be dropped as its own
+ * duplicate, and a dead letter on the target topic would look like a normal message.
  */
 function distinct(topics: Readonly<Record<string, string>>): void {
   const names = Object.keys(topics);
   for (const [index, variable] of names.entries()) {
     const twin = names.slice(0, index).find((earlier) => topics[earlier] === topics[variable]);
-    if (twin !== undefined) throw bad(variable, topics[variable], `another topic than ${twin}`);
+    if (twin !== undefined) throw bad(variable, topics[variable], `a different topic from ${twin}`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The function `dead-letters`: the desk's work that no operator asks for. `POST /CONSUMER` is the push endpoint of a
- * dead-letter topic and stores what comes; `POST /sweep` drives the plans. No other function loads this file.
+ * The `dead-letters` function, which does Desk's background work. `POST /CONSUMER` stores the messages that a
+ * dead-letter subscription pushes. `POST /sweep` continues running plans.
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { jsonLog, systemClock } from 'pubsub-guarantees/internal';
@@ -11,10 +11,10 @@ import { bytesInFlight, httpEndpoint, type HttpResponse } from 'pubsub-guarantee
 import { answerBody, answerSweep, type Instance, STOPPING } from './answers.ts';
 import { listenerFor } from './requests.ts';
 
-/** A sweep ends before the next one, a minute later, would find its plans leased. */
+/** A sweep must release its plans before the next sweep starts a minute later. */
 const SWEEP_MS = 55_000;
 
-/** Throws ConfigError for a variable that is not accepted. */
+/** Throws ConfigError for an invalid variable. */
 export function serveDeadLetters(environment: Environment, instance: Instance): RequestListener {
   const description = parseDescription(
     required(environment, 'DESK_DESCRIPTION', 'the text of guarantees.json'),

@@ -28,12 +28,20 @@ test('the ledger keeps what has a key unless all is asked for or nothing; the pa
 
 const REFUSED: readonly (readonly [what: string, variables: Record<string, string>, says: RegExp])[] = [
   ['no queue', {}, /^DELAY_QUEUE is not set\. Expected: .*DELAY_QUEUES/],
-  ['both', { DELAY_QUEUE: 'a', DELAY_QUEUES: 'b,c' }, /^DELAY_QUEUE is "a"\. Expected: not together/],
-  ['one of them twice', { DELAY_QUEUES: 'a,b,a' }, /^DELAY_QUEUES is "a,b,a"\. Expected: each queue once/],
+  [
+    'both',
+    { DELAY_QUEUE: 'a', DELAY_QUEUES: 'b,c' },
+    /^DELAY_QUEUE is "a"\. Expected: no value, because DELAY_QUEUES is set/,
+  ],
+  [
+    'one of them twice',
+    { DELAY_QUEUES: 'a,b,a' },
+    /^DELAY_QUEUES is "a,b,a"\. Expected: a list without duplicates/,
+  ],
   [
     'one of them twice in two forms',
     { DELAY_QUEUES: `a,${full('a')}` },
-    /^DELAY_QUEUES is .* each queue once/,
+    /^DELAY_QUEUES is .* a list without duplicates/,
   ],
   ['an empty one', { DELAY_QUEUES: 'a,,b' }, /^DELAY_QUEUES is ""\. Expected: a queue ID/],
   ['one that is none', { DELAY_QUEUES: 'a,b/c' }, /^DELAY_QUEUES is "b\/c"\. Expected: a queue ID/],

@@ -1,6 +1,4 @@
-/**
- * The part of a function's environment that is about later delivery.
- */
+/** Reads a function's variables for delayed delivery. */
 import {
   bad,
   calledUrl,
@@ -15,9 +13,9 @@ import {
 } from 'pubsub-guarantees/internal/environment';
 
 export type DelayConfig = Readonly<{
-  /** `projects/…/locations/…/queues/…`; a task's name picks one of them. */
+  /** Full queue names. Each task's name selects one of them. */
   queues: readonly string[];
-  /** `projects/…/topics/…`: where a delayed message is published when its time has come. */
+  /** The full name of the topic that receives due messages. */
   topic: string;
   republisher: Readonly<{ service: string }> | Readonly<{ url: string; serviceAccount: string }>;
   /** Which delayed messages have an entry in the schedule ledger: those with a `scheduleKey`, all, or none. */
@@ -26,7 +24,7 @@ export type DelayConfig = Readonly<{
   payloads: boolean;
 }>;
 
-/** `topicVariable` says where a delayed message is published. Throws ConfigError. */
+/** `topicVariable` names the destination of delayed messages. Throws ConfigError. */
 export function delayConfig(
   environment: Environment,
   project: string,
@@ -46,11 +44,13 @@ function republisher(environment: Environment): DelayConfig['republisher'] {
   const service = republisherService(environment);
   const account = optional(environment, 'REPUBLISHER_SERVICE_ACCOUNT');
   if (url === undefined) {
-    if (account !== undefined) throw bad('REPUBLISHER_SERVICE_ACCOUNT', account, 'only with REPUBLISHER_URL');
+    if (account !== undefined)
+      throw bad('REPUBLISHER_SERVICE_ACCOUNT', account, 'no value, unless REPUBLISHER_URL is set');
     return { service: service ?? 'default' };
   }
-  if (service !== undefined) throw bad('REPUBLISHER_SERVICE', service, 'not together with REPUBLISHER_URL');
-  const accepted = 'the e-mail of the account that calls REPUBLISHER_URL';
+  if (service !== undefined)
+    throw bad('REPUBLISHER_SERVICE', service, 'no value, because REPUBLISHER_URL is set');
+  const accepted = 'the email address of the account that calls REPUBLISHER_URL';
   const variable = 'REPUBLISHER_SERVICE_ACCOUNT';
   const called = calledUrl(environment, 'REPUBLISHER_URL', url);
   return {

@@ -99,5 +99,5 @@ test('a function with ORDER_GAP=skip warns once, skips a gap, and returns the de
     () => `a sweep takes the stream\n${log}`,
   );
   await until(() => log.includes('"event":"order_gap_skipped"'), 'the gap is skipped');
-  assert.equal(log.match(/"WARNING".*ORDER_GAP is deprecated; set ORDER_ON_GAP=skip instead/g)?.length, 1);
+  assert.equal(log.match(/"WARNING".*ORDER_GAP is deprecated\. Set ORDER_ON_GAP=skip instead/g)?.length, 1);
 });

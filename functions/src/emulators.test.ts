@@ -55,7 +55,7 @@ for (const variable of VARIABLES) {
       const environment = { ...BASE, [variable]: '127.0.0.1:8085', [mark]: 'orders' };
       assert.throws(() => readConfig(environment, 'pipeline'), {
         name: 'ConfigError',
-        message: `${variable} is "127.0.0.1:8085". Expected: not set on a deployed instance, which this is (${mark} is "orders").`,
+        message: `${variable} is "127.0.0.1:8085". Expected: no value, because this is a deployed instance (${mark} is "orders").`,
       });
     }
   });

@@ -34,24 +34,24 @@ type Case = Readonly<{
 /** One for each relation between settings; those about calls hold for every lease, and are tested below. */
 const CASES: readonly Case[] = [
   {
-    relation: 'least time for what once runs < HANDLER_TIMEOUT',
+    relation: 'minimum handler time < HANDLER_TIMEOUT',
     name: 'dedup',
     refused: { HANDLER_TIMEOUT: '9s' },
-    says: 'HANDLER_TIMEOUT is "9s". Expected: at least 2 times the least time for what once runs (5s), because ',
+    says: 'HANDLER_TIMEOUT is "9s". Expected: at least 2 times the minimum handler time (5s), because ',
     accepted: { HANDLER_TIMEOUT: '10s' },
   },
   {
-    relation: 'least time for what once runs < ORDER_LEASE',
+    relation: 'minimum handler time < ORDER_LEASE',
     name: 'pipeline',
     refused: { ORDER_LEASE: '5s' },
-    says: 'ORDER_LEASE is "5s". Expected: at least 2 times the least time for what once runs (5s), because ',
+    says: 'ORDER_LEASE is "5s". Expected: at least 2 times the minimum handler time (5s), because ',
     accepted: { ORDER_LEASE: '10s' },
   },
   {
-    relation: 'longest publish < HANDLER_TIMEOUT',
+    relation: 'publish timeout < HANDLER_TIMEOUT',
     name: 'fifo',
     refused: { HANDLER_TIMEOUT: '9999ms' },
-    says: 'HANDLER_TIMEOUT is "9999ms". Expected: at least the longest publish (10s), because ',
+    says: 'HANDLER_TIMEOUT is "9999ms". Expected: at least the publish timeout (10s), because ',
     accepted: { HANDLER_TIMEOUT: '10s' },
   },
   {
@@ -121,9 +121,9 @@ for (const { relation, name, refused, says, accepted } of CASES) {
 }
 
 const CALLS = [
-  'longest call for a claim < DEDUP_LEASE',
-  'longest call for a stream < ORDER_LEASE',
-  'longest transaction for a stream < ORDER_LEASE',
+  'claim store timeout < DEDUP_LEASE',
+  'stream store timeout < ORDER_LEASE',
+  'stream transaction timeout < ORDER_LEASE',
 ];
 
 test('each relation of the table has a test here', () => {

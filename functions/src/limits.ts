@@ -1,27 +1,27 @@
 /**
- * How the limits of a function must relate to each other, as data. A setting that can never work, or that works only
- * while nothing is slow, would otherwise start and refuse message after message; here it does not start.
+ * The required relations between a function's time limits. A function that violates one would fail every message, so it
+ * does not start.
  *
- * What a subscription or a platform is set to is not known at the start: `windows.ts` looks at that later.
+ * The subscription's settings are unknown at startup. windows.ts checks them later.
  */
 import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees/internal';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { OrderConfig } from './order-config.ts';
 import type { PolicyConfig } from './policy-config.ts';
 
-/** What `dedup` keeps of a delivery for the handler: it begins nothing with less left (`minimumHandlerTime`). */
+/** The default `minimumHandlerTime` of `dedup`, which starts no handler with less time left. */
 const ONCE_LEAST = '5s';
-/** How long one publish may take with its repeats (`pubsubPublisher`). */
+/** The time limit of one publish, including the retries of `pubsubPublisher`. */
 const PUBLISH = '10s';
-/** https://cloud.google.com/pubsub/docs/lease-management: after the longest ack deadline a message comes again. */
+/** Pub/Sub redelivers after this time: https://cloud.google.com/pubsub/docs/lease-management */
 const LONGEST_ACK_DEADLINE = '600s';
 
-/** The longest that one call of a store may take, before its lease is looked at. */
+/** The timeouts of store calls. A short lease lowers them. */
 const CLAIM_CALL = '5s';
 const ORDER_CALL = '10s';
 const ORDER_TRANSACTION = '20s';
 
-/** A variable of the environment, or, in lower case, what the function has of its own. */
+/** An environment variable, or in lowercase a built-in limit. */
 export type LimitName =
   | 'HANDLER_TIMEOUT'
   | 'FUNCTION_TIMEOUT'
@@ -32,12 +32,12 @@ export type LimitName =
   | 'LATEST_RETENTION'
   | 'DEBOUNCE_WAIT'
   | 'DEBOUNCE_MAX_WAIT'
-  | 'least time for what once runs'
-  | 'longest publish'
+  | 'minimum handler time'
+  | 'publish timeout'
   | 'longest ack deadline'
-  | 'longest call for a claim'
-  | 'longest call for a stream'
-  | 'longest transaction for a stream';
+  | 'claim store timeout'
+  | 'stream store timeout'
+  | 'stream transaction timeout';
 
 export type Relation = Readonly<{
   /** `small` times `times` (default 1) must be at most `large`, or below it where `isBelow`. */
@@ -50,45 +50,44 @@ export type Relation = Readonly<{
 
 export const RELATIONS: readonly Relation[] = [
   {
-    small: 'least time for what once runs',
+    small: 'minimum handler time',
     times: 2,
     large: 'HANDLER_TIMEOUT',
-    reason: 'with less left nothing is begun, and what the store takes before it is part of the delivery',
+    reason: 'a delivery needs time for both the claim and the handler',
   },
   {
-    small: 'least time for what once runs',
+    small: 'minimum handler time',
     times: 2,
     large: 'ORDER_LEASE',
-    reason:
-      'once runs under the lease of the stream, begins nothing with less left, and each message would be refused',
+    reason: "deduplication runs within the stream's lease and would have no time to start a handler",
   },
   {
-    small: 'longest publish',
+    small: 'publish timeout',
     large: 'HANDLER_TIMEOUT',
-    reason: 'a publish that is slow and succeeds would be cut off, and made again by the next delivery',
+    reason: 'a slow publish would be aborted and then repeated by the next delivery',
   },
   {
     small: 'HANDLER_TIMEOUT',
     large: 'longest ack deadline',
-    reason: 'the message would be delivered again while it is worked on',
+    reason: 'Pub/Sub would redeliver a message that is still being processed',
   },
   {
     small: 'HANDLER_TIMEOUT',
     large: 'FUNCTION_TIMEOUT',
     isBelow: true,
-    reason: 'the platform would cut deliveries off, and their claims would stay until their leases end',
+    reason: 'the platform would abort deliveries and leave their claims in place until the leases expire',
   },
   {
     small: 'HANDLER_TIMEOUT',
     times: 2,
     large: 'DEDUP_RETENTION',
-    reason: 'a copy that waited for a delivery would find no record of it, and run again',
+    reason: 'a waiting duplicate could miss the expired record and run again',
   },
   {
     small: 'DEDUP_LEASE',
     large: 'DEDUP_RETENTION',
     isBelow: true,
-    reason: 'a record would end before the claim that it replaces',
+    reason: 'a completed record would expire sooner than a claim in progress',
   },
   {
     small: 'DEDUP_LEASE',
@@ -107,25 +106,25 @@ export const RELATIONS: readonly Relation[] = [
     reason: 'ORDER_ON_GAP=skip would skip numbers whose messages are being delivered',
   },
   {
-    small: 'longest call for a claim',
+    small: 'claim store timeout',
     times: 2,
     large: 'DEDUP_LEASE',
-    reason: 'a claim would have run out when the store has answered',
+    reason: 'a claim could expire before the store responds',
   },
   {
-    small: 'longest call for a stream',
+    small: 'stream store timeout',
     times: 2,
     large: 'ORDER_LEASE',
-    reason: 'a lease would have run out when the store has answered',
+    reason: 'a lease could expire before the store responds',
   },
   {
-    small: 'longest transaction for a stream',
+    small: 'stream transaction timeout',
     large: 'ORDER_LEASE',
-    reason: 'a lease would have run out when the store has answered',
+    reason: 'a lease could expire before the store responds',
   },
 ];
 
-/** How long one call of a store may take: shorter where the lease that it is about is short. */
+/** Returns the timeout of a store call for the given lease. */
 export const claimCall = (lease: Duration): Duration => atMost(CLAIM_CALL, toMilliseconds(lease) / 2);
 export const orderCall = (lease: Duration): Duration => atMost(ORDER_CALL, toMilliseconds(lease) / 2);
 export const orderTransaction = (lease: Duration): Duration =>
@@ -146,34 +145,34 @@ type Config = Readonly<{
 
 type Limits = Readonly<Partial<Record<LimitName, Duration>>>;
 
-/** Those that mean something for this function. */
+/** Returns the limits that apply to this function. */
 function limitsOf(config: Config): Limits {
   const { name, timeout, dedup, order, functionTimeout } = config;
   const { debounce, latest } = config.policies ?? {};
   const hasStreams = name === 'fifo' || name === 'pipeline';
   return {
     HANDLER_TIMEOUT: timeout,
-    'longest publish': PUBLISH,
+    'publish timeout': PUBLISH,
     'longest ack deadline': LONGEST_ACK_DEADLINE,
     ...(functionTimeout !== undefined && { FUNCTION_TIMEOUT: functionTimeout }),
     ...(dedup !== undefined && {
       DEDUP_LEASE: dedup.lease,
       DEDUP_RETENTION: dedup.retention,
-      'least time for what once runs': ONCE_LEAST,
-      'longest call for a claim': claimCall(dedup.lease),
+      'minimum handler time': ONCE_LEAST,
+      'claim store timeout': claimCall(dedup.lease),
     }),
     ...(latest && { LATEST_RETENTION: latest.retention }),
     ...(debounce && { DEBOUNCE_WAIT: debounce.wait, DEBOUNCE_MAX_WAIT: debounce.maxWait }),
     ...(hasStreams && {
       ORDER_LEASE: order.lease,
-      'longest call for a stream': orderCall(order.lease),
-      'longest transaction for a stream': orderTransaction(order.lease),
+      'stream store timeout': orderCall(order.lease),
+      'stream transaction timeout': orderTransaction(order.lease),
       ...(order.onGap === 'skip' && { ORDER_GAP_TIMEOUT: order.gap.timeout }),
     }),
   };
 }
 
-/** Throws ConfigError `INVALID_OPTION` for the first relation that does not hold, with both values and the reason. */
+/** Throws ConfigError `INVALID_OPTION` for the first violated relation, with both values and the reason. */
 export function checkLimits(config: Config): void {
   const limits = limitsOf(config);
   for (const relation of RELATIONS) {
@@ -192,7 +191,7 @@ function broken(
   const given = toMilliseconds(high);
   if (isBelow === true ? needed < given : needed <= given) return undefined;
   const multiple = times === 1 ? '' : `${times} times `;
-  // The variable is what can be set; of two, the smaller one names both.
+  // Report the error on a variable. If both limits are variables, use the smaller one.
   if (!isVariable(small)) {
     return bad(large, high, `at least ${multiple}the ${small} (${low}), because ${reason}`);
   }

@@ -1,4 +1,4 @@
-/** What functions-framework loads: a process serves the one function that its target names. */
+/** The entry point that the Functions Framework loads. A process serves the one function that its target names. */
 import { parseArgs } from 'node:util';
 import { http } from '@google-cloud/functions-framework';
 import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
@@ -7,7 +7,7 @@ import { serve } from './serve.ts';
 import { stopOnSignal } from './stopping.ts';
 
 const THROUGH_MIDDLEWARE =
-  'the framework parses bodies first, and may refuse unwrapped pushes: set PORT to the port that it listens on';
+  'Requests are passing through the Functions Framework middleware, which may reject unwrapped pushes. Set PORT to the port that the framework listens on.';
 
 // The framework takes each of them as a flag or as a variable.
 const options = { target: { type: 'string' }, port: { type: 'string' } } as const;
@@ -19,7 +19,7 @@ try {
   const write = (line: string): void => console.log(line);
   const listener = await serve(process.env, target, { write, stopping: stopOnSignal });
   let hasWarned = false;
-  // Reached only where `takeRequests` does not find the server.
+  // Reached only if `takeRequests` does not find the server.
   http(String(target), (request, response) => {
     if (!hasWarned) jsonLog(write).warn(THROUGH_MIDDLEWARE);
     hasWarned = true;

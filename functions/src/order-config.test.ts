@@ -45,7 +45,7 @@ test('a stream may begin at its publisher’s counter', () => {
   assert.equal(orderConfig({ ORDER_START: 'counter' }).start, 'counter');
   assert.throws(
     () => orderConfig({ ORDER_START: 'first' }),
-    /ORDER_START is "first"\. Expected: a whole number from 1, or counter/,
+    /ORDER_START is "first"\. Expected: an integer of 1 or more, or counter/,
   );
 });
 

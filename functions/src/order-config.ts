@@ -1,25 +1,22 @@
-/**
- * The part of the environment that in-order delivery needs: how long a process may have a stream, and what becomes of
- * messages that fail for good and of numbers that do not come.
- */
+/** Reads a function's variables for ordering. */
 import type { Duration } from 'pubsub-guarantees/internal';
 import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/internal/environment';
 
 export type OrderConfig = Readonly<{
-  /** How long one process may have a stream without progress; above the time that one forward takes. */
+  /** How long a process can own a stream without progress. It must exceed the time to forward one message. */
   lease: Duration;
-  /** The first number of a stream that is not known yet, or the publisher's counter says it. */
+  /** The first sequence number of a new stream. `counter` reads it from the publisher's counter. */
   start: number | 'counter';
-  /** How often a number is started before it counts as poison. */
+  /** The number of attempts after which a message is a poison message. */
   maxAttempts: number;
-  /** What becomes of a message that fails for good. */
+  /** The action for a poison message. */
   onPoison: 'block' | 'skip';
-  /** What becomes of numbers that do not come. */
+  /** The action for a missing sequence number. */
   onGap: 'wait' | 'skip';
   gap: Readonly<{ timeout: Duration }>;
-  /** What becomes of a number that is done and whose content is not remembered any more. */
+  /** The action for a repeated sequence number whose content is no longer remembered. */
   onUnknownStale: 'deadLetter' | 'ack';
-  /** What a stream belongs to: one subscription, or the function. */
+  /** Whether streams are scoped by subscription or by function. */
   scope: 'source' | 'consumer';
   /** Whether instances that share a stream hold early messages without a transaction. */
   fastHold: boolean;
@@ -68,7 +65,7 @@ export function orderConfig(environment: Environment): OrderConfig {
 export function deprecationWarnings(environment: Environment): readonly string[] {
   return [POISON, GAP].flatMap(({ name, replacement, values }) => {
     const value = values.get(optional(environment, name) ?? '');
-    return value === undefined ? [] : [`${name} is deprecated; set ${replacement}=${value} instead`];
+    return value === undefined ? [] : [`${name} is deprecated. Set ${replacement}=${value} instead.`];
   });
 }
 
@@ -87,7 +84,7 @@ function orDeprecated<Value>(
     throw bad(
       name,
       given,
-      `a value that agrees with ${replacement}=${other}; remove ${name}, which is deprecated`,
+      `a value that agrees with ${replacement}=${other}. Remove ${name}, which is deprecated`,
     );
   return value;
 }
@@ -96,6 +93,6 @@ function whole(environment: Environment, variable: string, standard: number, or 
   const value = optional(environment, variable);
   if (value === undefined) return standard;
   const number = /^[1-9][0-9]{0,15}$/.test(value) ? Number(value) : Number.NaN;
-  if (!Number.isSafeInteger(number)) throw bad(variable, value, `a whole number from 1${or}`);
+  if (!Number.isSafeInteger(number)) throw bad(variable, value, `an integer of 1 or more${or}`);
   return number;
 }

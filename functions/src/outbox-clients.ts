@@ -1,6 +1,6 @@
 /**
- * What a function reads of its publishers in Firestore: their counters, and the outbox, in which the inbox's rows are too. All of
- * them are under the function's own prefix, in its own database, as the library's publishers have them by default.
+ * Connects a function to its publishers' counters and outbox in Firestore. They use the function's database and
+ * collection prefix.
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import type { Clock, Log, Publisher, SweepContext } from 'pubsub-guarantees/internal';
@@ -21,9 +21,9 @@ export type OutboxPorts = Readonly<{
   repair: GapRepair;
   /** One pass over everything that is pending. */
   sweep(context: SweepContext): Promise<OutboxSwept>;
-  /** The row that a trigger of Firestore tells of, at once. */
+  /** Publishes the row that a Firestore trigger reports. */
   created(event: DocumentEvent): Promise<Tailed>;
-  /** Where the data of large messages waits. */
+  /** Stores the data of large messages. */
   payloads: PayloadStore;
 }>;
 
@@ -37,7 +37,7 @@ export async function counterStart(
   return firestoreCounterStart(firestore, { collection, ...scope, clock });
 }
 
-/** The outbox, in which the rows of inboxes are too. */
+/** Returns the outbox store, which also contains the messages that inboxes publish. */
 export async function outboxStore(
   config: Config,
   firestore: Firestore,

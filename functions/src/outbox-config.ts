@@ -1,27 +1,27 @@
 /**
- * The part of the environment that is about what publishers keep in Firestore: their outbox and their counters, in the
- * database and under the prefix of the function's own collections.
+ * Reads the variables that describe the publishers' outbox and counters. Both use the function's database and
+ * collection prefix.
  */
 import type { Duration } from 'pubsub-guarantees/internal';
 import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/internal/environment';
 
 export type OutboxConfig = Readonly<{
-  /** Whether the sweep publishes what the outbox and the inbox left behind, and gaps are repaired from the outbox. */
+  /** Whether the sweep publishes pending outbox rows and repairs gaps from them. */
   isOn: boolean;
-  /** The `scope` of the publishers' counters, where they have one. */
+  /** The `scope` option of the publishers' counters. */
   counterScope?: string;
-  /** The `shards` of the publishers' outbox, where they have another number than the default. */
+  /** The `shards` option of the publishers' outbox. */
   shards?: number;
-  /** Likewise their `retention`: how long a row stays after its publish. */
+  /** The `retention` option of the publishers' outbox. */
   retention?: Duration;
 }>;
 
 const LONGEST_SCOPE_BYTES = 1_024;
-const MOST_SHARDS = 256;
+const MAX_SHARDS = 256;
 
 /**
- * `usesCounters`: whether a stream begins at its counter. `hasRows`: whether the function's own messages wait in the
- * outbox, so that it cannot be off. Throws ConfigError.
+ * `usesCounters` means that streams start at their counter. `hasRows` means that the function writes outbox rows
+ * itself, so the outbox must be on. Throws ConfigError.
  */
 export function outboxConfig(
   environment: Environment,
@@ -40,7 +40,7 @@ export function outboxConfig(
   const counterScope = optional(environment, 'COUNTER_SCOPE');
   if (counterScope === undefined) return rest;
   if (!isOn && !usesCounters) {
-    throw bad('COUNTER_SCOPE', counterScope, 'only with OUTBOX=on or ORDER_START=counter');
+    throw bad('COUNTER_SCOPE', counterScope, 'no value, unless OUTBOX=on or ORDER_START=counter');
   }
   if (Buffer.byteLength(counterScope) > LONGEST_SCOPE_BYTES) {
     throw bad('COUNTER_SCOPE', counterScope, `at most ${LONGEST_SCOPE_BYTES} bytes`);
@@ -51,8 +51,8 @@ export function outboxConfig(
 function shardsOf(environment: Environment, isOn: boolean): number | undefined {
   const value = optional(environment, 'OUTBOX_SHARDS');
   if (value === undefined) return undefined;
-  if (!isOn) throw bad('OUTBOX_SHARDS', value, 'only with OUTBOX=on');
-  const isNumber = /^[1-9][0-9]{0,2}$/.test(value) && Number(value) <= MOST_SHARDS;
-  if (!isNumber) throw bad('OUTBOX_SHARDS', value, `a whole number from 1 to ${MOST_SHARDS}`);
+  if (!isOn) throw bad('OUTBOX_SHARDS', value, 'no value, unless OUTBOX=on');
+  const isNumber = /^[1-9][0-9]{0,2}$/.test(value) && Number(value) <= MAX_SHARDS;
+  if (!isNumber) throw bad('OUTBOX_SHARDS', value, `an integer from 1 to ${MAX_SHARDS}`);
   return Number(value);
 }

@@ -34,6 +34,6 @@ test('an event that can never be used is refused, with a line that names it', as
   assert.deepEqual(refused, {
     status: 400,
     body: { error: 'no event' },
-    lines: ['refused an event: outbox_event_refused'],
+    lines: ['Rejected an event that is not about an outbox row.: outbox_event_refused'],
   });
 });

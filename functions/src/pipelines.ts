@@ -1,7 +1,6 @@
 /**
- * How each function is put together: which guarantees are around the forward, or around the orchestrator of sagas.
- * `guarded` knows the order of the stages. A process serves one function and loads the stages of that one: a cold start
- * pays for what it imports.
+ * Selects the middleware of each function. A process imports only its own function's middleware, to keep cold starts
+ * short.
  */
 import type { Config } from './config.ts';
 import type { Ports } from './clients.ts';
@@ -19,7 +18,7 @@ const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
   saga: async () => (await import('./pipelines/saga.ts')).sagaPipeline,
 };
 
-/** Rejects with ConfigError where a port that the function needs was not given. */
+/** Rejects with ConfigError if a required port is missing. */
 export async function pipeline(config: Config, ports: Ports): Promise<Pipeline> {
   const assemble = await ASSEMBLERS[config.name]();
   const policies =

@@ -65,13 +65,17 @@ export function policyConfig(
   const isOn = (kinds: readonly string[], ...variables: readonly string[]): boolean => {
     const set = variables.find((variable) => optional(environment, variable) !== undefined);
     if (set === undefined || kinds.includes(kind)) return set !== undefined;
-    throw bad(set, environment[set], `only in a function of kind ${kinds.join(' or ')}, not ${kind}`);
+    throw bad(
+      set,
+      environment[set],
+      `no value in a ${kind} function. It applies only to ${kinds.join(' or ')}`,
+    );
   };
   const selectors = SELECTED.filter(({ kinds, variable }) => isOn(kinds, variable)).map(
     ({ field, variable, read }) => [field, read(environment, variable)] as const,
   );
   if (selectors.length === 0 && isOn(FORWARDING, 'SELECT_ON_MISSING'))
-    throw bad('SELECT_ON_MISSING', environment['SELECT_ON_MISSING'], 'only together with a selector');
+    throw bad('SELECT_ON_MISSING', environment['SELECT_ON_MISSING'], 'no value, unless a selector is set');
   const policies: PolicyConfig = {
     ...(selectors.length > 0 && {
       select: {
@@ -109,7 +113,7 @@ function rejectConflicts(environment: Environment): void {
   for (const [variable, other, value] of CONFLICTS) {
     const [own, theirs] = [optional(environment, variable), optional(environment, other)];
     if (own !== undefined && theirs !== undefined && theirs === (value ?? theirs))
-      throw bad(variable, own, `not together with ${other}=${theirs}`);
+      throw bad(variable, own, `no value, because it conflicts with ${other}=${theirs}`);
   }
   // A message with a sequence number cannot be delayed, so every message would be a dead letter.
   const timing = ['SELECT_DELAY', 'SELECT_DELIVER_AT', 'SELECT_SCHEDULE_KEY'].find((name) =>
@@ -117,7 +121,7 @@ function rejectConflicts(environment: Environment): void {
   );
   const sequence = optional(environment, 'SELECT_SEQUENCE');
   if (timing && sequence && optional(environment, 'SELECT_ON_MISSING') !== 'continue') {
-    const accepted = `not together with ${timing}, because a message in a stream cannot be delayed. Put a delay function in front, or set SELECT_ON_MISSING=continue if each message has only one of the two values`;
+    const accepted = `no value, because ${timing} is set and a message in a stream cannot be delayed. Put a delay function in front, or set SELECT_ON_MISSING=continue if each message has only one of the two values`;
     throw bad('SELECT_SEQUENCE', sequence, accepted);
   }
 }
@@ -131,7 +135,7 @@ function returnPath(environment: Environment, project: string): NonNullable<Poli
   const returning = subscription('RETURN_SUBSCRIPTION', 'the push subscription of RETURN_TOPIC');
   // Without it, returned messages would have other claims, schedules and streams than new messages.
   if (subscription('SOURCE_SUBSCRIPTION', 'the subscription that delivers new messages') === returning)
-    throw bad('RETURN_SUBSCRIPTION', returning, 'another subscription than SOURCE_SUBSCRIPTION');
+    throw bad('RETURN_SUBSCRIPTION', returning, 'a different subscription from SOURCE_SUBSCRIPTION');
   return { topic: topic(environment, project, 'RETURN_TOPIC'), subscription: returning };
 }
 

@@ -1,7 +1,4 @@
-/**
- * Claims in Postgres with a pool of their own. Only a function that is configured so loads this file, and a package has it
- * only where it was asked for (`npm run package -- --postgres`).
- */
+/** Creates the Postgres claim store and its pool. Only `npm run package -- --postgres` includes this file. */
 import { GoogleAuth } from 'google-auth-library';
 import { Pool } from 'pg';
 import { parseIntoClientConfig } from 'pg-connection-string';
@@ -11,7 +8,7 @@ import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { postgresClaims } from 'pubsub-guarantees/dedup/postgres';
 import type { PostgresConfig } from './postgres-config.ts';
 
-/** What a login takes: https://cloud.google.com/sql/docs/postgres/iam-logins#log-in-with-manual */
+/** The OAuth scope of an IAM login: https://cloud.google.com/sql/docs/postgres/iam-logins#log-in-with-manual */
 const LOGIN = 'https://www.googleapis.com/auth/sqlservice.login';
 
 export function claimsInPostgres(
@@ -24,16 +21,16 @@ export function claimsInPostgres(
     ...(byIam && { password: loginToken() }),
     application_name: 'pubsub-guarantees',
     max: connections,
-    // An attempt that hangs gives its place in the pool back.
+    // A hanging connection attempt must free its pool slot.
     connectionTimeoutMillis: toMilliseconds(callTimeout),
     keepAlive: true,
   });
-  // Of idle connections. Without a listener one that breaks would end the process; a call answers with its own error.
-  pool.on('error', (error: Error) => log.warn('Postgres is not reachable', { error: describeError(error) }));
+  // Without a listener, a broken idle connection would crash the process.
+  pool.on('error', (error: Error) => log.warn('Postgres is not reachable.', { error: describeError(error) }));
   return postgresClaims(pool, { schema, callTimeout, log });
 }
 
-/** Asked for with each connection. The client keeps a token for as long as it is valid. */
+/** Called for each new connection. The auth client caches the token until it expires. */
 function loginToken(): () => Promise<string> {
   const auth = new GoogleAuth({ scopes: [LOGIN] });
   return async () => (await auth.getAccessToken()) ?? '';

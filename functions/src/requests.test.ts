@@ -125,7 +125,10 @@ test('more than any delivery has is not kept', async () => {
 
 test('a failure of the function is logged and answered with 500', async () => {
   const response = await fetch(`http://127.0.0.1:${portOf(server)}/broken`);
-  assert.deepEqual([response.status, await response.json()], [500, { error: 'the function failed' }]);
+  assert.deepEqual(
+    [response.status, await response.json()],
+    [500, { error: 'The function failed. See its log.' }],
+  );
   assert.match(lines.join('\n'), /"severity":"ERROR".*a bug/);
 });
 

@@ -1,12 +1,10 @@
 /**
- * Requests as they arrive at the server of functions-framework, without its middleware, for two reasons
- * (docs/decisions/0106-cpu-of-a-delivery.md):
+ * Takes requests from the Functions Framework's server and bypasses its middleware, for two reasons
+ * (docs/decisions/functions.md):
  *
- * - The middleware parses a body by its content type, and answers 400 to what is called JSON and is none. Under a push
- *   without wrapper the content type may be one of the publisher's attributes: that message would come again for ever.
- * - It runs each request in a `node:domain`, and the first domain turns on hooks for every promise of the process.
- *
- * A request that ends early rejects: nothing of it is handled.
+ * - The middleware parses bodies by content type and rejects invalid JSON with 400. In an unwrapped push, the content
+ *   type can be a publisher's attribute, so such a message would be redelivered forever.
+ * - It runs each request in a `node:domain`, which enables async hooks for every promise in the process.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, maxHeaderSize, type RequestListener, type Server } from 'node:http';
@@ -14,7 +12,9 @@ import type { Socket } from 'node:net';
 import type { Log } from 'pubsub-guarantees/internal';
 import type { HttpResponse } from 'pubsub-guarantees/receive';
 
-/** Above a push of 10 MB in base64, and what Cloud Run takes (https://cloud.google.com/run/quotas#request_limits). */
+/**
+ * Cloud Run's request limit, which exceeds a 10 MB push in base64 (https://cloud.google.com/run/quotas#request_limits).
+ */
 export const MAX_BODY_BYTES = 32 * 1_048_576;
 
 /**
@@ -37,21 +37,21 @@ export function raiseHeaderLimit(): void {
 const REQUEST_START = 'http.server.request.start';
 
 /**
- * Makes `listener` the only one of the server at `port`, from that server's first request on. Other servers of the
- * process, such as an exporter of metrics, keep theirs.
+ * Replaces the request listeners of the server on `port` when its first request arrives. Other servers, such as a
+ * metrics exporter, are unaffected.
  */
 export function takeRequests(port: number, listener: RequestListener): void {
   const take = (event: unknown): void => {
     const { server, socket } = event as Readonly<{ server: Server; socket: Socket }>;
     if (socket.localPort !== port) return;
     server.removeAllListeners('request').on('request', listener);
-    // Node 22 skips the channel's next subscriber where one leaves during an event.
+    // Node 22 skips the channel's next subscriber if one unsubscribes during an event.
     queueMicrotask(() => unsubscribe(REQUEST_START, take));
   };
   subscribe(REQUEST_START, take);
 }
 
-/** Sends what `answer` gives, as JSON. A rejection is logged and answered with 500, so the sender tries again. */
+/** Sends the result of `answer` as JSON. A rejection is logged and returns 500, so the sender retries. */
 export function listenerFor(
   answer: (request: IncomingMessage) => Promise<HttpResponse>,
   log: Log,
@@ -63,16 +63,16 @@ export function listenerFor(
       response.end(body);
     };
     answer(request).then(send, (error: unknown) => {
-      log.error('a request failed', { error: error instanceof Error ? error.stack : String(error) });
-      send({ status: 500, body: JSON.stringify({ error: 'the function failed' }) });
+      log.error('A request failed.', { error: error instanceof Error ? error.stack : String(error) });
+      send({ status: 500, body: JSON.stringify({ error: 'The function failed. See its log.' }) });
     });
   };
 }
 
 /**
- * Undefined when there is more than any delivery has; `no room` when `take` refuses the bytes, which it is asked for
- * before they are read: by the length that the request says, or as they come. `rawBody` is what the framework has read,
- * if it has.
+ * Returns the body, undefined if it is too large, or `no room` if `take` rejects its bytes. `take` gets the declared
+ * length, or else each chunk's length. Rejects if the request ends early. `rawBody` is set if the framework has already
+ * read the body.
  */
 export async function bodyOf(
   request: IncomingMessage & Readonly<{ rawBody?: Buffer }>,
@@ -82,11 +82,11 @@ export async function bodyOf(
   const declared = Number(request.headers['content-length'] ?? Number.NaN);
   const isKnown = declared <= MAX_BODY_BYTES;
   if (isKnown && !take(declared)) return 'no room';
-  // Of the size that it will have: put together from its parts it would be in memory twice.
+  // Allocate the final buffer, because concatenating chunks would double the memory use.
   const known = isKnown ? Buffer.allocUnsafeSlow(declared) : undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
-  // The rest of what is too large is read and thrown away, so that the answer can be sent.
+  // Read and discard the rest of an oversized body, so that the response can be sent.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (known !== undefined) {

@@ -1,6 +1,6 @@
 /**
- * What the function `saga` needs beside the others' clients: the definitions, and the stores in which an instance, the
- * record of its event and its outgoing messages are one commit. A process that dies leaves all of a commit or nothing.
+ * Loads the `saga` function's definitions and creates its stores. An instance, its event's claim and its outgoing
+ * messages commit together.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -21,7 +21,7 @@ export type SagaPorts = Readonly<{
   inbox: InboxStore<Transaction>;
 }>;
 
-/** Throws ConfigError where the definitions cannot be read. */
+/** Throws ConfigError if the definitions cannot be loaded. */
 export async function sagaPorts(
   config: Config,
   { module }: SagaConfig,
@@ -47,7 +47,7 @@ export async function sagaPorts(
   };
 }
 
-/** A relative path is one from the folder in which the process runs: for a deployed function that of its sources. */
+/** A relative path starts at the working directory, which is the source folder of a deployed function. */
 async function definitionsIn(module: string): Promise<readonly SagaDefinition[]> {
   let loaded: Readonly<{ default?: unknown }>;
   try {
@@ -56,7 +56,7 @@ async function definitionsIn(module: string): Promise<readonly SagaDefinition[]>
     const reason = describeError(error);
     const value = `${JSON.stringify(module)}, which cannot be loaded: ${reason}`;
     const option = { path: 'SAGA_MODULE', value, accepted: ACCEPTED };
-    throw new ConfigError('INVALID_OPTION', `SAGA_MODULE is ${value}; accepted: ${ACCEPTED}`, {
+    throw new ConfigError('INVALID_OPTION', `SAGA_MODULE is ${value}. Expected: ${ACCEPTED}.`, {
       cause: error,
       option,
     });
@@ -66,4 +66,4 @@ async function definitionsIn(module: string): Promise<readonly SagaDefinition[]>
   return list as readonly SagaDefinition[];
 }
 
-const ACCEPTED = 'a file whose default export is a list of at least one saga, as defineSaga makes them';
+const ACCEPTED = 'a file whose default export is a non-empty array of sagas from defineSaga';

@@ -1,7 +1,4 @@
-/**
- * The part of the environment that is about sagas: which topic the orchestrator has, and which file has the definitions.
- * Only the function `saga` reads it.
- */
+/** Reads the variables of the `saga` function. */
 import {
   bad,
   choice,
@@ -12,17 +9,18 @@ import {
 } from 'pubsub-guarantees/internal/environment';
 
 export type SagaConfig = Readonly<{
-  /** `projects/…/topics/…`: where starts, replies and the orchestrator's own timers come to. */
+  /** The full name of the topic that receives starts, replies and timers. */
   topic: string;
   /** The file whose default export is the list of definitions, as it was given. */
   module: string;
 }>;
 
-/** Throws ConfigError, also for a variable that would be obeyed by another function and has no meaning for this one. */
+/** Throws ConfigError for an invalid variable, or for one that only other functions support. */
 export function sagaConfig(environment: Environment, project: string): SagaConfig {
   const target = optional(environment, 'TARGET_TOPIC');
-  if (target !== undefined) throw bad('TARGET_TOPIC', target, 'not for saga: each step names its topic');
-  // An instance, the record of its event and what leaves are one commit, so they are in one database.
+  if (target !== undefined)
+    throw bad('TARGET_TOPIC', target, 'no value in a saga function, because each step names its topic');
+  // The instance, its event's claim and its outgoing messages commit together, so they need one database.
   choice(environment, 'DEDUP_STORE', ['firestore']);
   choice(environment, 'DEDUP_ON_STORE_UNAVAILABLE', ['retry']);
   choice(environment, 'DEDUP_ON_CONFLICT', ['deadLetter', 'ack']);

@@ -45,7 +45,7 @@ test('saga refuses what is missing, and what it would not obey', () => {
     [{ SAGA_TOPIC: '' }, /^SAGA_TOPIC is not set\. Expected: /],
     [{ SAGA_MODULE: '' }, /^SAGA_MODULE is not set\. Expected: a file whose default export/],
     [{ DELAY_QUEUE: '' }, /^DELAY_QUEUE is not set\. Expected: /],
-    [{ TARGET_TOPIC: 'out' }, /^TARGET_TOPIC is "out"\. Expected: not for saga/],
+    [{ TARGET_TOPIC: 'out' }, /^TARGET_TOPIC is "out"\. Expected: no value in a saga function/],
     [{ DEDUP_STORE: 'redis' }, /^DEDUP_STORE is "redis"\. Expected: firestore\.$/],
     [{ DEDUP_ON_CONFLICT: 'process' }, /^DEDUP_ON_CONFLICT is "process"\. Expected: deadLetter or ack\.$/],
     [
@@ -53,8 +53,11 @@ test('saga refuses what is missing, and what it would not obey', () => {
       /^DEDUP_ON_STORE_UNAVAILABLE is "process"\. Expected: retry\.$/,
     ],
     [{ OUTBOX: 'off' }, /^OUTBOX is "off"\. Expected: on\.$/],
-    [{ WAKE_QUEUE: 'wake' }, /^WAKE_QUEUE is "wake"\. Expected: only for fifo and pipeline\.$/],
-    [{ SAGA_TOPIC: 'dead' }, /^SAGA_TOPIC is .*\. Expected: another topic than DEAD_LETTER_TOPIC\.$/],
+    [
+      { WAKE_QUEUE: 'wake' },
+      /^WAKE_QUEUE is "wake"\. Expected: no value, except in a fifo or pipeline function\.$/,
+    ],
+    [{ SAGA_TOPIC: 'dead' }, /^SAGA_TOPIC is .*\. Expected: a different topic from DEAD_LETTER_TOPIC\.$/],
   ];
   for (const [variables, message] of wrong)
     assert.throws(() => readConfig({ ...ENVIRONMENT, ...variables }, 'saga'), { message });
@@ -79,12 +82,12 @@ test('a module that is not there, or exports no list, is named with what is acce
     );
   await assert.rejects(load('/nowhere/sagas.js'), {
     name: 'ConfigError',
-    message: /^SAGA_MODULE is "\/nowhere\/sagas\.js", which cannot be loaded: .*; accepted: a file whose/,
+    message: /^SAGA_MODULE is "\/nowhere\/sagas\.js", which cannot be loaded: .*\. Expected: a file whose/,
   });
   for (const text of ['export const sagas = [];', 'export default {};', 'export default [];']) {
     const file = await moduleOf(t, text);
     await assert.rejects(load(file), {
-      message: /^SAGA_MODULE is .*\. Expected: a file whose default export is a list/,
+      message: /^SAGA_MODULE is .*\. Expected: a file whose default export is a non-empty array/,
     });
   }
 });

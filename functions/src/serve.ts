@@ -1,9 +1,8 @@
 /**
- * One function as a listener for HTTP requests. It reads the body itself: the CloudEvent conversion of
- * functions-framework drops the ordering key, the subscription, the delivery attempt, and messages without data.
+ * Serves one function as an HTTP request listener. It parses the body itself, because the Functions Framework's
+ * CloudEvent conversion drops the ordering key, the subscription, the delivery attempt and messages without data.
  *
- * A crash at any point leaves the message unacknowledged, so that Pub/Sub delivers it again. An end that is announced is
- * no crash: stopping.ts.
+ * After a crash, Pub/Sub redelivers the unacknowledged messages. stopping.ts handles graceful shutdown.
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { type Clock, jsonLog, type Log, systemClock } from 'pubsub-guarantees/internal';
@@ -20,7 +19,7 @@ import { listenerFor } from './requests.ts';
 import { runSweeps, withDeprecatedFields, withinLimit } from './sweeping.ts';
 import { checkWindowsAtStart, enforceWindows } from './windows.ts';
 
-/** Rejects with a ConfigError where `environment` does not configure the function `target`. */
+/** Rejects with ConfigError if `environment` is invalid for the function `target`. */
 export async function serve(
   environment: NodeJS.ProcessEnv,
   target: string | undefined,
@@ -36,7 +35,7 @@ export async function serve(
     debug: config.debug,
   });
   for (const warning of deprecationWarnings(environment)) log.warn(warning);
-  if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect; remove it');
+  if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect. Remove it.');
   const { stop, counted, hasBegun, whenStopped } = instance.stopping(log);
   const connected = await connect(config, clock, log);
   const room = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'delivery' });
@@ -71,13 +70,13 @@ export async function serve(
   };
   return listenerFor(async (request) => {
     const answered = hasBegun() ? STOPPING : await answer(request);
-    // Once it has answered the process may get no time any more.
+    // The process may get no CPU after it responds.
     await ports.wakes?.settled();
     return answered;
   }, log);
 }
 
-/** By path: what calls the function beside its subscription, each loaded where the function has it. */
+/** Returns the function's other endpoints by path, and imports only those that it has. */
 async function otherEndpoints(
   config: Config,
   clock: Clock,

@@ -1,17 +1,15 @@
 /**
- * What becomes of requests when the platform takes the instance away: SIGTERM, and ten seconds later SIGKILL
+ * Graceful shutdown. Cloud Run sends SIGTERM, and SIGKILL ten seconds later
  * (https://cloud.google.com/run/docs/container-contract#instance-shutdown).
  *
- * From the signal on nothing new is taken. What is in flight has six seconds to finish and be answered. What has not
- * finished then is stopped: it is answered with 503, and has two seconds to release its claim or its lease, so that the
- * next delivery of the message runs at once and not after the lease. After that the process ends whatever is left; that
- * is a crash as any other, and its messages come again.
+ * After the signal, new requests are rejected and running requests get six seconds. The remaining requests are then
+ * aborted with 503 and get two seconds to release their claims and leases, so that a redelivery can start at once. Then
+ * the process exits.
  *
- * An unhandled rejection stops the process in the same way, with exit code 1: one forgotten promise then costs the
- * deliveries in flight nothing. An uncaught exception may have left state half changed, so it stays a crash.
+ * An unhandled rejection triggers the same shutdown with exit code 1. An uncaught exception may have corrupted state,
+ * so it crashes the process.
  *
- * The framework's own listeners answer the newest request with 500 and end the process at once, so they are
- * taken off as they are put on. Requests are counted from their first byte to their last by Node's own channel.
+ * The framework's own listeners would exit immediately, so they are removed as soon as they are added.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
@@ -20,23 +18,23 @@ import type { Handler, Log } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
-/** Long enough for a publish, which is what a delivery takes longest for. */
+/** Long enough for a publish, the slowest step of a delivery. */
 const FINISH_MS = 6_000;
-/** After that, and not after the signal: a process that got no time meanwhile has the whole of it to release what it holds. */
+/** Starts when FINISH_MS ends, so that a process that got no CPU until then still has the full time. */
 const RELEASE_MS = 2_000;
 
 export type Stopping = Readonly<{
-  /** Aborted when what is in flight has had its time. */
+  /** Aborted when the grace period ends. */
   stop: AbortSignal;
-  /** Whether the signal has come: a request from now on belongs to another instance. */
+  /** Returns whether shutdown has begun. */
   hasBegun(): boolean;
-  /** What is to be released when what is in flight has had its time; the process waits for it as for a request. */
+  /** Registers cleanup that runs when the grace period ends. The process waits for it. */
   whenStopped(work: () => Promise<void>): void;
-  /** Counts runs of the handler that go on after their request was answered. */
+  /** Wraps a handler so that shutdown also waits for runs that outlive their request. */
   counted(handler: Handler): Handler;
 }>;
 
-/** For the whole process, from now on. */
+/** Installs the shutdown handlers for the whole process. */
 export function stopOnSignal(log: Log): Stopping {
   const stop = new AbortController();
   const busy = new Set<object>();
@@ -57,7 +55,7 @@ export function stopOnSignal(log: Log): Stopping {
     try {
       await work();
     } catch (error) {
-      log.warn('work before the end failed', { error: describeError(error) });
+      log.warn('A shutdown step failed.', { error: describeError(error) });
     } finally {
       done(work);
     }
@@ -70,7 +68,7 @@ export function stopOnSignal(log: Log): Stopping {
       stop.abort();
       for (const work of works) void finished(work);
       setTimeout(() => {
-        log.error('did not stop in time', { event: 'stopped_late', inFlight: busy.size });
+        log.error('The process did not stop in time.', { event: 'stopped_late', inFlight: busy.size });
         process.exit(1);
       }, RELEASE_MS);
     }, FINISH_MS);
@@ -79,7 +77,7 @@ export function stopOnSignal(log: Log): Stopping {
 
   for (const signal of SIGNALS) process.on(signal, begin);
   process.on('unhandledRejection', (error) => {
-    log.error('stopping after an unhandled rejection', {
+    log.error('Stopping after an unhandled rejection.', {
       event: 'unhandled_rejection',
       // `String` throws for an object without a prototype, and the fields of an object may hold a payload.
       ...(error instanceof Error
@@ -90,7 +88,7 @@ export function stopOnSignal(log: Log): Stopping {
     begin();
   });
   process.on('newListener', (name: string, listener: () => void) => {
-    // The listener is put on only after this event.
+    // Node adds the listener after this event.
     if ([...SIGNALS, 'unhandledRejection'].includes(name)) queueMicrotask(() => process.off(name, listener));
   });
   subscribe('http.server.request.start', (event) => {

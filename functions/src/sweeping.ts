@@ -1,6 +1,6 @@
 /**
- * The sweeps of a function as one request: bounded by the same limit as a delivery, and ended with it. They run beside
- * each other, and one that fails does not keep the others from theirs; what they did not get to stays due.
+ * Runs a function's sweeps concurrently within one request and the handler timeout. A failing sweep does not stop the
+ * others.
  */
 import {
   type Clock,
@@ -16,7 +16,7 @@ export type Sweeps = Readonly<
   Partial<Record<'order' | 'schedules' | 'payloads' | 'outbox' | 'sagas', Sweep>>
 >;
 
-/** What each sweep did, under its name. Rejects, once all have ended, when one has failed. */
+/** Returns each sweep's result by name. If any sweep fails, it rejects after all of them have ended. */
 export async function runSweeps(
   sweeps: Sweeps,
   config: Pick<Config, 'consumer' | 'timeout'>,
@@ -60,7 +60,7 @@ export function withDeprecatedFields(
   );
 }
 
-/** Runs what is no delivery within the time limit of one: the context's signal is aborted at its end, or with `stop`. */
+/** Runs background work with a signal that is aborted after the handler timeout, or by `stop`. */
 export async function withinLimit<Result>(
   config: Pick<Config, 'consumer' | 'timeout'>,
   clock: Clock,

@@ -1,6 +1,6 @@
 /**
- * The clients of Cloud Tasks that a function needs. Its client does not know an emulator variable, so the address comes
- * from the configuration.
+ * Creates a function's Cloud Tasks clients. Google's client reads no emulator variable, so the configuration supplies
+ * the address.
  */
 import type { Clock, Log } from 'pubsub-guarantees/internal';
 import type { WakeTasks } from 'pubsub-guarantees/order';
@@ -14,7 +14,7 @@ export async function taskQueue(delay: DelayConfig, { tasks }: Emulators, clock:
   const { cloudTasksClient, cloudTasksQueue } = await import('pubsub-guarantees/tasks/cloud-tasks');
   const client = cloudTasksClient({ emulatorHost: tasks });
   const target = 'service' in delay.republisher ? { appEngine: delay.republisher } : delay.republisher;
-  // Their clock is that of the delivery, whose deadline they keep to.
+  // The queues use the delivery's clock, because they observe its deadline.
   return severalQueues(
     delay.queues.map((queue) => ({ name: queue, queue: cloudTasksQueue(client, { queue, target, clock }) })),
   );

@@ -28,14 +28,18 @@ test('a queue, this function’s address and an account make wake-ups', () => {
 test('what is missing, wrong or without effect is refused by its name', () => {
   const { WAKE_QUEUE: _, ...withoutQueue } = ALL;
   const wrong: [object, boolean, RegExp][] = [
-    [withoutQueue, true, /^WAKE_URL is "https.*\. Expected: only with WAKE_QUEUE/],
-    [ALL, false, /^WAKE_QUEUE is "wake"\. Expected: only for fifo and pipeline/],
+    [withoutQueue, true, /^WAKE_URL is "https.*\. Expected: no value, unless WAKE_QUEUE is set/],
+    [ALL, false, /^WAKE_QUEUE is "wake"\. Expected: no value, except in a fifo or pipeline function/],
     [{ ...ALL, TASKS_LOCATION: '' }, true, /^TASKS_LOCATION is not set\. Expected: .*WAKE_QUEUE/],
     [{ ...ALL, WAKE_QUEUE: 'a/b' }, true, /^WAKE_QUEUE is "a\/b"\. Expected: a queue ID/],
     [{ ...ALL, WAKE_URL: '' }, true, /^WAKE_URL is not set\. Expected: the https URL/],
     [{ ...ALL, WAKE_URL: 'fifo' }, true, /^WAKE_URL is "fifo"\. Expected/],
     [{ ...ALL, WAKE_URL: 'https://host/fifo' }, true, /^WAKE_URL is .*\. Expected: .* without a path/],
-    [{ ...ALL, WAKE_SERVICE_ACCOUNT: '' }, true, /^WAKE_SERVICE_ACCOUNT is not set\. Expected: the e-mail/],
+    [
+      { ...ALL, WAKE_SERVICE_ACCOUNT: '' },
+      true,
+      /^WAKE_SERVICE_ACCOUNT is not set\. Expected: the email address/,
+    ],
     [{ ...ALL, WAKE_SERVICE_ACCOUNT: 'me' }, true, /^WAKE_SERVICE_ACCOUNT is "me"\. Expected/],
   ];
   for (const [environment, hasStreams, message] of wrong) {
@@ -53,10 +57,10 @@ test('the outbox is off unless it is turned on, and the counters have no scope',
   assert.deepEqual(outboxConfig({ OUTBOX: 'on', OUTBOX_SHARDS: '32' }, false), { isOn: true, shards: 32 });
   for (const value of ['0', '257', '1.5', 'x'])
     assert.throws(() => outboxConfig({ OUTBOX: 'on', OUTBOX_SHARDS: value }, false), /from 1 to 256/);
-  assert.throws(() => outboxConfig({ OUTBOX_SHARDS: '32' }, false), /Expected: only with OUTBOX=on/);
+  assert.throws(() => outboxConfig({ OUTBOX_SHARDS: '32' }, false), /Expected: no value, unless OUTBOX=on/);
   assert.throws(() => outboxConfig({ OUTBOX: 'yes' }, false), /OUTBOX is "yes"\. Expected: off or on/);
   assert.throws(
     () => outboxConfig({ COUNTER_SCOPE: 'orders' }, false),
-    /COUNTER_SCOPE is "orders"\. Expected: only with OUTBOX=on or ORDER_START=counter/,
+    /COUNTER_SCOPE is "orders"\. Expected: no value, unless OUTBOX=on or ORDER_START=counter/,
   );
 });

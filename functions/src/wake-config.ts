@@ -1,6 +1,6 @@
 /**
- * The part of the environment that is about wake-ups: tasks by which a function calls itself for a stream whose next
- * message failed, when its pause is over. Off unless WAKE_QUEUE is set; then the sweep alone tries again.
+ * Reads the variables for wake-ups. A wake-up is a task that calls the function when a stream's failed message is due
+ * for a retry. Without WAKE_QUEUE, only the sweep retries.
  */
 import {
   bad,
@@ -13,31 +13,33 @@ import {
 } from 'pubsub-guarantees/internal/environment';
 
 export type WakeConfig = Readonly<{
-  /** `projects/…/locations/…/queues/…`: with a limit of attempts, unlike the queue of delayed messages. */
+  /** The full queue name. Unlike the delay queue, this queue limits attempts. */
   queue: string;
-  /** The function's own address, as the audience of the token has it. */
+  /** The function's URL, which is also the token's audience. */
   url: string;
-  /** The e-mail of the account whose token the task carries; it may call the function. */
+  /** The email address of the service account that calls the function. */
   serviceAccount: string;
 }>;
 
 const VARIABLES = ['WAKE_QUEUE', 'WAKE_URL', 'WAKE_SERVICE_ACCOUNT'] as const;
 
-/** Undefined: nothing is woken. `hasStreams`: whether the function delivers in order. Throws ConfigError. */
+/** Returns undefined if wake-ups are off. `hasStreams` means that the function orders messages. Throws ConfigError. */
 export function wakeConfig(
   environment: Environment,
   project: string,
   hasStreams: boolean,
 ): WakeConfig | undefined {
   if (!hasStreams || optional(environment, 'WAKE_QUEUE') === undefined) {
-    const accepted = hasStreams ? 'only with WAKE_QUEUE' : 'only for fifo and pipeline';
+    const accepted = hasStreams
+      ? 'no value, unless WAKE_QUEUE is set'
+      : 'no value, except in a fifo or pipeline function';
     for (const variable of VARIABLES) {
       const value = optional(environment, variable);
       if (value !== undefined) throw bad(variable, value, accepted);
     }
     return undefined;
   }
-  const account = 'the e-mail of an account that may call this function (needed with WAKE_QUEUE)';
+  const account = 'the email address of an account that may call this function (needed with WAKE_QUEUE)';
   return {
     queue: taskQueue(environment, project, 'WAKE_QUEUE'),
     url: ownUrl(environment),

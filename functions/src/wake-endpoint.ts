@@ -1,9 +1,8 @@
 /**
- * `POST /wake`: the endpoint that the wake-up task of a stream calls. It does for that stream what the sweep does for
- * all.
+ * `POST /wake`: runs the ordering sweep for the one stream that a wake-up task names.
  *
- * The queue calls again after any answer but success. So a wake-up that can never succeed, or has failed a few times, is
- * answered with 200 and the error, whatever limit the queue has: nothing is lost by it, the sweep finds what is due.
+ * After five failed calls, the endpoint returns 200 so that the queue stops retrying. The sweep still recovers the
+ * stream.
  */
 import { identifierHash, type Log, PermanentError } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
@@ -11,10 +10,10 @@ import { readWake, type WakeStream, type Woken } from 'pubsub-guarantees/order';
 import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
 
-/** Above the longest source and key in JSON, where a byte may be six. */
-const MOST_BYTES = 16_384;
-/** After so many failed calls of one task the stream is left to the sweep. */
-const MOST_CALLS = 5;
+/** Fits the longest source and key in JSON, where an escaped byte takes up to six. */
+const MAX_BYTES = 16_384;
+/** After this many failed calls of one task, the stream is left to the sweep. */
+const MAX_CALLS = 5;
 
 /**
  * Returns 200, 400 for an invalid body, 404 for an unknown stream, or 409 if the wake-up failed. A 503 would make Cloud
@@ -28,21 +27,27 @@ export async function answerWake(
 ): Promise<HttpResponse> {
   const refused = (status: number, error: string): HttpResponse => {
     const { retryCount = 0 } = taskHeaders(request.headers);
-    const isOver = retryCount + 1 >= MOST_CALLS;
-    log.error('a wake-up failed', { event: 'wake_refused', status, error, retryCount, isOver });
+    const isOver = retryCount + 1 >= MAX_CALLS;
+    log.error('A wake-up failed.', { event: 'wake_refused', status, error, retryCount, isOver });
     return { status: isOver ? 200 : status, body: JSON.stringify({ error }) };
   };
   try {
-    if (request.rawBody.length > MOST_BYTES) {
-      return refused(400, `the body is no wake-up; accepted: at most ${MOST_BYTES} bytes`);
+    if (request.rawBody.length > MAX_BYTES) {
+      return refused(400, `A wake-up body must be at most ${MAX_BYTES} bytes.`);
     }
     const call = readWake(request.rawBody);
     if (call.consumer !== consumer) {
-      return refused(400, `the wake-up is for ${JSON.stringify(call.consumer)}; accepted: ${consumer}`);
+      return refused(
+        400,
+        `The wake-up is for the consumer ${JSON.stringify(call.consumer)}, but this is "${consumer}".`,
+      );
     }
     const woken = await wake(call);
     if (woken.kind === 'unknown') {
-      return refused(404, `no message of sequenceKey ${identifierHash(call.key)} has come to ${consumer}`);
+      return refused(
+        404,
+        `Consumer ${consumer} has received no message with sequenceKey ${identifierHash(call.key)}.`,
+      );
     }
     return { status: 200, body: JSON.stringify(woken) };
   } catch (error) {

@@ -1,10 +1,9 @@
 /**
- * Says once, in one line each, which windows do not fit: record lifetime, lease, deadlines, retention, eviction. In the
- * background and never in the way: a function starts and serves the same whether anything can be read or not.
+ * Logs one warning for each conflict between timeouts and retention periods. The check runs in the background and never
+ * delays a message.
  *
- * The subscription is asked when a delivery finds the process warm: the first one waits for the process to start, and
- * nothing that it does not need runs beside it. Between deliveries a platform may give no CPU time, so that a question
- * stays without an answer: later deliveries ask again, a few times. Only `CHECK_WINDOWS=enforce` makes the start wait.
+ * It reads the subscription during the second delivery, to keep the cold start short. The platform may allocate no CPU
+ * between deliveries, so later deliveries retry the read. Only `CHECK_WINDOWS=enforce` delays the startup.
  */
 import type { Middleware } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
@@ -15,7 +14,7 @@ import type { Config } from './config.ts';
 
 type Asked = Pick<Ports, 'log' | 'subscriptionWindows' | 'evictionPolicy'>;
 
-/** A subscription that may not be read never answers. */
+/** The limit on reads, because they never succeed without permission. */
 const TRIES = 3;
 
 export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
@@ -25,7 +24,7 @@ export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
 
   const quietly = (work: () => Promise<void>): void =>
     void work().catch((error: unknown) =>
-      ports.log.warn('the windows could not be checked', { error: describeError(error) }),
+      ports.log.warn('Could not check for conflicting timeouts.', { error: describeError(error) }),
     );
   const warn = (windows: Windows): void => {
     for (const { code, text } of checkTimeouts(windows)) {
@@ -38,7 +37,7 @@ export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
     try {
       const settings = await ports.subscriptionWindows(subscription);
       if (settings !== undefined) triesLeft = 0;
-      // Without an answer the rest is judged alone, once: an answer may yet say that it fits.
+      // After the last attempt, check the other settings even if the subscription is unknown.
       if (triesLeft === 0) warn(windowsOf(config, settings));
       isAsking = false;
     } catch (error) {
@@ -64,8 +63,8 @@ export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
 }
 
 /**
- * With `CHECK_WINDOWS=enforce`, rejects with ConfigError where a window is known not to fit. A subscription that does not
- * exist yet, or does not answer within 5 s, stops no start: an outage of Pub/Sub's admin API must not become ours.
+ * With `CHECK_WINDOWS=enforce`, rejects with ConfigError if there is a known conflict. A subscription that is missing
+ * or unreadable for 5 seconds is ignored, so that an outage of Pub/Sub's admin API does not prevent startup.
  */
 export async function enforceWindows(
   config: Config,
@@ -73,11 +72,11 @@ export async function enforceWindows(
 ): Promise<void> {
   if (config.checkWindows !== 'enforce') return;
   const read = config.source === undefined ? undefined : await ports.subscriptionWindows(config.source);
-  // A warning may assume Pub/Sub's default retention; a refusal may not.
+  // A warning may assume Pub/Sub's default retention, but a startup failure must not.
   const problems = checkTimeouts(windowsOf(config, { messageRetentionMs: 0, ...read }));
   if (problems.length === 0) return;
   const texts = problems.map(({ code, text }) => `${code}: ${text}`);
-  throw bad('CHECK_WINDOWS', 'enforce', `only with windows that fit. ${texts.join('. ')}`);
+  throw bad('CHECK_WINDOWS', 'enforce', `no conflicting timeouts or retention periods. ${texts.join(' ')}`);
 }
 
 export function windowsOf(config: Config, subscription: SubscriptionWindows | undefined): Windows {

@@ -172,7 +172,7 @@ test('reports conflicting timeouts and retention periods at the variable that ca
     ['fifo', ['ORDER_ON_GAP: skip', 'ORDER_GAP_TIMEOUT: 30s'], /^9: one: .* at most ORDER_GAP_TIMEOUT/],
     ['fifo', ['ORDER_MAX_ATTEMPTS: 20'], /^8: .* from 1 to 19/],
     ['fifo', ['OUTBOX_RETENTION: 9d'], /^8: .* without OUTBOX/],
-    ['fifo', ['OUTBOX_SHARDS: 4'], /^8: one: .* only with OUTBOX=on/],
+    ['fifo', ['OUTBOX_SHARDS: 4'], /^8: one: .* unless OUTBOX=on/],
   ];
   for (const [kind, variables, problem] of cases)
     await assertProblems(withEnv(kind, 'LOG_LEVEL: debug', ...variables), problem);

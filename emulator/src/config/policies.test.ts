@@ -65,7 +65,7 @@ for (const [file, problem] of [
   [withFunction('dedup', 'env: { EXPIRE_AFTER: 1m }'), /^6: .* derived from the keys select, expire/],
   [
     withFunction('dedup', 'env: { DEDUP_ON_STORE_UNAVAILABLE: process }', LATEST),
-    /^7: one: LATEST_KEY .*not together with/,
+    /^7: one: LATEST_KEY .*conflicts with/,
   ],
   [
     withSubscriber('later: true', 'select: { delay: body:/a, deliverAt: body:/b }'),

@@ -1,3 +1,4 @@
+/* oxlint-disable no-console -- the example prints its result */
 import { Firestore } from '@google-cloud/firestore';
 import { schedules } from 'pubsub-guarantees/schedules';
 import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';

@@ -1,4 +1,4 @@
-/** The forward to the target topic, and what is around it in every function but `saga`. */
+/** Forwards messages to the target topic inside the given middleware. Every function with a target topic uses it. */
 import {
   guarded,
   type GuardedHandler,
@@ -21,7 +21,7 @@ export const forwarding = (config: Config, ports: Ports, stages: Stages): Guarde
     ...stages,
   });
 
-/** Every delivery option that the function does not apply is one that its publisher may have meant for it. */
+/** Reports delivery attributes that this function does not apply, because the publisher may expect it to. */
 export function attributesChecked(
   { name, strictAttributes: strict }: Config,
   { clock }: Pick<Ports, 'clock'>,

@@ -1,4 +1,4 @@
-/** The stages that create tasks, of `delay`, `pipeline` and `saga`, with the sweeps that they need. */
+/** The middleware that creates tasks in `delay`, `pipeline` and `saga`, and its sweeps. */
 import type { Middleware } from 'pubsub-guarantees/internal';
 import { delay, retryLater } from 'pubsub-guarantees/delay';
 import { sweepSchedules } from 'pubsub-guarantees/schedules';
@@ -18,17 +18,16 @@ export function later(config: Config, ports: Ports): Middleware {
   });
 }
 
-/** Below the shortest backoff of a subscription that the modules make (10 s), and long enough for others' commits. */
+/** Long enough for competing commits, and shorter than the 10-second minimum backoff of a deployed subscription. */
 const CONTENTION_PAUSE = '5s';
 
 /**
- * Only where delayed messages come back through the function's own source. It is outside all stages that claim or hold a
- * message: a message that another delivery is processing comes back by itself after a lease, instead of being refused
- * until it is a dead letter.
+ * For functions whose delayed messages return to them. If another delivery is processing a message, it returns after
+ * one lease instead of using up its delivery attempts.
  */
 export function retryLaterStage(config: Config, ports: Ports): Middleware {
   const { topic } = needed(config.delay, 'delay settings');
-  const { lease } = needed(config.dedup, 'de-duplication settings');
+  const { lease } = needed(config.dedup, 'deduplication settings');
   return retryLater(needed(ports.tasks, 'task queue'), {
     clock: ports.clock,
     topic,

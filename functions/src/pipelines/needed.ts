@@ -1,8 +1,9 @@
-/** A port or setting that the configuration of the function makes sure of; without it the function does not start. */
+/** Asserts that a port or setting exists, which a valid configuration guarantees. */
 import { ConfigError } from 'pubsub-guarantees/internal';
 
-/** Throws ConfigError where it is undefined. */
+/** Throws ConfigError if the value is undefined. */
 export function needed<Value>(value: Value | undefined, what: string): Value {
-  if (value === undefined) throw new ConfigError('NOT_CONNECTED', `this function needs a ${what}`);
+  if (value === undefined)
+    throw new ConfigError('NOT_CONNECTED', `This function cannot start without its ${what}.`);
   return value;
 }

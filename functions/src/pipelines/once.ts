@@ -1,4 +1,4 @@
-/** The stage that de-duplicates: of `dedup`, and the innermost one of `pipeline`. */
+/** The deduplication middleware of `dedup` and `pipeline`. */
 import type { Middleware } from 'pubsub-guarantees/internal';
 import { dedup } from 'pubsub-guarantees/dedup';
 import type { Ports } from '../clients.ts';
@@ -11,6 +11,6 @@ export function once(config: Config, ports: Ports): Middleware {
     redisPrefix: _prefix,
     postgres: _database,
     ...settings
-  } = needed(config.dedup, 'de-duplication settings');
+  } = needed(config.dedup, 'deduplication settings');
   return dedup(needed(ports.claims, 'claim store'), { clock: ports.clock, ...settings });
 }

@@ -1,4 +1,4 @@
-/** The streams of `fifo` and `pipeline`: what is held runs on with the next delivery, a wake-up or the sweep. */
+/** The ordering middleware of `fifo` and `pipeline`. A delivery, a wake-up or the sweep runs held messages. */
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import type { Middleware } from 'pubsub-guarantees/internal';
 import { orderedDelivery } from 'pubsub-guarantees/order';
@@ -9,7 +9,7 @@ import { needed } from './needed.ts';
 import type { Pipeline } from './pipeline.ts';
 import { payloadSweep } from './sweeps.ts';
 
-/** `stages` are those of the function that are not about order. `prepare` receives each handler that a stream runs. */
+/** `stages` is the function's other middleware. `prepare` wraps each handler that a stream runs. */
 export function ordered(
   config: Config,
   ports: Ports,

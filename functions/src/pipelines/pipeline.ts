@@ -1,17 +1,14 @@
-/** What a function is, once it is put together. */
+/** The parts of an assembled function. */
 import type { Handler } from 'pubsub-guarantees/internal';
 import type { StreamWake } from 'pubsub-guarantees/order';
 import type { Sweeps } from '../sweeping.ts';
 
 export type Pipeline = Readonly<{
   handler: Handler;
-  /**
-   * What no delivery looks at: next messages that failed, processes that died, lost tasks, payloads that are done,
-   * messages that were committed and not published.
-   */
+  /** Background work, such as retrying failed stream messages, recreating lost tasks and relaying outbox rows. */
   sweeps: Sweeps;
-  /** What the order's sweep does, for one stream. Undefined: the function has no streams. */
+  /** Runs the ordering sweep for one stream. Undefined if the function has no streams. */
   wake?: StreamWake;
-  /** Before the process ends: counts what has run, releases its streams, and refuses what waits. */
+  /** Saves progress, releases streams and nacks waiting deliveries before the process exits. */
   stop?: () => Promise<void>;
 }>;

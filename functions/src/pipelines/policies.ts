@@ -34,7 +34,7 @@ export function policyStages(policies: PolicyConfig, config: Config, ports: Port
         key: policies.latest.key.selector,
         version: policies.latest.version.selector,
         retention: policies.latest.retention,
-        lease: needed(config.dedup, 'de-duplication settings').lease,
+        lease: needed(config.dedup, 'deduplication settings').lease,
         clock,
       }),
     }),

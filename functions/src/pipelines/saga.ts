@@ -1,4 +1,4 @@
-/** `saga`: the orchestrator behind an inbox, instead of a forward. */
+/** `saga`: runs the orchestrator inside an inbox. */
 import { ack, compose, type Middleware, TransientError } from 'pubsub-guarantees/internal';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import { inbox } from 'pubsub-guarantees/dedup';
@@ -20,15 +20,12 @@ const leaveToRelay: Middleware = (next) => async (message, context) => {
   return error instanceof TransientError && error.code === 'OUTBOX_UNPUBLISHED' ? ack() : outcome;
 };
 
-/**
- * `retryLater` is outside of the inbox, so that neither an instance at which other deliveries are at work nor a version
- * that this process does not know uses up delivery attempts.
- */
+/** `retryLater` wraps the inbox, so that a busy instance or an unknown saga version uses no delivery attempts. */
 export function sagaPipeline(config: Config, ports: Ports): Pipeline {
   const { publisher, clock } = ports;
-  const { topic } = needed(config.saga, 'topic of sagas');
-  const { definitions, store, inbox: claims } = needed(ports.sagas, 'store of sagas');
-  const { lease, retention, onConflict } = needed(config.dedup, 'de-duplication settings');
+  const { topic } = needed(config.saga, 'saga topic');
+  const { definitions, store, inbox: claims } = needed(ports.sagas, 'saga store');
+  const { lease, retention, onConflict } = needed(config.dedup, 'deduplication settings');
   const handled = inbox(claims, {
     clock,
     publisher,

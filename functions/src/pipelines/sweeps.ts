@@ -1,4 +1,4 @@
-/** The sweep that cleans the payload store, of every function that has one. */
+/** The payload sweep of a function that has a payload store. */
 import type { Ports } from '../clients.ts';
 import type { Sweeps } from '../sweeping.ts';
 

@@ -1,4 +1,4 @@
-/** `pipeline`: when it is due, then in order, then once. */
+/** `pipeline`: applies delayed delivery, then ordering, then deduplication. */
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import type { Stages } from './forwarding.ts';

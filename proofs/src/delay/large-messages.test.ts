@@ -273,7 +273,7 @@ test('a payload that is gone makes one dead letter, which holds what the task ha
   assert.equal(target.published.length, 0);
   const [letter] = dead.published;
   assert.equal(letter?.attributes['deadLetterReason'], 'PAYLOAD_MISSING');
-  assert.match(letter?.attributes['deadLetterError'] ?? '', /payload [A-Za-z0-9_-]{43} is not there/);
+  assert.match(letter?.attributes['deadLetterError'] ?? '', /Payload [A-Za-z0-9_-]{43} does not exist/);
   assert.equal(letter?.attributes['dedupId'], 'mine');
   assert.equal(letter?.attributes['tenant'], 'a');
   assert.equal(letter?.data.length, 0);

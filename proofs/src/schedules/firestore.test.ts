@@ -217,7 +217,7 @@ suite('schedules over Firestore', () => {
   test('a retention shorter than the longest of a source is refused', () => {
     assert.throws(
       () => firestoreLedger(opened.firestore, { retention: '30d' }),
-      refusal('retention', /at least 31d$/),
+      refusal('retention', /at least 31d\.$/),
     );
   });
 });

@@ -306,7 +306,7 @@ test('a slot is used once, a key has at most the length of the wire contract, an
   for (const key of ['', 'x'.repeat(1_025), '\ud800']) {
     await assert.rejects(
       within((tx) => schedules.cancel(tx, key)),
-      { name: 'PermanentError', code: 'INVALID_MESSAGE', message: /^the key is / },
+      { name: 'PermanentError', code: 'INVALID_MESSAGE', message: /^The schedule key is / },
     );
   }
   const bad = { data: 'x', attributes: { scheduleKey: 'other' } };

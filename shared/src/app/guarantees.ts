@@ -27,7 +27,7 @@ import {
   subscriberConsumer,
 } from './subscribe.ts';
 
-/** The options of `guarantees`. Those that PUBSUB_GUARANTEES also supplies take precedence over it. */
+/** The options of `guarantees`. They take precedence over the variable PUBSUB_GUARANTEES. */
 export type GuaranteesOptions = Readonly<{
   /** Your Pub/Sub client, which `close` leaves open (default: a new client). */
   pubsub?: PubSub;

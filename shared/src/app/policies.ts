@@ -39,7 +39,8 @@ export function checkSelectors(name: string, entry: Entry): void {
     if (entry.select?.[field as keyof typeof APPLIED_BY] === undefined) continue;
     const path = `subscribers.${name}.select.${field}`;
     if (!entry[guarantee])
-      throw refusedAs(path, `set without ${guarantee}`, `"${guarantee}: true" beside it`);
-    if (guarantee === 'later' && entry.debounce) throw refusedAs(path, 'set with debounce', 'one of the two');
+      throw refusedAs(path, `set without ${guarantee}`, `"${guarantee}: true" on the same subscriber`);
+    if (guarantee === 'later' && entry.debounce)
+      throw refusedAs(path, 'set with debounce', 'either this selector or debounce, but not both');
   }
 }

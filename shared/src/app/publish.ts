@@ -1,4 +1,4 @@
-/** Turns a body and its options into an outgoing message. */
+/** Builds an outgoing message from a body and its options. */
 import { type BodySchema, standardSchema, validateBody } from '../body-schema.ts';
 import { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';

@@ -1,4 +1,4 @@
-/** What the subscribers and sagas of one `guarantees()` object share, and the order in which it shuts down. */
+/** The shared state of one `guarantees()` object, and its shutdown order. */
 import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
 import { ConfigError, textOf } from '../core/errors.ts';
 import { compose, type Handler, type Middleware } from '../core/handler.ts';

@@ -35,7 +35,7 @@ export type SubscriberSettings = PolicySettings &
     once?: boolean;
     /** Handles the messages of a stream in sequence order (default: false). */
     inOrder?: boolean;
-    /** Honours `delay`, `deliverAt` and `scheduleKey` (default: false). */
+    /** Applies `delay`, `deliverAt` and `scheduleKey` (default: false). */
     later?: boolean;
   }>;
 

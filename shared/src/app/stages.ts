@@ -78,7 +78,7 @@ function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
   return (['once', 'inOrder', 'later'] as const).filter((guarantee) => requests[guarantee]);
 }
 
-/** Warns about misspelt attributes, and once about each requested guarantee that the subscriber does not apply. */
+/** Warns about misspelled attributes, and once about each requested guarantee that the subscriber does not apply. */
 export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middleware {
   const warned = new Set<Guarantee>();
   const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });

@@ -272,7 +272,7 @@ test('B24: 80,000 bytes fit the default cap, and the cap counts what surrounds t
     }
     assert.ok(outcome.kind === 'deadLetter' && outcome.error instanceof PermanentError);
     assert.equal(outcome.error.code, 'TASK_TOO_LARGE');
-    assert.match(outcome.error.message, /task of [0-9]+ bytes; accepted: at most 102400 bytes/);
+    assert.match(outcome.error.message, /task of [0-9]+ bytes, but the limit is 102400 bytes/);
     assert.equal(queue.calls(), 0);
   }
 });
@@ -304,11 +304,11 @@ test('a cap below what the queue adds to each task, and ledgerFor without a ledg
   const { clock, queue } = stage();
   const full = { ...queue, overheadBytes: 600 };
   const make = (maxTaskBytes: number) => () => delay(full, { clock, topic: TOPIC, maxTaskBytes });
-  assert.throws(make(600), refusal('maxTaskBytes', /maxTaskBytes is 600; .* \(600 bytes\)$/));
+  assert.throws(make(600), refusal('maxTaskBytes', /maxTaskBytes is 600\. .* \(600 bytes\)\.$/));
   make(601)();
   assert.throws(
     () => delay(queue, { clock, topic: TOPIC, ledgerFor: 'all' }),
-    refusal('ledgerFor', /only together with ledger/),
+    refusal('ledgerFor', /because the ledger option is not set/),
   );
 });
 

@@ -1,15 +1,12 @@
 /**
- * The delay stage: a message that asked to be delivered later becomes a task for the republisher and is acknowledged;
- * every other goes to the next handler.
+ * The delay middleware. It stores a delayed message as a task for the republisher and then acknowledges it. All other
+ * messages go to the next handler.
  *
- * A message whose time seems to be over goes on at once only when Pub/Sub's clock says so too (timing.ts); otherwise it
- * becomes a task all the same, and the queue's clock decides.
+ * A message skips the queue only if it is due by both the local clock and Pub/Sub's clock (timing.ts).
  *
- * Never early, and never lost: the message is acknowledged only once its task is stored. A crash in between, or a
- * reply that is lost, leads to the same task name again, which counts as success for as long as the queue remembers
- * names (Cloud Tasks: one hour and more). A redelivery after that, or after the due time, delivers the message a second
- * time under the same `dedupId`; where the message has an entry in the schedule ledger it does not
- * (ledger-scheduler.ts).
+ * A redelivery produces the same task name, so it creates no second task while the queue remembers that name (at least
+ * an hour in Cloud Tasks). A later redelivery, or one after the due time, delivers the message again with the same
+ * `dedupId`. A ledger entry prevents that too (ledger-scheduler.ts).
  */
 import { parseDeliveryOptions, refuseSchedule, type DeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -39,30 +36,35 @@ import {
 } from '../core/options.ts';
 
 export type DelayOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** `projects/…/topics/…`: where the republisher publishes the message when its time has come. */
+  /** The topic to which the republisher publishes a due message, as `projects/…/topics/…`. */
   topic: string;
   /**
-   * The largest task in bytes: body, name, target and headers together (default 102,400, more than what the queue
-   * adds to each, at most 1,048,576). The published limits disagree (100 KB in the API reference, 1 MB on the quota
-   * page, https://cloud.google.com/tasks/docs/quotas), so the default is the smaller one. A larger message goes to
-   * the payload store.
+   * The size limit of a task in bytes, including its name, target and headers (default 102,400, at most 1,048,576).
+   * Larger messages go to `payloads`.
    */
   maxTaskBytes?: number;
-  /** Where messages wait that are larger than a task; the republisher's is the same. Absent: a permanent error. */
+  /**
+   * Stores messages that are too large for a task. The republisher must use the same store (default: none, and such
+   * messages are dead-lettered).
+   */
   payloads?: PayloadStore;
-  /** Keeps what can be replaced and cancelled; the republisher's is the same. Absent: `scheduleKey` is a permanent error. */
+  /**
+   * Stores schedules so that they can be replaced and canceled. The republisher must use the same ledger (default:
+   * none, and messages with a `scheduleKey` are dead-lettered).
+   */
   ledger?: Ledger;
   /**
-   * Which messages have an entry in the ledger: those with a `scheduleKey` (`keys`, the default), or every message that
-   * asks for a delay (`all`), so that the sweep puts back what is lost from the queue.
+   * `keys` (default) records only messages with a `scheduleKey` in the ledger. `all` records every delayed message, so
+   * that the sweep can recreate any lost task.
    */
   ledgerFor?: 'keys' | 'all';
 }>;
 
 /**
- * Throws ConfigError for a topic that is not a full name, or for a cap beyond what any queue takes.
+ * Returns middleware that postpones messages with `delay` or `deliverAt` until they are due. Throws ConfigError for an
+ * invalid option.
  *
  * @example
  * const later = delay(queue, { topic: 'projects/shop/topics/orders', payloads, ledger });
@@ -88,7 +90,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
   } = options;
   checkRoom(maxTaskBytes, queue);
   if (ledger === undefined && options.ledgerFor !== undefined)
-    throw refused('ledgerFor', ledgerFor, 'only together with ledger, without which nothing has an entry');
+    throw refused('ledgerFor', ledgerFor, 'no value, because the ledger option is not set');
 
   const viaLedger =
     ledger === undefined
@@ -112,7 +114,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
       dedupId,
     });
     warnOfDropped(message, context, composed);
-    // A clock that is far ahead would ask for more than the queue takes.
+    // Prefer the agreed time: a fast local clock could exceed the queue's scheduling limit.
     const scheduleTimeMs = scheduleTimeFor(dueTimeMs, time.nowMs() ?? clock.now());
     const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
     const task = await encodeTask({ ...composed.delayed, scheduleTimeMs }, encoding);
@@ -127,7 +129,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
       const deliveryOptions = parseDeliveryOptions(message);
       if (viaLedger === undefined) refuseSchedule(deliveryOptions);
       else if (isLedgered(deliveryOptions)) return viaLedger(message, context, deliveryOptions);
-      // Before both ways: a redelivery may take the other one, and must have the same identity there.
+      // A redelivery may take the other branch, so both branches need the same identity.
       const dedupId = dedupIdOf(message, context);
       const dueTimeMs = deliveryOptions.deliverAtMs;
       if (dueTimeMs === undefined || dueTimeMs <= (time.nowMs() ?? -Infinity)) {

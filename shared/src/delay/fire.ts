@@ -1,9 +1,9 @@
 /**
- * The republisher's side of the ledger: scheduled → firing → delivered. A task publishes only when its entry says so in a
- * transaction, and a cancel or replacement that came before it finds the task without effect.
+ * The republisher's ledger transitions: scheduled → firing → delivered. A task publishes only after a transaction has
+ * confirmed that its entry is current, so an earlier cancellation or replacement always wins.
  *
- * A crash between the publish and the last step leaves the entry firing: after the lease the task, or the sweep's next
- * one, publishes again, under the same `dedupId`.
+ * A crash after the publish leaves the entry in `firing`. When the lease expires, the message is published again with
+ * the same `dedupId`.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, elapsedMs, momentOf } from '../core/clock.ts';
@@ -15,26 +15,26 @@ import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 
-/** The task may publish. Without an entry there is nothing to lose, and nothing to record. */
+/** Permission to publish. For a task without a ledger entry, both methods do nothing. */
 type Fired = Readonly<{
   /** The message to publish: the task's own, or a newer one of the same debounced burst. */
   delayed: Delayed;
-  /** Throws once the lease on the entry is over: called last before the message goes out. */
+  /** Throws if the lease on the entry has expired. Call it just before publishing. */
   assertLease(): void;
-  /** After a confirmed publish. */
+  /** Records a confirmed publish. */
   delivered(): Promise<void>;
 }>;
 
 export type Firing = Readonly<{
-  /** Whether the task is for the ledger's current schedule: read before the next task is made for it. */
+  /** Returns whether the task belongs to the key's current schedule. Call it before creating a follow-up task. */
   isCurrent(delayed: Delayed, log: Log): Promise<boolean>;
-  /** Undefined where the entry says that the task is not to publish. Throws where another run of it may be publishing. */
+  /** Returns undefined if the task is outdated. Throws if another run of the task may be publishing. */
   fire(delayed: Delayed, log: Log): Promise<Fired | undefined>;
-  /** A confirmed dead letter ends the entry, so that no other task comes of it. */
+  /** Ends the entry after a confirmed dead letter, so that the sweep creates no further task. */
   deadLettered(delayed: Delayed): Promise<void>;
 }>;
 
-/** Throws ConfigError for a publish that may take longer than a replacement or a withdrawal of its message assumes. */
+/** Throws ConfigError if `publishMs` exceeds the publish time that replacements and cancellations allow for. */
 export function firing(
   ledger: Ledger | undefined,
   clock: Clock,
@@ -46,10 +46,10 @@ export function firing(
   }
   const needed = (): Ledger => {
     if (ledger !== undefined) return ledger;
-    // Published unasked, the message could be one that was cancelled; dropped, it would be lost.
+    // Publishing could deliver a canceled message, and dropping it could lose one.
     throw new TransientError(
       'LEDGER_MISSING',
-      'the task belongs to the schedule ledger; accepted: tasks without an entry, because no ledger is configured',
+      'The task has a ledger entry, but the republisher has no ledger. Pass the ledger option to republish().',
     );
   };
   return {
@@ -67,7 +67,7 @@ export function firing(
       const { id, generation } = entry;
       const { change, times } = needed();
       const token = newToken();
-      // Counted from before the first send: by the store's clock the lease ends later than this.
+      // Measured before the request, so the local lease expires before the store's lease does.
       const sentAt = momentOf(clock);
       const run = { generation, token, leaseMs: times.firingLeaseMs };
       const { answer } = await change(id, fireTask(delayed, run));
@@ -78,14 +78,14 @@ export function firing(
       if (answer === 'busy') {
         throw new TransientError(
           'FIRING_ELSEWHERE',
-          'another run of the task is publishing, or died of late',
+          'Another run of this task is publishing the message, or crashed recently. The queue will retry.',
         );
       }
       return {
         delayed: answer,
         assertLease() {
           if (elapsedMs(clock, sentAt) < times.firingLeaseMs) return;
-          throw leaseLost('the lease on the entry ended before the publish began');
+          throw leaseLost('The lease on the schedule expired before the publish began.');
         },
         async delivered() {
           await change(id, markDelivered({ ...run, ...answer.entry }));
@@ -104,10 +104,10 @@ export function firing(
 
 const UNRECORDED = { assertLease: () => undefined, delivered: () => Promise.resolve() };
 
-/** What a task of a generation that was replaced, cancelled or delivered comes to. */
+/** Records a task whose schedule was already replaced, canceled or delivered. */
 function dropped(log: Log, generation: string): void {
   countAnswer('dropped');
-  log.info('dropped: replaced, cancelled or delivered before', { generation });
+  log.info('Dropped a task whose schedule was already replaced, canceled or delivered.', { generation });
 }
 
 const countAnswer = (answer: string): void =>

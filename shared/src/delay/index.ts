@@ -1,4 +1,6 @@
-/** `pubsub-guarantees/delay`: later. Task queues are under `/tasks`, what can be replaced or withdrawn under `/schedules`. */
+/**
+ * `pubsub-guarantees/delay`: delayed delivery. See `/tasks` for task queues and `/schedules` for the schedule ledger.
+ */
 export { type DelayOptions, delay } from './delay.ts';
 export { republish, type RepublishOptions, type RepublishPorts } from './republish.ts';
 export { type RetryLaterOptions, retryLater } from './retry-later.ts';

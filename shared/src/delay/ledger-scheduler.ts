@@ -1,13 +1,13 @@
 /**
- * The way through the schedule ledger: for messages with a `scheduleKey`, which can be replaced and withdrawn, and on
- * request for every delayed message.
+ * Schedules a message through the ledger. This applies to messages with a `scheduleKey`, or optionally to all delayed
+ * messages.
  *
- * The entry is written before the task is created, and the message is acknowledged after both. A crash in between leads
- * to the same entry and the same task again; where the message does not come again either, the sweep creates the task.
- * Such a message never goes on directly, even when it is due: a redelivery would pass by what replaced or withdrew it.
+ * The steps are: write the entry, create the task, acknowledge the message. After a crash, the redelivery or the sweep
+ * completes them. Even a message that is already due goes through the queue, because a redelivery would otherwise
+ * bypass its own replacement or cancellation.
  *
- * Content that does not fit a task is stored for the entry and its version, before the entry is written: however often the
- * message is delivered, and wherever a delivery dies, there is one copy, which the next delivery finds.
+ * A large payload is stored before the entry and named after the entry's version, so all deliveries of a message share
+ * one copy.
  */
 import { randomUUID } from 'node:crypto';
 import { ATTRIBUTE, type DeliveryOptions, without } from '../core/attributes.ts';
@@ -53,7 +53,7 @@ export type LedgerSchedulerParts = Readonly<{
 
 type Asked = Parameters<typeof scheduleByMessage>[0];
 
-/** Of a message whose other deliveries are refused by the queue at the same time. */
+/** How often to retry if the queue is rejecting concurrent deliveries of the same message. */
 const ROUNDS = 3;
 
 export type LedgerScheduler = (
@@ -62,7 +62,7 @@ export type LedgerScheduler = (
   deliveryOptions: DeliveryOptions,
 ) => Promise<Outcome>;
 
-/** Rejects with what the ledger, the payload store and the queue reject with. */
+/** The returned function passes on errors from the ledger, the payload store and the queue. */
 export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): LedgerScheduler {
   const { ledger, clock, topic, payloads, burst, newGeneration = randomUUID } = parts;
   const maxTaskBytes = Math.min(parts.maxTaskBytes, MAX_ENTRY_BYTES);
@@ -82,7 +82,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
       return task;
     } catch (error) {
       if (error instanceof PermanentError) {
-        // It becomes a dead letter, and the sweep must not try for ever.
+        // The message will be dead-lettered, so the sweep must stop retrying it.
         const { answer, released } = await ledger.change(entryId(entry.ref), markRefused(entry));
         if (answer === 'refused')
           count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: answer });
@@ -92,7 +92,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     }
   };
 
-  /** As `scheduleByMessage`; what it stores and is not needed after all is among what it releases. */
+  /** Applies `scheduleByMessage` to a large message, and releases a stored payload that turns out to be unused. */
   const scheduleLarge = async (
     id: string,
     asked: Asked,
@@ -105,7 +105,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
       hashOf('entry', id, topic, String(version.atMs), version.id, after);
     for (let round = 0; round < ROUNDS; round += 1) {
       const { answer: look } = await ledger.change(id, lookByMessage(asked));
-      // A delivery that died before the entry may have stored it.
+      // An earlier delivery may have stored the payload and crashed before writing the entry.
       if (look === 'stale' && mayRelease)
         return { answer: look, released: payloadRefOf(delayed, ownerAfter(''), encoding.plain) };
       if (typeof look === 'string' || look.kind === 'enqueue') return { answer: look };
@@ -117,10 +117,13 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
       const unused = mayRelease ? await unusedOf(id, ready.payload, answer) : undefined;
       return { answer, ...rest, ...(unused !== undefined && { released: unused }) };
     }
-    throw new TransientError('SCHEDULE_CONTENTION', 'other deliveries of the message were refused each time');
+    throw new TransientError(
+      'SCHEDULE_CONTENTION',
+      'Could not schedule the message, because the queue kept rejecting concurrent deliveries of it.',
+    );
   };
 
-  /** The content that was stored, where nothing refers to it. */
+  /** Returns the stored payload if no entry refers to it. */
   const unusedOf = async (
     id: string,
     stored: Delayed['payload'],
@@ -149,7 +152,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
       entry: { id, generation },
     });
     warnOfDropped(message, context, composed);
-    // Before the entry: what is too large is refused before anything is written to the ledger.
+    // An oversized message is rejected before anything is written to the ledger.
     const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
     // A payload is kept from the due time on, and a message from a backlog is due long after it was published.
     const delayed = {
@@ -187,14 +190,14 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     }
     const ref = { consumer, source, key: scheduleKey };
     if (isCancel) return cancel(message, context, ref);
-    // Without a delay it is due when it was published: the same time in every delivery of it.
+    // Without a delay, the publish time is the due time, which is the same for every redelivery.
     return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime());
   };
 }
 
 /**
- * The earlier of the first publish and this one. A dead letter that is sent again has the place that it had, and what was
- * asked for since then counts; and no publisher can claim a place in the future.
+ * Uses the earlier of the original and the current publish time. A retried dead letter therefore cannot override newer
+ * changes, and a publisher cannot claim a future version.
  */
 const versionOf = ({ id, publishTime, attributes }: Message): Version => ({
   atMs: Math.min(publishTime.getTime(), originMsOf(attributes) ?? Infinity),

@@ -1,9 +1,8 @@
 /**
- * The republisher's side of the claim check: a message is loaded before it is published or dead-lettered, and its
- * payload is marked as done only after either is confirmed.
+ * Loads a task's payload before the message is published or dead-lettered, and marks the payload as done afterwards.
  *
- * A crash before the mark costs a repeat with the same `dedupId`; a mark that fails costs storage until the payload
- * expires, and never a second publish.
+ * A crash before the mark causes a repeat with the same `dedupId`. A failed mark only keeps the payload in storage
+ * until it expires.
  */
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
@@ -14,17 +13,17 @@ import type { Delayed } from '../tasks/task-body.ts';
 
 export type MessageLoader = Readonly<{
   /**
-   * With its message loaded; `undefined` where an earlier run has finished it. Throws as `load` of the claim check
-   * does.
+   * Returns the task with its full message, or undefined if an earlier run finished it. Throws the errors of `load` in
+   * claim-check.ts.
    */
   load(delayed: Delayed, log: Log): Promise<Delayed | undefined>;
-  /** After a confirmed publish or dead letter, and after the ledger has it. Never rejects. */
+  /** Call it after the publish or dead letter is confirmed and recorded in the ledger. Never rejects. */
   done(delayed: Delayed, log: Log): Promise<void>;
 }>;
 
 const LOST: ReadonlySet<string> = new Set(['PAYLOAD_MISSING', 'PAYLOAD_DAMAGED', 'UNREADABLE_MESSAGE']);
 
-/** No later attempt finds it. */
+/** Returns whether the payload is permanently unavailable. */
 export const isPayloadLost = (error: unknown): boolean => LOST.has(codeOf(error));
 
 export function messageLoader(payloads: PayloadStore | undefined): MessageLoader {
@@ -37,7 +36,10 @@ export function messageLoader(payloads: PayloadStore | undefined): MessageLoader
         : dueAt(loaded, loaded.dueTimeMs);
     } catch (error) {
       if (codeOf(error) !== 'PAYLOAD_DONE') throw error;
-      log.info('finished by an earlier run', { topic: delayed.topic, originId: delayed.message.id });
+      log.info('An earlier run already finished this task.', {
+        topic: delayed.topic,
+        originId: delayed.message.id,
+      });
       return undefined;
     }
   };
@@ -48,7 +50,7 @@ export function messageLoader(payloads: PayloadStore | undefined): MessageLoader
       await payloads.done(payload);
     } catch (error) {
       const fields = { payload: payload.id, code: codeOf(error), error: textOf(error) };
-      log.warn('a payload was not marked as done: it stays until it expires', fields);
+      log.warn('Could not mark the payload as done. It stays in storage until it expires.', fields);
     }
   };
 

@@ -122,7 +122,7 @@ test('L9 (b): a final task that seems earlier rests for 5 s and makes the next h
   assert.equal(published.length, 0);
   const next = decodeDelayed(queue.created[0]!.body);
   assert.deepEqual(next, { ...task, hop: 4 });
-  assert.match(lines.join(), /a task came early.*"earlyMs":20000/);
+  assert.match(lines.join(), /A task arrived early.*"earlyMs":20000/);
   assert.notEqual(queue.created[0]!.name, taskFor(task).name);
 });
 
@@ -187,7 +187,7 @@ test('a topic that is not on the list is answered 403, and nothing is published 
   assert.deepEqual([published.length, dead.published.length], [0, 0]);
   assert.match(
     lines[0] ?? '',
-    /^for a topic that is not on the list.*"event":"topic_not_allowed","code":"TOPIC_NOT_ALLOWED"/,
+    /^The topic of the task is not allowed.*"event":"topic_not_allowed","code":"TOPIC_NOT_ALLOWED"/,
   );
 });
 

@@ -1,11 +1,10 @@
 /**
- * What the republisher does with one task: publish its message, make the next task on the way to its due time, or
- * give it to the dead letters. The task is answered with success only after one of these is confirmed.
+ * Handles one task: publishes its message, creates the next task of a long delay, or dead-letters the message. The
+ * response is a success only after one of these is confirmed.
  *
- * A task that runs twice, or again after a crash or a lost reply, publishes the same message with the same `dedupId`,
- * and makes a next task of the same name. Nothing is lost while the queue retries. Where a queue's attempts are limited,
- * a message that fails goes to the dead letters before the last of them, and one whose topic, project or store fails
- * gets another task.
+ * A repeated task publishes the same `dedupId`, or creates a follow-up task with the same name. If the queue limits
+ * attempts, a task near that limit is replaced by a new task. It is dead-lettered instead if the message itself caused
+ * the failure.
  */
 import { contextFor } from '../core/context.ts';
 import { sleep, type Clock, systemClock } from '../core/clock.ts';
@@ -48,44 +47,41 @@ import {
   whole,
 } from '../core/options.ts';
 
-/** What `republish` publishes with, makes further tasks in, and gives its dead letters to. */
+/** The dependencies of `republish`. */
 export type RepublishPorts = Readonly<{
-  /** Publishes the messages whose time has come. */
+  /** Publishes due messages. */
   publisher: Publisher;
-  /** For hops: the queue that the task came from. */
+  /** Receives follow-up tasks, such as those of a delay beyond 30 days. */
   queue: TaskQueue;
-  /** `deadLettering(publisher, topic)`: says `published` on a dead letter that is confirmed, `retry` otherwise. */
+  /** The middleware that `deadLettering(publisher, topic)` returns. */
   deadLetters: Middleware;
 }>;
 
 export type RepublishOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
   /** Default: warnings and errors as JSON lines on standard error. */
   log?: Log;
-  /**
-   * Where messages are that are larger than a task: the stage's own payload store. Absent: such a task is tried
-   * again.
-   */
+  /** The payload store that `delay` uses (default: none, and tasks with a payload fail and are retried). */
   payloads?: PayloadStore;
-  /** The stage's own. Absent: a task that belongs to an entry of it is tried again. */
+  /** The ledger that `delay` uses (default: none, and tasks with a ledger entry fail and are retried). */
   ledger?: Ledger;
   /**
-   * `projects/…/topics/…`, exactly. For any other topic nothing is published, dead letters included: a caller that
-   * may make a task must not choose what is written where. The task stays in its queue until the list is corrected.
+   * The topics that tasks may publish to, as `projects/…/topics/…`. A task for any other topic gets status 403 and
+   * stays in its queue until you add the topic.
    */
   allowedTopics: readonly string[];
   /**
-   * Bound on one publish (default `30s`, at least `1ms`; with a ledger 30 s is also the most, because its
-   * leases assume that). After it the task is tried again.
+   * The time limit of one publish, after which the task is retried (default `30s`, at least `1ms`). With a ledger, the
+   * maximum is `30s`.
    */
   publishTimeout?: Duration;
   /**
-   * How often the queue starts a task at most, the first time included, where it has a limit (at least 1). Absent:
-   * without limit, as it should.
+   * The queue's attempt limit, including the first attempt (at least 1). Set it only if the queue has one (default:
+   * unlimited).
    */
   maxAttempts?: number;
-  /** Aborted when the process is to stop: what waits then is tried again elsewhere (default: never). */
+  /** Abort it at shutdown, so that waiting tasks return to the queue (default: none). */
   stop?: AbortSignal;
 }>;
 
@@ -96,14 +92,14 @@ export type TaskRequest = Readonly<{
   retryCount?: number;
 }>;
 
-/** A timer may fire a moment before its time, and the wall clock may step back: looked at again so often, then retried. */
-const LOOKS = 10;
+/** How often to check the due time again. A timer can fire early, and the wall clock can step back. */
+const MAX_TIME_CHECKS = 10;
 
-/** Before a task that takes another's place wakes: longer than the queue's first pauses between its attempts. */
+/** The delay of a replacement task. It is longer than the queue's first retry delays. */
 const REPLACED_PAUSE_MS = 60_000;
 
 /**
- * Throws ConfigError for an empty list of topics and for limits that are not positive. Never rejects once running.
+ * Returns the request handler of a republisher, which never rejects. Throws ConfigError for an invalid option.
  *
  * @example
  * const run = republish(
@@ -160,7 +156,7 @@ export function republish(
         () => noAnswer('the publish', timeoutMs),
       ),
     );
-    // A due time that was over when it was asked for makes nothing late.
+    // A due time before the publish time does not count as lateness.
     const lateMs = clock.now() - Math.max(dueTimeMs, message.publishTime.getTime());
     record('lateness', lateMs, { [ATTR.capability]: 'republish' });
     log.info('published', { topic, messageId, originId: message.id, lateMs });
@@ -189,7 +185,13 @@ export function republish(
     const task = taskFor({ ...delayed, scheduleTimeMs, hop });
     const answer = await queue.create(task, { signal: stop });
     count('hops', { [ATTR.capability]: 'republish' });
-    log.info('scheduled on', { topic: delayed.topic, task: task.name, hop, scheduleTimeMs, answer });
+    log.info('Created a follow-up task.', {
+      topic: delayed.topic,
+      task: task.name,
+      hop,
+      scheduleTimeMs,
+      answer,
+    });
     return ack('scheduled');
   };
 
@@ -198,40 +200,42 @@ export function republish(
       await messages.done(delayed, log);
       return ack('stale');
     }
-    // The queue's clock has come to the time of the task. One of this process that is far ahead would ask for more than
-    // the queue takes.
+    // The queue's clock has reached the task's time. A fast local clock could exceed the queue's scheduling limit.
     const nowMs = Math.min(clock.now(), etaMs ?? delayed.scheduleTimeMs);
     return next(delayed, scheduleTimeFor(delayed.dueTimeMs, nowMs), log);
   };
 
   const run = async (delayed: Delayed, etaMs: number | undefined, log: Log): Promise<Outcome> => {
-    // What no stage would have taken is not published from a task either.
+    // Apply the same attribute validation as the middleware.
     parseDeliveryOptions(delayed.message);
     if (!allowedTopics.includes(delayed.topic)) {
       throw new TransientError(
         NOT_ALLOWED,
-        `the task is for ${delayed.topic}; accepted: ${allowedTopics.join(', ')}`,
+        `The republisher may not publish to ${delayed.topic}. Add the topic to ALLOWED_TOPICS (the allowedTopics option), which has: ${allowedTopics.join(', ')}.`,
       );
     }
     const { dueTimeMs, scheduleTimeMs } = delayed;
     const wake = { dueTimeMs, scheduleTimeMs, ...(etaMs !== undefined && { etaMs }) };
-    for (let look = 0; look < LOOKS; look += 1) {
+    for (let look = 0; look < MAX_TIME_CHECKS; look += 1) {
       const step = nextStep({ ...wake, nowMs: clock.now() });
       if (step.kind === 'publish') return loadAndPublish(delayed, log);
       const pauseMs = step.kind === 'wait' ? step.milliseconds : step.restMs;
       if (step.kind === 'reschedule' && pauseMs > 0) {
-        log.warn('a task came early and is put back: compare the clocks of this process and the queue', {
+        log.warn('A task arrived early and will be rescheduled. Check the clock of this process.', {
           earlyMs: dueTimeMs - clock.now(),
         });
       }
       if (pauseMs > 0) await sleep(clock, pauseMs, stop);
-      if (stop.aborted) throw new TransientError('STOPPING', 'the republisher is stopping');
+      if (stop.aborted) throw new TransientError('STOPPING', 'The republisher is stopping.');
       if (step.kind === 'reschedule') return reschedule(delayed, etaMs, log);
     }
-    throw new TransientError('DUE_TIME_NOT_REACHED', 'the due time did not come while it was waited for');
+    throw new TransientError(
+      'DUE_TIME_NOT_REACHED',
+      'The local clock did not reach the due time during the wait. The queue will retry the task.',
+    );
   };
 
-  // A dead letter says through which subscription its message came, as far as the task tells.
+  // The dead letter names the original subscription, if the task recorded it.
   const contextOf = (log: Log, { subscription }: Message): Context =>
     contextFor(clock, {
       consumer: 'republisher',
@@ -241,11 +245,11 @@ export function republish(
       log,
     });
 
-  /** `published` once it is confirmed, else a retry. */
+  /** Returns a dead letter marked `published`, or a retry if the publish failed. */
   const publishDeadLetter = (message: Message, error: unknown, log: Log): Promise<Outcome> =>
     compose(async () => deadLetter(error), [deadLetters])(message, contextOf(log, message));
 
-  /** Where the payload is lost, or the store is down on the last attempt, the dead letter holds what the task has. */
+  /** If the payload is lost, or its store is down on the last attempt, the dead letter has only the task's content. */
   const loadAndDeadLetter = async (
     delayed: Delayed,
     error: unknown,
@@ -266,13 +270,13 @@ export function republish(
     return outcome;
   };
 
-  /** The queue gives the task up soon, for nothing that the message has done: another task takes its place. */
+  /** Replaces a task that is about to run out of attempts although its message is not at fault. */
   const replace = async (delayed: Delayed, log: Log): Promise<Outcome | undefined> => {
     try {
       return await next(delayed, clock.now() + REPLACED_PAUSE_MS, log);
     } catch (error) {
       const fields = { topic: delayed.topic, code: codeOf(error), error: textOf(error) };
-      log.warn('the task could not be replaced before its last attempt', fields);
+      log.warn('Could not replace the task before its last attempt.', fields);
       return undefined;
     }
   };
@@ -286,7 +290,7 @@ export function republish(
     const outcome = await run(delayed, etaMs, log).catch(outcomeOf);
     if (outcome.kind === 'ack' || (outcome.kind === 'deadLetter' && outcome.published)) return outcome;
     if (outcome.kind === 'deadLetter') return loadAndDeadLetter(delayed, outcome.error, log, isLast);
-    // What is in the ledger is not lost with its task: the sweep makes another.
+    // If the task has a ledger entry, the sweep recreates it.
     if (!isLast || delayed.entry !== undefined) return outcome;
     const other = faultOf(outcome.error) === 'message' ? undefined : await replace(delayed, log);
     return other ?? loadAndDeadLetter(delayed, outcome.error, log, isLast);
@@ -318,7 +322,7 @@ function read(body: Uint8Array): Readonly<{ delayed: Delayed }> | Readonly<{ err
   }
 }
 
-/** What came, whole, so that the dead letter holds everything there is; named after it, so that a repeat is known. */
+/** Wraps an unreadable task body for its dead letter. The ID is a hash of the body, so repeats have the same ID. */
 function unreadable(body: Uint8Array, clock: Clock): Message {
   return {
     id: hashOf(body),

@@ -1,6 +1,6 @@
 /**
- * A message on its way back to its own topic: its name, and how often it was rescheduled, travel in attributes of the
- * toolkit, because it comes back with another ID and another publish time.
+ * Prepares a message for a delayed retry. It returns with a new ID and publish time, so attributes carry its identity
+ * and attempt count.
  */
 import { ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
@@ -12,15 +12,15 @@ import { schemaAttributes } from '../publish/schema.ts';
 
 const ATTEMPT = /^[1-9][0-9]{0,8}$/;
 
-/** How often the message was rescheduled. What cannot be read is not ours, and counts as never. */
+/** Returns how often the message was rescheduled. An invalid `retryAttempt` counts as 0. */
 export function attemptOf({ attributes }: Message): number {
   const text = attributes[ATTRIBUTE.retryAttempt];
   return text !== undefined && ATTEMPT.test(text) ? Number(text) : 0;
 }
 
 /**
- * The message as it will be published. Throws PermanentError where there is no room for its identity and its count:
- * without them it would come back as another message, or for ever.
+ * Returns the message to publish. Throws PermanentError if `dedupId` and `retryAttempt` do not fit, because the retry
+ * could then run twice or repeat forever.
  */
 export function rescheduledMessage(message: Message, context: Context, attempt: number): Message {
   const theirs = without(publishable(message.attributes), [

@@ -129,7 +129,9 @@ test('a queue that is down means a plain retry, and the claim is free for it', a
   const message = w.message();
   assert.deepEqual(await w.deliver(message), retry(busy, '10m'));
   assert.equal(w.nacks(), 1);
-  assert.deepEqual(w.warnings, ['not rescheduled: it is delivered again as usual TASK_QUEUE_UNAVAILABLE']);
+  assert.deepEqual(w.warnings, [
+    'Could not reschedule the message. Pub/Sub will redeliver it instead. TASK_QUEUE_UNAVAILABLE',
+  ]);
   assert.deepEqual(await w.deliver(message), ack());
 });
 
@@ -186,7 +188,7 @@ test('what failed as often as is allowed is a dead letter that says why', async 
   const { deadLetterReason, deadLetterError } = w.dead.published[0]?.attributes ?? {};
   assert.deepEqual(
     [deadLetterReason, deadLetterError],
-    ['RETRIES_EXHAUSTED', 'failed 3 times, the last time with: busy'],
+    ['RETRIES_EXHAUSTED', 'The message failed 3 times. Last error: busy'],
   );
 });
 
@@ -195,7 +197,7 @@ test('of one attempt there is no second, and a failure that is not the messageâ€
   await w.deliver(w.message());
   assert.equal(
     w.dead.published[0]?.attributes['deadLetterError'],
-    'failed 1 times, the last time with: busy',
+    'The message failed 1 times. Last error: busy',
   );
   const elsewhere = world([retry(inProgressElsewhere('busy'), '1s')], { maxAttempts: 1 });
   assert.deepEqual(await elsewhere.deliver(elsewhere.message({ retryAttempt: '7' })), ack('scheduled'));

@@ -1,12 +1,10 @@
 /**
- * Retry with a pause of one's own: a handler that answers `retry` with `after` gets the message back after the pause,
- * through the delay queue and the topic that it came from. The delivery is acknowledged, so the pause uses up none of
- * the subscription's delivery attempts, and is not its backoff.
+ * Delayed retries. If a handler returns `retry` with `after`, the message returns through the delay queue and its
+ * topic. The delivery is acknowledged, so the wait uses none of the subscription's delivery attempts.
  *
- * Never lost: the task is stored before the delivery is acknowledged, and after every claim inside was released. A
- * crash in between, or a reply that is lost, runs the handler again at once; where that asks for a pause as well it
- * meets the task that is there, and where it succeeds the message still comes back once more, under the same `dedupId`.
- * When the queue cannot take it, the message is delivered again as after any other retry.
+ * The task is stored after inner claims are released and before the acknowledgment. After a crash between those steps,
+ * the message is redelivered at once and also returns after the delay, with the same `dedupId`. If the task cannot be
+ * created, the message is nacked as usual.
  */
 import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -48,44 +46,44 @@ import {
 } from '../core/options.ts';
 
 export type RetryLaterOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** `projects/…/topics/…`: the topic of the subscription that is served here. The republisher must allow it. */
+  /** The topic through which the message returns, as `projects/…/topics/…`. The republisher must allow it. */
   topic: string;
   /**
-   * How often the handler is started with one message at most, the first time included; then it is a dead letter,
-   * `RETRIES_EXHAUSTED`. Only failures that are the message's own count. Default 100, at least 1: as many deliveries as a
-   * subscription allows at most (https://cloud.google.com/pubsub/docs/dead-letter-topics).
+   * The number of failed attempts after which a message is dead-lettered as `RETRIES_EXHAUSTED` (default 100, at least
+   * 1). Store, target and deployment failures do not count.
    */
   maxAttempts?: number;
   /**
-   * The pause for a message that another delivery works on (from `0ms` to ten years). Absent: it is delivered again
-   * as usual.
+   * The retry delay if another delivery is processing the message, from `0ms` to ten years (default: none, and the
+   * message is nacked).
    */
   inProgress?: Duration;
   /**
-   * The pause for a message whose handler was refused because others changed each time what it had read
-   * (`TRANSACTION_CONTENTION` of an inbox, `SAGA_STEP_BUSY`; from `0ms` to ten years). Absent: it is delivered again as
-   * usual.
+   * The retry delay after `TRANSACTION_CONTENTION` or `SAGA_STEP_BUSY`, from `0ms` to ten years (default: none, and the
+   * message is nacked).
    */
   contention?: Duration;
-  /** For messages that do not fit a task. Absent: they are delivered again as usual. */
+  /** Stores messages that are too large for a task (default: none, and such messages are nacked). */
   payloads?: PayloadStore;
-  /** As for `delay` (default 102,400, at most 1,048,576). */
+  /** The size limit of a task in bytes (default 102,400, at most 1,048,576). */
   maxTaskBytes?: number;
 }>;
 
 const MAX_ATTEMPTS = 100;
-/** Ten years, as a delay on the wire. */
+/** Ten years, the limit of the `delay` attribute. */
 const LONGEST_PAUSE = `${LONGEST_DELAY_SECONDS}s` as const;
 
 /**
- * Place it inside `deadLettering`, and outside everything that claims, holds or counts the message (`dedup`, `inbox`,
- * in-order delivery): they must see the retry, and have released the message, before it is acknowledged here. A message
- * with a `sequence` is not rescheduled, because it would be a gap. Throws ConfigError for an option that is not valid.
+ * Returns middleware that retries a message after the delay that its handler requests. A message with a `sequence` is
+ * not rescheduled, because it would leave a gap. Throws ConfigError for an invalid option.
  *
- * A message whose own record is unreadable or missing (its claim, saga, stream or counter) is rescheduled for up to a day,
- * even with a `sequence`. A nack would slow down every other key of a push subscription.
+ * `guarded` puts it in the right position. If you compose middleware yourself, place it inside `deadLettering` and
+ * outside `dedup`, `inbox` and ordering, which must release the message first.
+ *
+ * A message whose claim, saga, stream or counter record is unreadable or missing is rescheduled for up to a day, even
+ * with a `sequence`. A nack would slow down every other key of a push subscription.
  *
  * @example
  * const handler = guarded(book, {
@@ -129,7 +127,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     const { publishTime, assumedPublishTime } = message;
     const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : -Infinity;
     const dueTimeMs = Math.max(clock.now(), publishedMs) + pauseMs;
-    // The message, not its `dedupId`: a dead letter that is sent again begins anew, and meets no name from before.
+    // Use the message ID, not `dedupId`, so that a retried dead letter does not collide with its earlier task names.
     const key = messageKey(message, context);
     const plain = rescheduledMessage(message, context, attempt);
     const traced = withTraceContext({ ...plain, topic }, message.attributes).attributes;
@@ -143,7 +141,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       message: { ...plain, attributes: traced },
     };
     const task = await encodeTask(delayed, { queue, payloads, maxTaskBytes, plain });
-    // Without the due time, which is another one when the handler runs again: one return for one delivery.
+    // The name omits the due time, which changes on redelivery, so that one attempt creates one task.
     const name = hashOf('retry later', key, topic, String(attempt));
     const limits = { deadline: context.deadline, signal: context.signal };
     const answer = await queue.create({ ...task, name }, limits);
@@ -153,16 +151,16 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
   const stage =
     (next: Handler): Handler =>
     async (message, context) => {
-      // Before the claim inside: the message comes back with another ID, and must be the same one there.
+      // Set `dedupId` before the inner claim, because the message returns with a new ID.
       const received = withDedupId(message, dedupIdOf(message, context));
       const outcome = await next(received, context);
       if (outcome.kind !== 'retry') return outcome;
       const brokenMs = brokenRecordPauseMs(message, outcome.error, clock.now());
       const pauseMs = brokenMs ?? pauseOf(outcome, pauses);
       if (pauseMs === 0 || (brokenMs === undefined && hasItsPlace(message))) return outcome;
-      // No caller waits for an answer any more: the message is on its way already.
+      // The delivery has already ended, so Pub/Sub will redeliver the message.
       if (context.signal.aborted) return outcome;
-      // An acknowledgement would be taken for the work's end, and the message that comes back for a duplicate.
+      // An ack would complete the outer claim, and the returning message would be dropped as a duplicate.
       if (context.fencingToken !== undefined) return retry(misplaced(outcome.error));
       const before = attemptOf(message);
       const isOwn = brokenMs === undefined && countsAsAttempt(outcome.error);
@@ -172,12 +170,15 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
         await reschedule(received, context, pauseMs, attempt);
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
-        context.log.warn('not rescheduled: it is delivered again as usual', fields);
+        context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
         return outcome;
       }
       if (brokenMs !== undefined) {
         const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
-        context.log.error('rescheduled until an operator repairs the record that it needs', fields);
+        context.log.error(
+          'Rescheduled the message, because a record that it needs is unreadable or missing. Repair the record.',
+          fields,
+        );
       }
       count('rescheduled', { [ATTR.consumer]: context.consumer, [ATTR.reason]: codeOf(outcome.error) });
       return ack('scheduled');
@@ -185,13 +186,13 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
   return (next) => observeStage('later', stage(next));
 }
 
-/** For failures that ask for none themselves; 0: they are delivered again as usual. */
+/** The delays for failures that request none. 0 means a normal nack. */
 type Pauses = Readonly<{ inProgressMs: number; contentionMs: number }>;
 
-/** Others were in the way each time that it was tried: what they do is done once they have released it. */
+/** Failures that were caused by competing transactions. */
 const CONTENTION: ReadonlySet<string> = new Set(['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']);
 
-/** 0: no pause was asked for. Throws ConfigError for one that is not valid. */
+/** Returns 0 if no delay was requested. Throws ConfigError for an invalid delay. */
 function pauseOf({ error, after }: Outcome & { kind: 'retry' }, pauses: Pauses): number {
   if (after !== undefined) durationFrom('0ms', LONGEST_PAUSE)('after', after);
   return after === undefined ? askedBy(error, pauses) : toMilliseconds(after, 'after');
@@ -228,18 +229,22 @@ function brokenRecordPauseMs(message: Message, error: unknown, nowMs: number): n
   return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_PAUSE_MS), 'pause');
 }
 
-/** In a stream, or in the record of schedules: taken out of there and sent again, it would be another message. */
+/** Returns whether the message belongs to a stream or a schedule, where republishing would change its position. */
 const hasItsPlace = ({ attributes }: Message): boolean =>
   attributes[ATTRIBUTE.sequence] !== undefined || attributes[ATTRIBUTE.scheduleKey] !== undefined;
 
 const misplaced = (cause: unknown): ConfigError =>
   new ConfigError(
     'RETRY_LATER_INSIDE_A_LEASE',
-    'retryLater is inside a lease on the message; put it outside dedup, inbox and in-order delivery',
+    'retryLater runs inside middleware that holds a lease on the message. Place it outside dedup, inbox and ordering.',
     { cause },
   );
 
 const exhausted = (attempts: number, cause: unknown): PermanentError =>
-  new PermanentError('RETRIES_EXHAUSTED', `failed ${attempts} times, the last time with: ${textOf(cause)}`, {
-    cause,
-  });
+  new PermanentError(
+    'RETRIES_EXHAUSTED',
+    `The message failed ${attempts} times. Last error: ${textOf(cause)}`,
+    {
+      cause,
+    },
+  );

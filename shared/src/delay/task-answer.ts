@@ -1,6 +1,6 @@
 /**
- * What the republisher answers to the queue, and what it logs. Only a confirmed publish, next task or dead letter is a
- * success; for everything else the queue sends the task again.
+ * Maps a task's outcome to an HTTP status and a log line. Only a confirmed publish, follow-up task or dead letter is a
+ * success. The queue retries every other outcome.
  */
 import { codeOf, faultOf, stackOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
@@ -16,10 +16,10 @@ import type { Outcome } from '../core/outcome.ts';
  */
 export type TaskAnswer = Readonly<{ status: 200 | 204 | 403 | 409 | 503 }>;
 
-/** The code of a task for a topic that is not on the list. */
+/** The error code of a task whose topic is not in `allowedTopics`. */
 export const NOT_ALLOWED = 'TOPIC_NOT_ALLOWED';
 
-/** Says what became of a task, never what it holds. */
+/** Logs a failed task without its message data. */
 export function report(outcome: Outcome, log: Log): void {
   if (outcome.kind === 'ack') return;
   const stack = stackOf(outcome.error);
@@ -29,12 +29,12 @@ export function report(outcome: Outcome, log: Log): void {
     ...(stack !== undefined && { stack_trace: stack }),
   };
   const isDeadLettered = outcome.kind === 'deadLetter' && outcome.published === true;
-  if (isDeadLettered) log.error('dead-lettered', fields);
+  if (isDeadLettered) log.error('The task was dead-lettered.', fields);
   else if (fields.code === NOT_ALLOWED)
-    log.error('for a topic that is not on the list', { event: 'topic_not_allowed', ...fields });
+    log.error('The topic of the task is not allowed.', { event: 'topic_not_allowed', ...fields });
   else if (faultOf(outcome.error) === 'deployment')
-    log.error('to be tried again', { event: 'deployment_fault', ...fields });
-  else log.warn('to be tried again', fields);
+    log.error('The task failed. The queue will retry it.', { event: 'deployment_fault', ...fields });
+  else log.warn('The task failed. The queue will retry it.', fields);
 }
 
 export function answer(outcome: Outcome, isStopping: boolean): TaskAnswer {

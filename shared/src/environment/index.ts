@@ -1,6 +1,6 @@
 /**
- * Reading single variables of an environment, for the deployables. Pure: the caller passes the environment. Every
- * refusal is a ConfigError that names the variable, its value and what is accepted.
+ * Parses environment variables for the functions and the republisher. Each error is a ConfigError that names the
+ * variable, its value and the expected form.
  */
 import { bytesFor } from '../core/memory-limit.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
@@ -12,7 +12,7 @@ export const DEFAULT_COLLECTION_PREFIX = 'pubsub-guarantees';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Variables that are set to nothing count as not set: that is what a template with an empty value leaves. */
+/** An empty variable counts as unset, because templates often produce empty values. */
 export function optional(environment: Environment, variable: string): string | undefined {
   isObject('environment', environment);
   text('variable', variable);
@@ -53,7 +53,7 @@ export function fullName(
   return `projects/${project}/${kind}/${value}`;
 }
 
-/** One of a few words; the first one is the default. */
+/** Returns one of the accepted values. The first is the default. */
 export function choice<Value extends string>(
   environment: Environment,
   variable: string,
@@ -81,16 +81,12 @@ export function duration(
   return value as Duration;
 }
 
-/**
- * Addresses of the emulators that Google's clients read from the environment by themselves, and of the Cloud Tasks one,
- * which the program passes on. Absent: Google's service.
- */
+/** The emulator addresses. An absent address means Google's service. */
 export type Emulators = Readonly<{ pubsub?: string; firestore?: string; tasks?: string }>;
 
 /**
- * `PUBSUB_EMULATOR_HOST`, `FIRESTORE_EMULATOR_HOST` and `CLOUD_TASKS_EMULATOR_HOST`. An address that the clients cannot
- * use costs each delivery a time-out that does not name it; and a deployed instance that is led to an emulator publishes
- * nothing and says nothing. Both are refused.
+ * Reads `PUBSUB_EMULATOR_HOST`, `FIRESTORE_EMULATOR_HOST` and `CLOUD_TASKS_EMULATOR_HOST`. Rejects a malformed address,
+ * which would cause unexplained timeouts, and any address on a deployed instance.
  */
 export function emulators(environment: Environment): Emulators {
   const pubsub = emulatorHost(environment, 'PUBSUB_EMULATOR_HOST');
@@ -105,33 +101,37 @@ export function emulators(environment: Environment): Emulators {
 
 function emulatorHost(environment: Environment, variable: string): string | undefined {
   isObject('environment', environment);
-  // As the clients read it: a space belongs to the value.
+  // Not trimmed, because Google's clients do not trim it.
   const value = environment[variable];
   if (value === undefined || value === '') return undefined;
   hostAndPort(variable, value);
   const deployed = DEPLOYED.find((name) => optional(environment, name) !== undefined);
   if (deployed === undefined) return value;
   const set = `${deployed} is ${JSON.stringify(optional(environment, deployed))}`;
-  throw bad(variable, value, `not set on a deployed instance, which this is (${set})`);
+  throw bad(variable, value, `no value, because this is a deployed instance (${set})`);
 }
 
 /**
- * What only an instance on Google's platforms has: https://cloud.google.com/run/docs/container-contract#env-vars and
+ * Variables that only a deployed instance has: https://cloud.google.com/run/docs/container-contract#env-vars and
  * https://cloud.google.com/appengine/docs/standard/nodejs/runtime#environment_variables. GAE_ENV and GAE_SERVICE are
- * not among them: a republisher beside the local stack has them too.
+ * excluded, because the local republisher has them too.
  */
 const DEPLOYED = ['K_SERVICE', 'K_REVISION', 'GAE_INSTANCE', 'GAE_DEPLOYMENT_ID', 'GAE_VERSION'];
 
-/** The e-mail address of a service account. */
-export function email(variable: string, value: string, accepted = 'the e-mail of a service account'): string {
+/** Validates the email address of a service account. */
+export function email(
+  variable: string,
+  value: string,
+  accepted = 'the email address of a service account',
+): string {
   text('value', value);
   if (!/^[^@\s]+@[^@\s]+$/.test(value)) throw bad(variable, value, accepted);
   return value;
 }
 
 /**
- * `DELAY_QUEUE`, or `DELAY_QUEUES` with several of them and a comma between, as full names: each given as one, or as
- * an ID together with `TASKS_LOCATION`. At least one; their order means nothing.
+ * Returns the full queue names from `DELAY_QUEUE` or the comma-separated `DELAY_QUEUES`. A bare ID requires
+ * `TASKS_LOCATION`.
  */
 export function delayQueues(environment: Environment, project: string): readonly string[] {
   const several = optional(environment, 'DELAY_QUEUES');
@@ -140,11 +140,11 @@ export function delayQueues(environment: Environment, project: string): readonly
     return [queueName(environment, project, 'DELAY_QUEUE', required(environment, 'DELAY_QUEUE', accepted))];
   }
   const one = optional(environment, 'DELAY_QUEUE');
-  if (one !== undefined) throw bad('DELAY_QUEUE', one, 'not together with DELAY_QUEUES');
+  if (one !== undefined) throw bad('DELAY_QUEUE', one, 'no value, because DELAY_QUEUES is set');
   return queueNames(environment, project, 'DELAY_QUEUES', several);
 }
 
-/** `DRAINING_QUEUES`: queues that nothing new is sent to, and that still call. Empty when it is not set. */
+/** Returns the queues in `DRAINING_QUEUES`, which get no new tasks but still dispatch their remaining tasks. */
 export function drainingQueues(environment: Environment, project: string): readonly string[] {
   const several = optional(environment, 'DRAINING_QUEUES');
   return several === undefined ? [] : queueNames(environment, project, 'DRAINING_QUEUES', several);
@@ -158,11 +158,12 @@ function queueNames(
 ): readonly string[] {
   const names = several.split(',').map((value) => queueName(environment, project, variable, value.trim()));
   const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw bad(variable, several, `each queue once, and not ${twice} twice`);
+  if (twice !== undefined)
+    throw bad(variable, several, `a list without duplicates, but ${twice} appears twice`);
   return names;
 }
 
-/** One queue as its full name, given as that or as an ID together with `TASKS_LOCATION`. */
+/** Returns a full queue name. A bare ID requires `TASKS_LOCATION`. */
 export const taskQueue = (environment: Environment, project: string, variable: string): string =>
   queueName(environment, project, variable, required(environment, variable, QUEUE_FORMS));
 
@@ -189,7 +190,7 @@ export function republisherService(environment: Environment): string | undefined
   return value;
 }
 
-/** `FIRESTORE_DATABASE`, and `COLLECTION_PREFIX`, with which the name of each collection begins. */
+/** Reads `FIRESTORE_DATABASE` and `COLLECTION_PREFIX`. */
 export const firestoreNames = (
   environment: Environment,
 ): Readonly<{ database: string; collectionPrefix: string }> => ({
@@ -198,8 +199,8 @@ export const firestoreNames = (
 });
 
 /**
- * How the keys of claims begin in Redis, and the key that says since when this Redis has them. Each record keeps the
- * prefix for days, so the usual one is short.
+ * Returns the Redis prefix of claims, and the marker key that records when this Redis was first used. The default
+ * prefix is short, because every record repeats it.
  */
 export function redisNames(environment: Environment): Readonly<{ prefix: string; marker: string }> {
   const collections = collectionPrefix(environment);
@@ -208,7 +209,10 @@ export function redisNames(environment: Environment): Readonly<{ prefix: string;
   return { prefix, marker: `since:${prefix}` };
 }
 
-/** What only the deployer can know, for `checkTimeouts`. `isDelayed`: whether `once` stands behind `later`. */
+/**
+ * Reads the assumptions for `checkTimeouts` that only the deployer knows. `isDelayed` means that deduplication follows
+ * delayed delivery.
+ */
 export function declaredWindows(
   environment: Environment,
   isDelayed: boolean,
@@ -247,14 +251,15 @@ export const isHttpUrl = (url: string): boolean =>
   typeof url === 'string' && URL.canParse(url) && /^https?:/.test(url);
 
 /**
- * A URL that Cloud Tasks may be asked to call. It sends a token, so its HTTP targets are `https`
- * (https://cloud.google.com/tasks/docs/creating-http-target-tasks): it would refuse each task of another one, and every
- * delayed message would be a dead letter. A local server of Cloud Tasks (`CLOUD_TASKS_EMULATOR_HOST`) calls `http` too.
+ * Validates a task's target URL. Cloud Tasks requires `https` for a task with a token
+ * (https://cloud.google.com/tasks/docs/creating-http-target-tasks). The emulator also accepts `http`.
  */
 export function calledUrl(environment: Environment, variable: string, value: string | undefined): string {
   const isLocal = optional(environment, 'CLOUD_TASKS_EMULATOR_HOST') !== undefined;
   if (value !== undefined && isHttpUrl(value) && (isLocal || value.startsWith('https:'))) return value;
-  const accepted = isLocal ? 'an http or https URL' : 'an https URL, or http with CLOUD_TASKS_EMULATOR_HOST';
+  const accepted = isLocal
+    ? 'an http or https URL'
+    : 'an https URL. An http URL requires CLOUD_TASKS_EMULATOR_HOST';
   throw bad(variable, value, accepted);
 }
 
@@ -264,33 +269,30 @@ export function project(environment: Environment): string {
   return value;
 }
 
-/** ConfigError `INVALID_OPTION` whose path is the variable. */
+/** Returns ConfigError `INVALID_OPTION` for a variable. */
 export function bad(variable: string, value: string | undefined, accepted: string): ConfigError {
   const whole = typeof value === 'string' ? JSON.stringify(value) : shownValue(value);
   const shown = value === undefined ? 'not set' : whole;
   return refusedAs(variable, shown, accepted);
 }
 
-/** The same for a value that must not be repeated: `what` says what is wrong with it. */
+/** Like `bad`, for a secret value. `what` describes the value without revealing it. */
 export function badSecret(variable: string, what: string, accepted: string): ConfigError {
   for (const given of [variable, what, accepted]) anyText('name', given);
   return refusedAs(variable, what, accepted);
 }
 
 const MIB = 1_048_576;
-/** What the modules deploy by default, for a platform that does not tell. */
+/** The Terraform modules' default, for a platform that reports no memory limit. */
 const DEFAULT_MEMORY_BYTES = 512 * MIB;
 
-/**
- * `MAX_BYTES_IN_FLIGHT`: how many bytes of messages a process may have in flight, in bytes. Default: what fits the
- * memory that the process has, which App Engine says in `GAE_MEMORY_MB` and others as a limit of the operating system.
- */
+/** Reads `MAX_BYTES_IN_FLIGHT`. The default is derived from `GAE_MEMORY_MB` or the operating system's memory limit. */
 export function maxBytesInFlight(environment: Environment): number {
   const variable = 'MAX_BYTES_IN_FLIGHT';
   const value = optional(environment, variable);
   if (value === undefined) return bytesFor(memoryBytes(environment));
   if (!/^[0-9]{1,12}$/.test(value) || Number(value) < MIB) {
-    throw bad(variable, value, `a whole number of bytes, at least ${MIB}`);
+    throw bad(variable, value, `an integer number of bytes, at least ${MIB}`);
   }
   return Number(value);
 }
@@ -299,6 +301,6 @@ function memoryBytes(environment: Environment): number {
   const onAppEngine = Number(optional(environment, 'GAE_MEMORY_MB'));
   if (onAppEngine > 0) return onAppEngine * 1_000_000;
   const limit = process.constrainedMemory();
-  // Without a limit the answer is a number beyond all memory, or 0.
+  // Without a limit, Node returns 0 or a huge number.
   return limit > 0 && limit < Number.MAX_SAFE_INTEGER ? limit : DEFAULT_MEMORY_BYTES;
 }

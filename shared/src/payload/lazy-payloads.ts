@@ -1,13 +1,11 @@
-/**
- * A payload store whose client is loaded by the first call: only a message that does not fit a task needs it.
- * Concurrent first calls load it once; a load that fails rejects the call, and the next call tries again.
- */
+/** Loads a payload store on first use, because only large messages need it. */
 import { loadOnce } from '../async/load-once.ts';
 import type { PayloadStore } from './payload-store.ts';
 import { callable } from '../core/options.ts';
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Returns a payload store that calls `load` on first use. If `load` fails, the next call tries again. Throws
+ * ConfigError if `load` is not a function.
  *
  * @example
  * const store = lazyPayloads(async () => firestorePayloads(new Firestore()));

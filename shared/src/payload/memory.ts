@@ -1,7 +1,4 @@
-/**
- * The payload store in memory, for tests of stages and handlers: it keeps to what the port promises, on the clock that
- * it is given. Everything is gone with the process.
- */
+/** An in-memory payload store for tests. Payloads expire on the given clock. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, storeUnavailable } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
@@ -18,20 +15,20 @@ import { checkOptions, clock as aClock } from '../core/options.ts';
 /** A payload store in memory, whose calls a test can count and fail. */
 export type MemoryPayloads = PayloadStore &
   Readonly<{
-    /** Contents that are kept, marked ones included. */
+    /** Counts the stored payloads, including those marked as done. */
     stored(): number;
-    /** Of those contents. */
+    /** Returns the total size of the stored payloads. */
     storedBytes(): number;
-    /** Calls of every method but `sweep`, those that failed included. */
+    /** Counts the calls to all methods except `sweep`, including failed calls. */
     calls(): number;
-    /** What the n-th call (from 1) does instead of answering. */
+    /** Makes the nth call fail, counting from 1. With `reply lost`, the call still takes effect. */
     failOn(call: number, how: 'refused' | 'reply lost'): void;
   }>;
 
 type Kept = Readonly<{ content?: Buffer; contentUntil: number; until: number; isDone: boolean }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates an in-memory payload store for tests. Throws ConfigError for an invalid option.
  *
  * @example
  * const store = memoryPayloads({ clock: virtualClock() });
@@ -68,12 +65,16 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
     async get(ref) {
       return call(() => {
         const found = kept.get(ref.id);
-        if (found?.isDone) throw new PermanentError('PAYLOAD_DONE', `payload ${ref.id} is marked as done`);
+        if (found?.isDone)
+          throw new PermanentError('PAYLOAD_DONE', `Payload ${ref.id} is already marked as done.`);
         const content = found?.content;
         if (content === undefined)
-          throw new PermanentError('PAYLOAD_MISSING', `payload ${ref.id} is not there`);
+          throw new PermanentError('PAYLOAD_MISSING', `Payload ${ref.id} does not exist.`);
         if (content.length !== ref.bytes || hashOf(content) !== ref.digest) {
-          throw new PermanentError('PAYLOAD_DAMAGED', `payload ${ref.id} is not what was stored`);
+          throw new PermanentError(
+            'PAYLOAD_DAMAGED',
+            `Payload ${ref.id} does not match its length or digest.`,
+          );
         }
         return Buffer.from(content);
       });

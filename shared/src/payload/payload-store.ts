@@ -1,55 +1,52 @@
 /**
- * The port behind the claim check: a store for content that is too large for the task, row or document that refers to
- * it.
+ * The port of the payload store, for content that is too large for a task, row or document.
  *
- * Content is stored before anything refers to it, and is marked, not deleted, once its purpose is fulfilled: a
- * task may run twice. A crash between the two leaves content that is never asked for; its expiry and the sweep end it.
+ * Content is stored before anything refers to it. After use it is marked as done instead of deleted, because a task may
+ * run twice. Content that a crash leaves unreferenced expires.
  */
 import { hashOf } from '../core/hash.ts';
 import type { Sweep } from '../core/sweep.ts';
 
-/** Stands in for content that is in the payload store (a claim check). */
+/** A reference to content in the payload store (a claim check). */
 export type PayloadRef = Readonly<{
-  /** Names the owner and the content: `payloadRef`. */
+  /** A hash of the owner and the content. */
   id: string;
   bytes: number;
   /** SHA-256 of the content, as `hashOf(content)`. */
   digest: string;
 }>;
 
-/** `due`: documents (or entries) that may be removed. `done`: those that were. */
+/** In the result, `due` counts the removable documents and `done` counts the removed documents. */
 export type PayloadSweep = Sweep<object, 'signal'>;
 
-/** Keeps content that is too large for a task or a document. */
+/** Stores content that is too large for a task or a document. */
 export type PayloadStore = Readonly<{
   /**
-   * Idempotent: the same owner and content give the same ref, and a repeat costs one read. Resolves once everything is
-   * stored for as long as `KEEP_MS` after `neededAtMs` (milliseconds since the epoch; one in the past means now), also
-   * where the content had been marked as done. Until it resolves `get` does not find the content.
+   * Stores the content until at least 60 days after `neededAtMs` (milliseconds since the epoch) or now, whichever is
+   * later. The same owner and content give the same reference. Content that was marked as done is stored again.
    *
-   * `owner` names one delivery: two deliveries of one owner would end each other's content. Rejects with TransientError
-   * `STORE_UNAVAILABLE`; what was stored by then is completed by a repeat, or removed by the sweep.
+   * Each message needs its own `owner`, or one message could mark another's content as done. Rejects with
+   * TransientError `STORE_UNAVAILABLE`. A retry completes a partial write, or the sweep removes it.
    */
   put(owner: string, content: Uint8Array, neededAtMs: number): Promise<PayloadRef>;
   /**
-   * The content, with its length and digest checked. Rejects with PermanentError: `PAYLOAD_DONE` where `done` was
-   * called for it, `PAYLOAD_MISSING`, `PAYLOAD_DAMAGED`; with TransientError `STORE_UNAVAILABLE` when nothing is known.
+   * Returns the content after checking its length and digest. Rejects with PermanentError `PAYLOAD_DONE`,
+   * `PAYLOAD_MISSING` or `PAYLOAD_DAMAGED`, or with TransientError `STORE_UNAVAILABLE`.
    */
   get(ref: PayloadRef): Promise<Uint8Array>;
   /**
-   * Only for a store that counts loaded bytes (`payloadsThatFit`). Calls `work` once and settles as it does; what `work`
-   * has loaded counts no longer after that.
+   * Runs `work`, and then stops counting the bytes that it loaded toward the memory limit. Only `payloadsThatFit`
+   * implements it.
    */
   duringPart?<Result>(work: () => Promise<Result>): Promise<Result>;
   /**
-   * The purpose of the content is fulfilled, for good. The content is removable `GRACE_MS` later, the mark itself
-   * `KEEP_MS` later, so that a task that runs again finds the mark. Idempotent; for unknown content it does nothing.
+   * Marks the content as no longer needed. The content can be deleted after a day. The mark stays for 60 days, so that
+   * a repeated task finds it. The call is idempotent, and ignores unknown content.
    */
   done(ref: PayloadRef): Promise<void>;
   /**
-   * Removes what has expired and what a crash left half written; nothing that is needed, whatever is written at the same
-   * time. Ends when there is nothing more, or soon after `context.signal` is aborted. Rejects when the store cannot be
-   * asked.
+   * Removes expired and partially written content, and is safe during concurrent writes. Stops soon after
+   * `context.signal` is aborted. Rejects if the store is unreachable.
    */
   sweep: PayloadSweep;
 }>;
@@ -57,21 +54,21 @@ export type PayloadStore = Readonly<{
 const DAY_MS = 86_400_000;
 
 /**
- * 60 days. Cloud Tasks keeps a task for at most 31 days (https://cloud.google.com/tasks/docs/quotas), so the last task
- * for a due time is gone by 31 days after it; the rest is for clocks and for a sweep that puts lost tasks back.
+ * Cloud Tasks keeps a task for at most 31 days (https://cloud.google.com/tasks/docs/quotas). The rest is a margin for
+ * clock skew and for tasks that the sweep recreates.
  */
 export const KEEP_MS = 60 * DAY_MS;
 
 /**
- * One day. A task that had succeeded runs again when its reply was lost, which is after the queue's backoff: one hour at
- * most by default (https://cloud.google.com/tasks/docs/configuring-queues#retry). A run that is already reading must end.
+ * Long enough for running reads, and for the retry of a task whose response was lost. The queue's default backoff is at
+ * most an hour (https://cloud.google.com/tasks/docs/configuring-queues#retry).
  */
 export const GRACE_MS = DAY_MS;
 
-/** What was half written for so long is not being written any more: a put takes seconds. */
+/** A partial write of this age is abandoned, because a `put` takes seconds. */
 export const UNFINISHED_MS = DAY_MS;
 
-/** Beyond what was asked for, so that a repeat within a day finds its content kept for long enough. */
+/** Extra retention, so that a repeated `put` within a day writes nothing. */
 export const REPEAT_MARGIN_MS = DAY_MS;
 
 export function payloadRef(owner: string, content: Uint8Array): PayloadRef {
@@ -79,5 +76,5 @@ export function payloadRef(owner: string, content: Uint8Array): PayloadRef {
   return { id: hashOf(owner, digest), bytes: content.length, digest };
 }
 
-/** Until when content that is needed at `neededAtMs` must be there. */
+/** Returns the earliest time at which the content may expire. */
 export const keepUntil = (neededAtMs: number, nowMs: number): number => Math.max(neededAtMs, nowMs) + KEEP_MS;

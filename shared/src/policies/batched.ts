@@ -135,5 +135,9 @@ async function runBatch<Base>(handler: BatchHandler<Base>, batch: readonly Deliv
 function sharedOutcome(result: unknown): Outcome {
   if (!isOutcome(result)) throw noOutcome(result, false);
   if (result.kind !== 'ack' || result.publish === undefined) return result;
-  throw refused('publish', result.publish, 'none for a whole batch. Pass that outcome to message.settle()');
+  throw refused(
+    'publish',
+    result.publish,
+    'no messages to publish in the outcome of a whole batch. Pass that outcome to message.settle()',
+  );
 }

@@ -2,7 +2,7 @@
  * Debounce on the schedule ledger: each key has one entry, and a newer message replaces it.
  *
  * Publish time decides which message wins. The ledger's clock decides when it is due, so that a backlog collapses like
- * a live burst. An older or redelivered message writes nothing, so it cannot extend the window.
+ * a live burst. An older or redelivered message writes nothing, so it cannot extend the wait.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { systemClock } from '../core/clock.ts';

@@ -1,4 +1,4 @@
-/** `pubsub-guarantees/policies`: stages that a consumer switches on without any change to its publishers. */
+/** `pubsub-guarantees/policies`: middleware that a consumer enables without any change to its publishers. */
 export type { Selector } from './selector.ts';
 export { type LatestOptions, latest } from './latest.ts';
 export { memoryLatest } from './latest/memory.ts';

@@ -20,7 +20,7 @@ export type Selectors = Readonly<{
   delay?: Selector;
   /** An RFC 3339 time (default: the attribute). */
   deliverAt?: Selector;
-  /** The name under which a delivery is replaced or cancelled (default: the attribute). */
+  /** The name under which a delivery is replaced or canceled (default: the attribute). */
   scheduleKey?: Selector;
   /** The position in the stream, from 1 (default: the attribute). */
   sequence?: Selector;

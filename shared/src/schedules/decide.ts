@@ -1,8 +1,8 @@
 /**
- * The rules of the ledger: what each event makes of an entry. Pure, and run inside a transaction on the entry, so that
- * of two events at once each sees what the other left; a rule may be run again for an event that was already applied.
+ * The ledger's state transitions, as pure functions that run inside a transaction on the entry. A rule may run again
+ * for an event that was already applied.
  *
- * `nowMs` is the store's time of the read. No caller's clock takes part.
+ * `nowMs` is the store's time of the read. The caller's clock is never used.
  */
 import type { Delayed } from '../tasks/task-body.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
@@ -21,11 +21,11 @@ import {
 
 export type Decision<Answer> = Readonly<{
   answer: Answer;
-  /** To be written; absent: nothing changes. */
+  /** The entry to write. If it is absent, nothing changes. */
   entry?: Entry;
   /** A payload that nothing refers to once this is committed. */
   released?: PayloadRef;
-  /** A pending delivery gave way to this one. */
+  /** The decision replaced a pending schedule. */
   replaced?: true;
 }>;
 
@@ -38,21 +38,22 @@ export type Retime = (fresh: Entry & Readonly<{ delayed: Delayed }>, replaced: E
 type NewSchedule = Writer & Readonly<{ generation: string; delayed: Delayed; retime?: Retime | undefined }>;
 
 /**
- * A message asks for a delivery. `enqueue`: create the task of the entry that is now current; `settled`: there is
- * nothing to do.
+ * Schedules a message. `enqueue` means that the caller must create the entry's task. `settled` means that nothing is
+ * left to do.
  */
 export const scheduleByMessage =
   (asked: NewSchedule): Rule<Readonly<{ kind: 'enqueue'; entry: Entry }> | 'settled' | 'stale'> =>
   (entry, nowMs) => {
     const order = entry === undefined ? 1 : compareVersions(asked.version, topVersion(entry));
-    // One that was refused has not become a dead letter for certain: it is tried again, and refused again.
+    // A refused message may not have been dead-lettered yet, so it is scheduled again.
     if (entry !== undefined && order === 0 && entry.state !== 'refused') {
-      // It was here before: its task may not have been created, and must get the same name.
+      // This is a redelivery. Its task may be missing, and must get the same name.
       const isWaiting = entry.state === 'scheduled' || entry.state === 'unscheduled';
       return { answer: isWaiting ? { kind: 'enqueue', entry } : 'settled' };
     }
     if (order < 0) return { answer: 'stale' };
-    // Over one that is firing too: a message gets no answer that it came too late, so it is a delivery of its own.
+    // This also replaces a firing entry. A publisher cannot be told that it was too late, so both messages are
+    // delivered.
     const plain = begun(asked, 'scheduled', nowMs, entry);
     const fresh = asked.retime?.(plain, entry) ?? plain;
     // A burst that is being delivered is not replaced: its run still needs the payload, and releases it.
@@ -63,9 +64,8 @@ export const scheduleByMessage =
 export type Scheduled = ReturnType<ReturnType<typeof scheduleByMessage>>['answer'];
 
 /**
- * What `scheduleByMessage` answers, and nothing is written: for a message whose content has to be stored before its entry.
- * `needed` where it would write one; `after` is the generation of an entry of this very version that the queue refused,
- * or empty.
+ * A dry run of `scheduleByMessage`, for a message whose payload must be stored first. Returns `needed` if it would
+ * write an entry. `after` is the generation of a refused entry with the same version, or empty.
  */
 export const lookByMessage =
   (asked: NewSchedule): Rule<Scheduled | Readonly<{ kind: 'needed'; after: string }>> =>
@@ -76,8 +76,8 @@ export const lookByMessage =
   };
 
 /**
- * `scheduleByMessage` with content that was stored for this version and `after`. `again` where another delivery of the
- * message has been refused since: its content is the same, and is about to be marked as done.
+ * Applies `scheduleByMessage` once the payload is stored. Returns `again` if the queue has since rejected another
+ * delivery of the message, because their shared payload is about to be marked as done.
  */
 export const scheduleStored =
   (asked: NewSchedule, after: string): Rule<Scheduled | 'again'> =>
@@ -90,7 +90,7 @@ export const scheduleStored =
 const refusedBefore = (entry: Entry | undefined, version: Version): string =>
   entry !== undefined && compareVersions(version, topVersion(entry)) === 0 ? entry.generation : '';
 
-/** A message withdraws. What was never there leaves a tombstone: what is older comes to nothing. */
+/** Applies a cancel message. For an unknown key, it writes a tombstone that blocks older messages. */
 export const cancelByMessage =
   (asked: Writer & Readonly<{ generation: string }>): Rule<'cancelled' | 'tooLate' | 'stale'> =>
   (entry, nowMs) => {
@@ -102,7 +102,7 @@ export const cancelByMessage =
 
 export type Answered<Done extends string> = Done | 'tooLate' | 'superseded';
 
-/** A program schedules, in its own transaction. Nothing is written when a delivery is in flight. */
+/** Schedules inside the caller's transaction. Writes nothing if a publish is in flight. */
 export const putByProgram =
   (asked: NewSchedule): Rule<Answered<'scheduled'>> =>
   (entry, nowMs) => {
@@ -122,9 +122,9 @@ export const cancelByProgram =
   };
 
 /**
- * An operator gives the schedule of generation `from` another due time. The old task finds another generation and does
- * nothing. The version stays, so whatever the publisher has asked for since still wins, also if it arrives later.
- * `delayed` is undefined where the caller has seen already that there is nothing to move.
+ * Changes the due time of generation `from`, which makes its old task a no-op. The version stays the same, so the
+ * publisher's newer changes still win. `delayed` is undefined if the caller already knows that there is nothing to
+ * move.
  */
 export const move =
   (
@@ -143,7 +143,7 @@ export const move =
     return { answer: 'moved', entry: { ...moved, atMs }, ...releasedBy(entry.delayed) };
   };
 
-/** The task exists. Only of the same generation: what was cancelled or fired meanwhile stays so. */
+/** Records that the task exists, unless the entry was replaced, canceled or fired in the meantime. */
 export const markScheduled =
   ({ generation }: Readonly<{ generation: string }>): Rule<'marked' | 'movedOn'> =>
   (entry) => {
@@ -154,7 +154,7 @@ export const markScheduled =
 
 type Firing = Readonly<{ generation: string; token: string }>;
 
-/** A task wants to publish. `token` is random and made before the first run of the rule. */
+/** Takes the publishing lease. `token` is random, and is created before the first run of the rule. */
 export const fire =
   ({ generation, token, leaseMs }: Firing & Readonly<{ leaseMs: number }>): Rule<'fire' | 'busy' | 'drop'> =>
   (entry, nowMs) => {
@@ -187,12 +187,12 @@ export const fireTask =
     return { answer: isDue ? 'drop' : answer };
   };
 
-/** It is published. Only the one that fired says so: anything newer is a delivery of its own. */
+/** Records a publish. Only the lease holder can end the entry. */
 export const markDelivered =
   ({ generation, token }: Firing): Rule<'delivered' | 'movedOn'> =>
   (entry, nowMs) => {
     const inFlight = (entry?.inFlight ?? []).filter((run) => run.token !== token);
-    // Its schedule was replaced while it fired: nothing of that is in flight any more.
+    // The schedule was replaced during the publish, which has now ended.
     if (entry?.inFlight?.some((run) => run.token === token)) {
       return { answer: 'movedOn', entry: { ...entry, inFlight } };
     }
@@ -209,14 +209,17 @@ const markEnded =
     return { answer: state, ...ended(entry, state, nowMs) };
   };
 
-/** It can never be delivered, and its dead letter is published. */
+/** Records that the message was dead-lettered. */
 export const markDeadLettered = markEnded('deadLettered');
-/** No task of it can ever be stored. Its dead letter is still to come, and a redelivery must not take it for published. */
+/**
+ * Records that the queue permanently rejected the task. The dead letter is still pending, so a redelivery is not a
+ * duplicate.
+ */
 export const markRefused = markEnded('refused');
 
 type OfGeneration = Readonly<{ generation: string }>;
 
-/** The same where no message will come that could be dead-lettered: for a program's schedule, and for a lost task. */
+/** Like `markRefused`, but keeps the message, because there is no delivery that could dead-letter it. */
 export const markRefusedKept =
   ({ generation }: OfGeneration): Rule<'refused' | 'movedOn'> =>
   (entry, nowMs) => {
@@ -225,16 +228,16 @@ export const markRefusedKept =
     return { answer: 'refused', entry: { ...rest, state: 'refused', atMs: nowMs } };
   };
 
-/** An operator, or a program, has removed the cause for which the queue refused. */
+/** Reopens a refused entry after the cause has been fixed. */
 export const reopen: Rule<Readonly<{ kind: 'reopened'; entry: Entry }> | 'notRefused'> = (entry, nowMs) => {
   if (entry?.state !== 'refused' || entry.delayed === undefined) return { answer: 'notRefused' };
-  // Under a name of its own: what the queue has once refused may be remembered under the old one.
+  // Use a new task name, because the queue may remember the rejected one.
   const attempt = entry.attempt + 1;
   const opened: Entry = { ...entry, state: 'unscheduled', attempt, atMs: nowMs };
   return { answer: { kind: 'reopened', entry: opened }, entry: opened };
 };
 
-/** The sweep. A lost task gets a name of its own; one that was never confirmed may still be there, under its name. */
+/** Recovers an overdue entry. A lost task gets a new name. An unconfirmed task keeps its name, because it may exist. */
 export const recover =
   (times: LedgerTimes): Rule<Readonly<{ kind: 'enqueue'; entry: Entry }> | 'movedOn'> =>
   (entry, nowMs) => {
@@ -245,11 +248,11 @@ export const recover =
     return { answer: { kind: 'enqueue', entry: next }, entry: next };
   };
 
-/** The sweep could not give it a task: it comes behind the others, under the same name. */
+/** Postpones an entry whose task the sweep could not create. The task name stays the same. */
 export const markTried =
   (times: LedgerTimes): Rule<'marked' | 'movedOn'> =>
   (entry, nowMs) => {
-    // One that was lost has been moved on before its task was asked for.
+    // `recover` has already postponed an entry whose task was lost.
     if (entry?.state !== 'unscheduled' || (sweepAtMs(entry, times) ?? nowMs) > nowMs)
       return { answer: 'movedOn' };
     const tried = { times: (entry.tried?.times ?? 0) + 1, atMs: nowMs };
@@ -279,11 +282,11 @@ function cancelled(
     };
   }
   if (entry.state === 'firing' || entry.state === 'delivered' || entry.state === 'deadLettered') {
-    // Its record must outlive what is older than this cancel and may still come.
+    // The entry must outlive older messages that may still arrive.
     return { answer: 'tooLate', entry: { ...entry, floor: version, atMs: nowMs } };
   }
   const { entry: over, ...rest } = ended(entry, 'cancelled', nowMs);
-  // What it withdraws is withdrawn, and yet what was replaced before may still be published.
+  // The current schedule is canceled, but a schedule that it replaced may still be publishing.
   const answer = isInFlight(entry, nowMs) ? 'tooLate' : 'cancelled';
   return { answer, entry: { ...over, version }, ...rest };
 }
@@ -297,7 +300,7 @@ function ended(
   return { entry: { ...rest, state, atMs: nowMs }, ...releasedBy(delayed) };
 }
 
-/** Whether a transaction function runs again after a commit whose reply was lost, and whether it was overtaken since. */
+/** Detects a transaction that is retried after its commit succeeded, and whether a newer change has won since. */
 function rerun(entry: Entry | undefined, version: Version): 'mine' | 'tooLate' | 'superseded' | undefined {
   if (entry === undefined) return undefined;
   if (compareVersions(entry.version, version) === 0) return 'mine';

@@ -1,6 +1,6 @@
 /**
- * The task of an entry. Its name is made of the generation and the attempt in the entry, so that every
- * repeat meets the same task, and a new schedule or a lost task never meets an old name.
+ * Creates the task of a ledger entry. The name includes the generation and attempt, so a repeated call finds the same
+ * task, while a new schedule or a recreated task gets a new name.
  */
 import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
@@ -13,16 +13,15 @@ function taskOf({ delayed, generation, attempt, atMs }: Entry, nowMs: number): T
   if (delayed?.entry?.generation !== generation) {
     throw new TransientError(
       'UNREADABLE_ENTRY',
-      'a pending entry of the ledger holds no delivery of its own',
+      'A pending ledger entry has no message for its current generation.',
     );
   }
-  // The store's clock has come to the time of the entry. One of this process that is far ahead would ask for more than the
-  // queue takes, which is refused for good.
+  // The store's clock has reached `atMs`. A fast local clock could exceed the queue's scheduling limit.
   const scheduleTimeMs = scheduleTimeFor(delayed.dueTimeMs, Math.min(nowMs, atMs));
   return taskFor({ ...delayed, attempt, hop: 0, scheduleTimeMs });
 }
 
-/** Resolves once the task is stored, now or before. Rejects as `TaskQueue.create` does. */
+/** Resolves once the task exists. Rejects with the errors of `TaskQueue.create`. */
 export async function enqueue(
   queue: TaskQueue,
   clock: Clock,

@@ -1,73 +1,74 @@
 /**
- * The record of one pending delivery that can be replaced or cancelled, and what follows from its fields alone.
+ * The ledger entry of one schedule, and the values derived from it.
  *
- * An entry never expires while there is work in it. One that has ended stays as long as a message about it may come
- * again, or a redelivery would schedule it anew.
+ * A pending entry never expires. An ended entry is kept while Pub/Sub can still redeliver its message, which would
+ * otherwise be scheduled again.
  */
 import { pauseAfter } from '../async/backoff.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 import { hashOf } from '../core/hash.ts';
 
-/** Which write: the latest wins, in whatever order writers arrive. */
+/** Orders the changes to a key. The highest version wins, regardless of arrival order. */
 export type Version = Readonly<{
   /**
-   * Of a message the earlier of `originPublishTime` and the server's publish time; of a program the store's read time.
-   * Milliseconds since the epoch.
+   * Milliseconds since the epoch. For a message, this is the earlier of `originPublishTime` and the publish time. For a
+   * transaction, it is the store's read time.
    */
   atMs: number;
-  /** The message's ID, or a random one. Decides between equal times. */
+  /** The message ID or a random ID, which breaks ties. */
   id: string;
 }>;
 
 export type ScheduleRef = Readonly<{
   consumer: string;
   source: string;
-  /** The business key; absent on the entry of a message that has none, whose `identity` names it. */
+  /** The schedule key. The entry of a message without a key has `identity` instead. */
   key?: string;
   identity?: string;
 }>;
 
-/** Where a schedule stands. */
+/** The state of a schedule. */
 export type EntryState =
-  /** Committed; whether it has a task is not known yet. */
+  /** The entry is committed, but its task is not confirmed yet. */
   | 'unscheduled'
-  /** It has a task, or its message will come again until it has one. */
+  /** The task exists, or Pub/Sub will redeliver the message until it does. */
   | 'scheduled'
   /** A republisher is publishing it. */
   | 'firing'
   | 'delivered'
   | 'deadLettered'
   /**
-   * The queue will never take its task. Where a message asked for it, the delivery of that message dead-letters it, now
-   * or when it comes again; otherwise the entry keeps what it was to deliver, until it is reopened, replaced, cancelled
-   * or expires.
+   * The queue permanently rejected the task. A published message is dead-lettered. Otherwise the entry keeps the
+   * message until it is reopened, replaced or canceled, or expires.
    */
   | 'refused'
   | 'cancelled';
 
-/** A republisher at work on an entry: no other run fires it until then. */
+/** A republisher's lease on an entry. */
 export type Run = Readonly<{ token: string; untilMs: number }>;
 
 export type Entry = Readonly<{
   ref: ScheduleRef;
   version: Version;
-  /** Of a cancel that came too late: what is older stays without effect. */
+  /** The version of a cancellation that came too late. Older changes are ignored. */
   floor?: Version;
   state: EntryState;
-  /** Random, new with every schedule: what a task must name to fire. */
+  /** A random ID that changes with every schedule. Only a task with this ID can publish. */
   generation: string;
-  /** Raised whenever the task was lost, so that the next one meets no name that the queue remembers. */
+  /** Incremented for each lost task, so that the next task has a new name. */
   attempt: number;
-  /** Sweeps that could not give it a task, and when the last one tried. None once it has one. */
+  /** The number of sweeps that failed to create the task, and the time of the last one. */
   tried?: Readonly<{ times: number; atMs: number }>;
-  /** While pending; for information afterwards. */
+  /** The due time. It is kept for information after the entry has ended. */
   dueTimeMs?: number;
-  /** What its tasks carry: there while the entry is pending, and while it is refused and nothing else has the message. */
+  /**
+   * The content of the task. It is present while the entry is pending, or refused with the only copy of the message.
+   */
   delayed?: Delayed;
   /** Set only by debounce: the latest due time of the burst, which is `maxWait` after its first message. */
   burstDeadlineMs?: number;
   firing?: Run;
-  /** Runs of schedules that were replaced while they were firing: they may still publish until then. */
+  /** The leases of schedules that were replaced while firing, and that may still publish. */
   inFlight?: readonly Run[];
   /** The store's time of the last schedule, attempt or end. */
   atMs: number;
@@ -75,32 +76,35 @@ export type Entry = Readonly<{
 
 /** The time limits of a ledger, in milliseconds. */
 export type LedgerTimes = Readonly<{
-  /** How long a republisher has an entry to itself while it publishes. */
+  /** The duration of a republisher's lease on an entry. */
   firingLeaseMs: number;
-  /** When an entry without a task gets one; twice as long after each sweep that could not give it one, up to 128 times. */
+  /**
+   * How long the sweep waits before it creates a missing task. The wait doubles after each failure, up to 128 times
+   * this value.
+   */
   unscheduledGraceMs: number;
   /**
-   * When a task counts as lost: longer after its time than the queue's own backlog ever is. Twice as long after each
-   * attempt, up to 128 times: in an outage tasks are late and not lost, and each attempt is a task more in the queue.
+   * How long after its due time a task counts as lost. It must exceed the queue's backlog. The wait doubles after each
+   * attempt, up to 128 times this value, so that an outage does not flood the queue.
    */
   lostGraceMs: number;
-  /** How long the record of an end is kept: at least the source's retention, seek included. */
+  /** How long an ended entry is kept. It must cover the source's message retention, including seeks. */
   endedRetentionMs: number;
 }>;
 
-/**
- * What an entry holds of a message: the rest of a document of 1 MiB is left for its other fields, and for a payload
- * store to take what is larger. Also what is written anew with every change of the entry.
- */
+/** The largest message that an entry contains. Every change rewrites it, and a document is limited to 1 MiB. */
 export const MAX_ENTRY_BYTES = 500_000;
 
-/** Name of its document, and the first part of every task name that it leads to. */
+/** Returns the document ID, which is also part of every task name. */
 export const entryId = ({ consumer, source, key, identity }: ScheduleRef): string =>
   key === undefined
     ? hashOf(consumer, source, 'identity', identity ?? '')
     : hashOf(consumer, source, 'scheduleKey', key);
 
-/** Negative, zero or positive. Shorter IDs first: those of one server are numbers that grow. */
+/**
+ * Returns a negative number, zero or a positive number. Shorter IDs sort first, because message IDs are increasing
+ * numbers.
+ */
 export function compareVersions(one: Version, other: Version): number {
   if (one.atMs !== other.atMs) return one.atMs - other.atMs;
   if (one.id.length !== other.id.length) return one.id.length - other.id.length;
@@ -108,12 +112,12 @@ export function compareVersions(one: Version, other: Version): number {
   return one.id < other.id ? -1 : 1;
 }
 
-/** What a newer writer must be newer than. */
+/** Returns the version that a change must exceed. */
 export function topVersion({ version, floor }: Pick<Entry, 'version' | 'floor'>): Version {
   return floor !== undefined && compareVersions(floor, version) > 0 ? floor : version;
 }
 
-/** A program's version: newer than everything that the store has, whatever the program's clock says. */
+/** Returns a version for a transaction that is newer than the stored one, regardless of the caller's clock. */
 export const versionAfter = (entry: Entry | undefined, nowMs: number, id: string): Version => ({
   atMs: Math.max(Math.ceil(nowMs), entry === undefined ? 0 : topVersion(entry).atMs + 1),
   id,
@@ -122,17 +126,17 @@ export const versionAfter = (entry: Entry | undefined, nowMs: number, id: string
 export const isPending = ({ state }: Pick<Entry, 'state'>): boolean =>
   state === 'unscheduled' || state === 'scheduled' || state === 'firing';
 
-/** The longest that a publish takes, which begins before its lease ends: the republisher's default, and its limit. */
+/** The default and maximum time limit of a publish. A publish can start just before its lease expires. */
 export const PUBLISH_MS = 30_000;
 
-/** Earlier runs, which the state of this entry does not show, and which may still publish. */
+/** Returns the runs of replaced schedules that may still publish. */
 const runsInFlight = ({ inFlight = [] }: Entry, nowMs: number): readonly Run[] =>
   inFlight.filter(({ untilMs }) => untilMs > nowMs);
 
 export const isInFlight = (entry: Entry | undefined, nowMs: number): boolean =>
   entry !== undefined && runsInFlight(entry, nowMs).length > 0;
 
-/** The runs that the entry in its place must list. */
+/** Returns the runs that a replacement of this entry must track. */
 export function runsLeftBy(entry: Entry, nowMs: number): readonly Run[] {
   const { state, firing } = entry;
   const own =
@@ -140,12 +144,12 @@ export function runsLeftBy(entry: Entry, nowMs: number): readonly Run[] {
   return runsInFlight({ ...entry, inFlight: [...(entry.inFlight ?? []), ...own] }, nowMs);
 }
 
-const MOST_DOUBLINGS = 7;
+const MAX_DOUBLINGS = 7;
 
 const grown = (minMs: number, times: number): number =>
-  pauseAfter(times + 1, { minMs, maxMs: minMs * 2 ** MOST_DOUBLINGS });
+  pauseAfter(times + 1, { minMs, maxMs: minMs * 2 ** MAX_DOUBLINGS });
 
-/** When the sweep must look at it unless it has moved on by then; undefined once it has ended. */
+/** Returns the time at which the sweep must check the entry, or undefined if it has ended. */
 export function sweepAtMs(entry: Entry, times: LedgerTimes): number | undefined {
   const { state, atMs, attempt, firing, tried, dueTimeMs = atMs } = entry;
   const lostGraceMs = grown(times.lostGraceMs, attempt);
@@ -165,6 +169,6 @@ export function sweepAtMs(entry: Entry, times: LedgerTimes): number | undefined 
   }
 }
 
-/** When the record may go; undefined while there is work in it. */
+/** Returns the time at which the entry can be deleted, or undefined while it is pending. */
 export const expiresAtMs = (entry: Entry, { endedRetentionMs }: LedgerTimes): number | undefined =>
   isPending(entry) ? undefined : entry.atMs + endedRetentionMs;

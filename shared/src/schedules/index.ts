@@ -1,4 +1,7 @@
-/** `pubsub-guarantees/schedules`: delayed messages with a key. The store has an entry point of its own: `/schedules/firestore`. */
+/**
+ * `pubsub-guarantees/schedules`: delayed messages that you can replace and cancel by key. The store is in
+ * `/schedules/firestore`.
+ */
 export type { EntryState, LedgerTimes } from './entry.ts';
 export { lazyLedger } from './lazy-ledger.ts';
 export type { Ledger, TransactionalLedger } from './ledger.ts';

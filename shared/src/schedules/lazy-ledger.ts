@@ -1,7 +1,6 @@
 /**
- * A ledger whose store is loaded when it is first asked: most deliveries have no schedule, and a cold start should not
- * pay for a client that it does not use. Concurrent first calls load it once; a load that fails rejects the call, and
- * the next call tries again.
+ * Loads a ledger on first use, because most deliveries have no schedule and a cold start should not load an unused
+ * client.
  */
 import { loadOnce } from '../async/load-once.ts';
 import { type Ledger, LEDGER_TIMES } from './ledger.ts';
@@ -10,14 +9,15 @@ import { SHARDS, someShards } from '../core/shards.ts';
 import { findUnmigrated, type MigrationCheck, withMigrationCheck } from '../core/unmigrated.ts';
 
 export type LazyLedgerOptions = Readonly<{
-  /** Those of the ledger that is loaded (default: its own defaults). */
+  /** Must match the `times` of the loaded ledger (default: those of `firestoreLedger`). */
   times?: Ledger['times'];
-  /** Those of the ledger that is loaded (default 16, 1 to 256). */
+  /** Must match the `shards` of the loaded ledger (default 16, 1 to 256). */
   shards?: number;
 }>;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Returns a ledger that calls `load` on first use. If `load` fails, the next call tries again. Throws ConfigError for
+ * an invalid option.
  *
  * @example
  * const ledger = lazyLedger(async () => firestoreLedger(new Firestore()));

@@ -1,23 +1,19 @@
-/**
- * The port behind the schedule ledger: one entry a key, changed only by rules in transactions.
- *
- * What a rule decides and what is stored are one step, so a crash leaves the entry as it was or as the rule made it.
- */
+/** The port of the schedule ledger. Each key has one entry, which a rule changes atomically in a transaction. */
 import type { Decision, Rule } from './decide.ts';
 import type { Entry, LedgerTimes } from './entry.ts';
 
 export type Found = Readonly<{
   entry: Entry | undefined;
-  /** The store's own time of the read, milliseconds since the epoch. */
+  /** The store's time of the read, in milliseconds since the epoch. */
   nowMs: number;
 }>;
 
-/** Without the entry itself: it is read in the transaction that judges it, and one that cannot be read is named like any other. */
+/** An entry that the sweep must check. Its content is read later, in the transaction that decides. */
 export type DueEntry = Readonly<{
   id: string;
-  /** Since when a sweep must look at it. */
+  /** The time at which the entry became due for the sweep. */
   dueMs: number;
-  /** Another with every write. */
+  /** Changes with every write. */
   version: string;
 }>;
 
@@ -26,45 +22,45 @@ export type Page<Item> = Readonly<{ items: readonly Item[] /** Absent on the las
 export type ListQuery = Readonly<{
   consumer: string;
   source: string;
-  /** Of the business key; empty: all. */
+  /** A key prefix. An empty string matches all keys. */
   prefix: string;
-  /** Only what is to be delivered before this time, milliseconds since the epoch. */
+  /** Matches only entries that are due before this time, in milliseconds since the epoch. */
   beforeMs?: number;
   limit: number;
-  /** `next` of the page before. */
+  /** The `next` value of the previous page. */
   after?: string;
 }>;
 
-/** Keeps schedules by key: `firestoreLedger`, or `memoryLedger` in tests. */
+/** Stores schedules by key. Use `firestoreLedger`, or `memoryLedger` in tests. */
 export type Ledger = Readonly<{
   times: LedgerTimes;
   /**
-   * Reads the entry and writes what the rule makes of it, in one transaction. The rule may be run several times, also
-   * after a run of it was committed and the reply lost. Rejects with TransientError `STORE_UNAVAILABLE` when nothing is
-   * known, and with `UNREADABLE_ENTRY` for a document that is not ours.
+   * Applies the rule to the entry in one transaction. The rule may run several times, even after a commit whose
+   * response was lost. Rejects with TransientError `STORE_UNAVAILABLE` if the outcome is unknown, or `UNREADABLE_ENTRY`
+   * for an invalid document.
    */
   change<Answer>(id: string, rule: Rule<Answer>): Promise<Decision<Answer>>;
-  /** Rejects as `change` does. */
+  /** Reads an entry. Rejects with the same errors as `change`. */
   read(id: string): Promise<Found>;
-  /** Shards are numbered from 0. The same for all that write and sweep the same entries. */
+  /** The number of shards, which are numbered from 0. All writers and sweeps must use the same value. */
   shards: number;
-  /** Of one consumer and shard: entries that a sweep must look at by now, the longest due first. */
+  /** Returns the entries of a consumer's shard that the sweep must check, oldest first. */
   due(consumer: string, shard: number, limit: number, after?: string): Promise<Page<DueEntry>>;
-  /** Out of the way of the others until then, if it is as it was seen: one that cannot be read. Nothing else is changed. */
+  /** Hides an unreadable entry from the sweep until `untilMs`, unless the entry has changed. */
   defer(item: DueEntry, consumer: string, untilMs: number): Promise<void>;
-  /** Of one consumer: how many entries are pending. */
+  /** Counts a consumer's pending entries. */
   pending(consumer: string): Promise<number>;
   /**
-   * Entries that have a business key and are pending, or refused with what they were to deliver: by key, or by due time
-   * where `beforeMs` is given without a prefix. A page may hold fewer than `limit` and still have a next one.
+   * Lists entries that have a key and are pending, or refused with their message. They are sorted by key, or by due
+   * time if `beforeMs` is set without a prefix. A page can be shorter than `limit` and still have a next page.
    */
   list(query: ListQuery): Promise<Page<Entry>>;
 }>;
 
-/** A ledger that takes part in transactions of the caller's. */
+/** A ledger that can join the caller's transaction. */
 export type TransactionalLedger<Transaction> = Ledger &
   Readonly<{
-    /** Before any write of the transaction. */
+    /** Call it before the transaction's first write. */
     readIn(transaction: Transaction, id: string): Promise<Found>;
     writeIn(transaction: Transaction, id: string, entry: Entry): void;
   }>;

@@ -1,9 +1,6 @@
 /**
- * The ledger in memory, for tests and for handlers that are tried out: it keeps to what the port promises, on the
- * clock that it is given. Everything is gone with the process.
- *
- * A transaction that finds at its end that another has changed what it read is run again, with the same transaction
- * object, as Firestore's client does.
+ * An in-memory ledger for tests. Like Firestore's client, it retries a conflicting transaction with the same
+ * transaction object.
  */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { refused, TransientError } from '../core/errors.ts';
@@ -19,7 +16,7 @@ type MemoryLedgerTransaction = Readonly<{
   writes: Map<string, Entry>;
 }>;
 
-/** A ledger of schedules in memory, with transactions, for tests. */
+/** An in-memory schedule ledger with transactions, for tests. */
 export type MemoryLedger = TransactionalLedger<MemoryLedgerTransaction> &
   Readonly<{
     transact<Result>(work: (transaction: MemoryLedgerTransaction) => Promise<Result>): Promise<Result>;
@@ -28,11 +25,11 @@ export type MemoryLedger = TransactionalLedger<MemoryLedgerTransaction> &
   }>;
 
 export type MemoryLedgerOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** In milliseconds (default: those of `firestoreLedger`). */
+  /** Time limits in milliseconds (default: those of `firestoreLedger`). */
   times?: Partial<LedgerTimes>;
-  /** In how many ranges entries wait for the sweep (default 16, 1 to 256). */
+  /** The number of shards of the sweep index (default 16, 1 to 256). */
   shards?: number;
 }>;
 
@@ -48,7 +45,7 @@ const TIMES: Shape<LedgerTimes> = {
 };
 
 /**
- * Throws ConfigError for an option that is not valid.
+ * Creates an in-memory ledger for tests. Throws ConfigError for an invalid option.
  *
  * @example
  * const ledger = memoryLedger({ clock: virtualClock() });
@@ -77,7 +74,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   };
   const look = (id: string): Found => ({ entry: row(id)?.entry, nowMs: clock.now() });
 
-  /** Sorted as Firestore sorts texts: by their bytes. */
+  /** Sorts by bytes, as Firestore sorts strings. */
   const inRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Row]> => {
     const [low, high, last] = [from, to, after].map((text) => Buffer.from(text)) as [Buffer, Buffer, Buffer];
     const found: { at: Buffer; text: string; item: [string, Row] }[] = [];
@@ -116,7 +113,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
       }));
       return { items: due, ...rest };
     },
-    // Everything here can be read.
+    // In-memory entries are never unreadable.
     defer: async () => {},
     async pending(consumer) {
       return inRange(pendingRange(consumer), Infinity).items.length;
@@ -128,7 +125,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     },
     async readIn(transaction, id) {
       if (!(propertyOf(transaction, 'reads') instanceof Map)) {
-        throw refused('transaction', transaction, 'that of `transact`');
+        throw refused('transaction', transaction, 'the transaction that `transact` passes to its function');
       }
       transaction.reads.set(id, row(id)?.revision ?? 0);
       return look(id);
@@ -144,7 +141,10 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
         for (const [id, entry] of transaction.writes) write(id, entry);
         return result;
       }
-      throw new TransientError('TRANSACTION_CONTENTION', 'other writers were in the way each time');
+      throw new TransientError(
+        'TRANSACTION_CONTENTION',
+        `The transaction conflicted with other writers ${ATTEMPTS} times.`,
+      );
     },
   };
 }

@@ -1,9 +1,8 @@
 /**
- * Schedules for programs: a delivery that takes part in the caller's own transaction, and can be replaced and cancelled
- * by its key, also by messages of that `scheduleKey` through the same source.
+ * Creates, replaces and cancels schedules inside the caller's transaction.
  *
- * What a transaction schedules is committed with it or not at all. A crash after the commit leaves an entry without a
- * task, which the sweep gives one. A transaction function that is run again answers as it did, and writes nothing twice.
+ * A crash after the commit leaves an entry without a task, and the sweep creates that task. A retried transaction
+ * returns the same result and writes nothing twice.
  */
 import { randomUUID } from 'node:crypto';
 import { parseDeliveryOptions } from '../core/attributes.ts';
@@ -53,58 +52,68 @@ import {
 } from '../core/options.ts';
 
 export type SchedulesOptions = Readonly<{
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** The consumer and the source of the delay stage whose keys these are: `context.consumer` and `context.source` there. */
+  /** The name of the subscriber or function that owns the keys. Its sweep recovers lost tasks. */
   consumer: string;
-  /** The source of that stage. */
+  /** The full name of that consumer's subscription. Keys are scoped by `consumer` and `source`. */
   source: string;
-  /** `projects/…/topics/…`: where the republisher publishes. */
+  /** The topic to which the republisher publishes a due message, as `projects/…/topics/…`. */
   topic: string;
-  /** As for `delay` (default 102,400, at most 1,048,576). */
+  /** The size limit of a task in bytes (default 102,400, at most 1,048,576). */
   maxTaskBytes?: number;
-  /** As for `delay`: where messages wait that are larger than a task. Absent: a permanent error. */
+  /** Stores messages that are too large for a task (default: none, and `put` rejects them). */
   payloads?: PayloadStore;
 }>;
 
-/** What is to be delivered, and when: `delay` is counted from the store's time of the transaction. Neither: at once. */
+/**
+ * The message and its due time. `delay` counts from the store's time of the transaction. Without `delay` or
+ * `deliverAt`, the message is due immediately.
+ */
 export type ScheduleParts = Omit<
   MessageParts,
   'scheduleKey' | 'cancel' | 'sequence' | 'sequenceKey' | 'sequenceEpoch'
 >;
 
-/** `tooLate`: it is being delivered, or was. `superseded`: a newer write came while this transaction was run again. */
+/**
+ * The result of `put` or `cancel`. `tooLate` means that a message of this key is being published or, for `cancel`, was
+ * already delivered or dead-lettered. `superseded` means that a newer change won while the transaction was retried.
+ */
 export type Change<Done extends string> = Readonly<{
   answer: Answered<Done>;
   /**
-   * Call it once the transaction is committed: creates the task. Left out, or failed, the sweep does it a minute later.
-   * Rejects as the queue and the ledger do; the schedule remains all the same. With a PermanentError (`TASK_REFUSED`)
-   * it is `refused`: the queue will never take its task, the sweep leaves it alone, and `reopen` tries again.
+   * Creates the task. Call it after the transaction commits. If you omit the call or it fails, the sweep creates the
+   * task after a minute.
+   *
+   * Rejects with queue and ledger errors, but the schedule stays stored. After PermanentError `TASK_REFUSED`, its state
+   * is `refused` and the sweep ignores it until you call `reopen`.
    */
   afterCommit(): Promise<void>;
 }>;
 
-/** The schedule of one key, read by a transaction that may then change it. */
+/** A key that a transaction has read and can change once. */
 export type Slot = Readonly<{
-  /** What stood there when the transaction read it. */
+  /** The key's schedule when the transaction read it. */
   found: ScheduleView | undefined;
-  /** Replaces what is pending. Throws PermanentError for a message that is not valid or too large. */
+  /** Creates or replaces the schedule. Rejects with PermanentError if the message is invalid or too large. */
   put(parts: ScheduleParts): Promise<Change<'scheduled'>>;
+  /** Cancels the pending schedule. */
   cancel(): Change<'cancelled'>;
 }>;
 
-/** Sets, moves, cancels and lists scheduled messages by key. */
+/** Creates, replaces, cancels and lists schedules by key. */
 export type Schedules<Transaction> = Readonly<{
-  /** Reads the key in the transaction: before its first write. What is decided is one of `put` and `cancel`, once. */
+  /** Reads the key. Call it before the transaction's first write, and then call `put` or `cancel` on the slot once. */
   reserve(transaction: Transaction, key: string): Promise<Slot>;
-  /** `reserve` and `put` at once, where nothing is read afterwards. */
+  /** Calls `reserve` and then `put`. The transaction cannot read afterwards. */
   put(transaction: Transaction, key: string, parts: ScheduleParts): Promise<Change<'scheduled'>>;
-  /** `reserve` and `cancel` at once. Cancelling what is not there is final too: what is older comes to nothing. */
+  /** Calls `reserve` and then `cancel`. Canceling an unknown key also blocks older messages that arrive later. */
   cancel(transaction: Transaction, key: string): Promise<Change<'cancelled'>>;
+  /** Returns the key's schedule, even if it has ended, or undefined if the ledger has no entry. */
   get(key: string): Promise<ScheduleView | undefined>;
   /**
-   * Once the cause of the refusal is removed: creates the task of a schedule that is `refused`. False where the key has
-   * none, or where its message is a dead letter. Rejects as `afterCommit` does.
+   * Creates the task of a `refused` schedule after you have fixed the cause. Returns false if the key has no refused
+   * schedule, or if its message was dead-lettered. Rejects with the same errors as `afterCommit`.
    *
    * @example
    * for (const { key, state } of (await reminders.list()).schedules) {
@@ -112,19 +121,19 @@ export type Schedules<Transaction> = Readonly<{
    * }
    */
   reopen(key: string): Promise<boolean>;
-  /** Schedules that are pending or refused, page by page. */
+  /** Returns a page of pending and refused schedules. */
   list(options?: ListOptions): Promise<ScheduleList>;
 }>;
 
-/** One call of `runTransaction`: the same in every run of its function. */
+/** The identity of one `runTransaction` call, which stays the same when its function is retried. */
 type Attempted = Readonly<{ version: Version; generation: string }>;
 
-/** 1 to 1,024 bytes, as `scheduleKey` on the wire. */
+/** The limit of the `scheduleKey` attribute. */
 const KEY_BYTES = 1_024;
 
 /**
- * Relies on the client to hand the same transaction object to every run of a transaction's function, as Google's does.
- * Throws ConfigError for an option that is not valid.
+ * Schedules messages as part of your own transaction. The client must pass the same transaction object to every retry
+ * of a transaction function, as Firestore's client does. Throws ConfigError for an invalid option.
  *
  * @example
  * const reminders = schedules(firestoreLedger(firestore), queue, {
@@ -163,7 +172,7 @@ export function schedules<Transaction extends object>(
     if (isKey) return { consumer, source, key };
     throw new PermanentError(
       'INVALID_MESSAGE',
-      `the key is ${shownValue(key)}; accepted: well-formed text of 1 to ${KEY_BYTES} bytes`,
+      `The schedule key is ${shownValue(key)}. Expected: a well-formed string of 1 to ${KEY_BYTES} bytes.`,
     );
   };
   const attemptedIn = (transaction: Transaction, id: string, fresh: () => Attempted): Attempted => {
@@ -183,7 +192,7 @@ export function schedules<Transaction extends object>(
     };
     const { scheduleKey, sequence, deliverAtMs = version.atMs } = parseDeliveryOptions(received);
     if (scheduleKey !== undefined || sequence !== undefined) {
-      const text = 'a schedule carries scheduleKey or sequence; accepted: messages without them';
+      const text = 'The message of a schedule cannot have scheduleKey or sequence. Remove the attribute.';
       throw new PermanentError('INVALID_MESSAGE', text);
     }
     const dedupId = dedupIdOf(received, { source });
@@ -220,7 +229,10 @@ export function schedules<Transaction extends object>(
     let used = false;
     const use = (): void => {
       if (used)
-        throw new ConfigError('SLOT_USED', 'a slot takes one put or cancel; reserve another transaction');
+        throw new ConfigError(
+          'SLOT_USED',
+          'This slot was already used. Call put or cancel only once per key in a transaction.',
+        );
       used = true;
     };
     const written = <Answer>(decision: Decision<Answer>): Decision<Answer> => {

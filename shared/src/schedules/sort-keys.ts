@@ -1,6 +1,6 @@
 /**
- * How a ledger finds entries again: one sorted text for each question, so that no query needs an index of several
- * fields. Each begins with a hash of whose entry it is; what has ended has none, and what is refused is not swept.
+ * The sort keys of ledger entries. Each query uses one string field, so no composite index is needed. Each key starts
+ * with a hash of the entry's owner. Ended entries have no keys, and refused entries have no sweep key.
  */
 import { hashOf } from '../core/hash.ts';
 import { dueText, dueUntil, LAST, sortedMs } from '../core/shards.ts';
@@ -17,7 +17,7 @@ const scopeOf = (consumer: string, source: string): string => hashOf(consumer, s
 export function sortKeys(id: string, entry: Entry, times: LedgerTimes, shards: number): SortKeys {
   const { consumer, source, key } = entry.ref;
   const sweepMs = sweepAtMs(entry, times);
-  // What still has its message: all that is pending, and what the queue has refused.
+  // Pending and refused entries still have their message.
   const isThere = isPending(entry) || entry.delayed !== undefined;
   const listed = key === undefined || !isThere ? undefined : scopeOf(consumer, source);
   return {
@@ -32,7 +32,7 @@ export const dueRange = (consumer: string, shard: number, nowMs: number): Range 
   ...dueUntil(consumer, shard, nowMs),
 });
 
-/** Everything that is due at some time: all that is pending. */
+/** The range of all pending entries of a consumer. */
 export const pendingRange = (consumer: string): Range => ({
   field: 'sweep',
   from: `${hashOf(consumer)}/`,
@@ -47,6 +47,6 @@ export function listRange({ consumer, source, prefix, beforeMs }: ListQuery): Ra
   return { field: 'byKey', from: `${base}/${prefix}`, to: `${base}/${prefix}${LAST}` };
 }
 
-/** What the range alone does not say. */
+/** Applies the due-time filter, which a key range cannot express. */
 export const isListed = (entry: Entry, { beforeMs }: ListQuery): boolean =>
   beforeMs === undefined || (entry.dueTimeMs ?? 0) < beforeMs;

@@ -1,10 +1,8 @@
 /**
- * The sweep of the ledger: entries that were committed without a task get one, and tasks that were lost (purged, given
- * up, or gone with a republisher that died while it was firing) are put back under a new name. A task that the queue
- * refuses for good is not asked for again: its entry is marked, keeps its message, and waits for `reopen`.
+ * The ledger sweep. It creates missing tasks, and recreates lost tasks under a new name. If the queue permanently
+ * rejects a task, its entry is marked `refused` and keeps its message until `reopen`.
  *
- * Several sweeps may run at once, beside everything else: each entry is judged in a transaction of its own. A sweep that
- * dies leaves nothing but a task that may be created twice under one name.
+ * Sweeps can run concurrently, because each entry is checked in its own transaction.
  */
 import { forEachAtMost } from '../async/pool.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -26,15 +24,15 @@ import {
   taskQueue as aQueue,
 } from '../core/options.ts';
 
-/** `due`: entries that were past their grace. `done`: those that have a task now. */
+/** In the result, `due` counts the overdue entries and `done` counts those that now have a task. */
 export type ScheduleSweep = Sweep<{
-  /** Entries whose task the queue refuses for good; they are no longer due, and listed as refused. */
+  /** Entries whose task the queue permanently rejected. They are now listed as `refused`. */
   refused: number;
 }>;
 
 type Total = Tally<{ refused: number }>;
 
-/** The queue's word about one entry. */
+/** The queue permanently rejected the task of this entry. */
 class Refused extends Error {
   readonly entry: Entry;
   constructor(entry: Entry, cause: PermanentError) {
@@ -43,22 +41,19 @@ class Refused extends Error {
   }
 }
 
-/** Entries worked on at once, read at a time of all shards together, and the fewest of one. */
+/** Concurrent entries, the page size across all shards, and the minimum page size per shard. */
 const CONCURRENCY = 8;
 const PAGES = 200;
 const LEAST_PAGE = 10;
-/**
- * No entry is begun so close to the deadline: a call that the deadline cuts off costs its entry an attempt and a longer
- * pause. Cloud Tasks has 10 s for a call by default.
- */
+/** No entry starts this close to the deadline, because an interrupted call costs it an attempt and doubles its wait. */
 const RESERVE_MS = 15_000;
-/** What cannot be read waits for a deployment. */
+/** An unreadable entry needs a new deployment, so the sweep postpones it. */
 const UNREADABLE_PAUSE_MS = 600_000;
 
 /**
- * Call it every five minutes or more often. Looks at the entries of `context.consumer`, to the end or until 15 s before
- * the context's deadline, and for half of its time at least.
- * Rejects with `STORE_UNAVAILABLE` when the store cannot be asked.
+ * Returns a sweep that creates the missing tasks of `context.consumer`. Run it at least every five minutes. It starts
+ * no entry in the last 15 seconds before the deadline, but always uses at least half of its time. Rejects with
+ * `STORE_UNAVAILABLE` if the store is unreachable.
  *
  * @example
  * const sweep = sweepSchedules(firestoreLedger(firestore), queue);
@@ -83,10 +78,10 @@ export function sweepSchedules(
     if (answer.entry.state === 'unscheduled') await ledger.change(id, markScheduled(answer.entry));
     const { state, attempt } = answer.entry;
     count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: 'recovered' });
-    context.log.warn('a schedule without a task was given one', { entry: id, task, state, attempt });
+    context.log.warn('Created the missing task of a schedule.', { entry: id, task, state, attempt });
     return true;
   };
-  /** Whether it is refused now. False where it has moved on, or where the store cannot be asked: it stays due. */
+  /** Marks the entry as refused. Returns false if the entry has changed or the store is unreachable. */
   const isMarked = async (id: string, { entry, cause }: Refused, context: SweepContext): Promise<boolean> => {
     try {
       const { answer } = await ledger.change(id, markRefusedKept(entry));
@@ -95,15 +90,18 @@ export function sweepSchedules(
       return false;
     }
     count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: 'refused' });
-    context.log.error('a schedule was refused by its queue for good', {
-      event: 'schedule_refused',
-      entry: id,
-      code: codeOf(cause),
-      error: textOf(cause),
-    });
+    context.log.error(
+      'The queue permanently rejected the task of a schedule. Fix the cause, then reopen the schedule.',
+      {
+        event: 'schedule_refused',
+        entry: id,
+        code: codeOf(cause),
+        error: textOf(cause),
+      },
+    );
     return true;
   };
-  /** What failed comes behind what was not tried. Where the store does not take that, it is tried again at once. */
+  /** Moves a failed entry to the back. If that write fails too, the next sweep retries the entry. */
   const behind = async (item: DueEntry, failure: unknown, context: SweepContext): Promise<void> => {
     try {
       if (codeOf(failure) === 'UNREADABLE_ENTRY')
@@ -111,7 +109,7 @@ export function sweepSchedules(
       else await ledger.change(item.id, markTried(ledger.times));
     } catch (error) {
       const fields = { entry: item.id, code: codeOf(error), error: textOf(error) };
-      context.log.warn('a schedule was not put behind the others', fields);
+      context.log.warn('Could not postpone a failed schedule.', fields);
     }
   };
   const look = async (item: DueEntry, context: SweepContext, total: Total): Promise<void> => {
@@ -128,7 +126,7 @@ export function sweepSchedules(
       const reason = error instanceof Refused ? error.cause : error;
       await behind(item, reason, context);
       const fields = { entry: id, code: codeOf(reason), error: textOf(reason) };
-      context.log.warn('a schedule was not put back; the next sweep tries again', fields);
+      context.log.warn('Could not create the task of a schedule. A later sweep will retry.', fields);
     }
   };
 
@@ -138,7 +136,7 @@ export function sweepSchedules(
     const startUntil = Math.max(context.deadline - RESERVE_MS, (clock.monotonic() + context.deadline) / 2);
     const isOver = (): boolean => clock.monotonic() >= startUntil || context.signal.aborted;
     let listed = 0;
-    /** How far each shard was read; those that were read to their end are not in it. */
+    /** The cursor of each shard that has more pages. */
     const open = new Map<number, string | undefined>();
     for (let shard = 0; shard < ledger.shards; shard += 1) open.set(shard, undefined);
     const limit = Math.max(Math.ceil(PAGES / ledger.shards), LEAST_PAGE);
@@ -148,7 +146,7 @@ export function sweepSchedules(
           async ([shard, after]) => [shard, await ledger.due(context.consumer, shard, limit, after)] as const,
         ),
       );
-      // What was not tried for longest comes first, whatever its shard.
+      // The entries that have waited longest come first, across all shards.
       const items = pages.flatMap(([, page]) => page.items).toSorted((one, other) => one.dueMs - other.dueMs);
       listed += items.length;
       await forEachAtMost(CONCURRENCY, items, (item) => look(item, context, total), isOver);

@@ -1,32 +1,32 @@
-/**
- * What a program sees of schedules: nothing of generations and tasks.
- */
+/** The public view of schedules, without generations and tasks. */
 import { anyText, type Check, checkOptions, text, whole } from '../core/options.ts';
 import { refused, refusedAs } from '../core/errors.ts';
 import { type Entry, type EntryState, isPending } from './entry.ts';
 import type { Ledger } from './ledger.ts';
 
-/** The schedule of one key, as a program reads it. */
+/** The state and due time of one key's schedule. */
 export type ScheduleView = Readonly<{
   key: string;
   state: EntryState;
-  /** Unscheduled, scheduled or firing. One that is `refused` is listed too, and waits for `reopen`. */
+  /** True if the state is `unscheduled`, `scheduled` or `firing`. */
   isPending: boolean;
-  /** Absent where a cancel came before any schedule. */
+  /** The due time. It is absent if the key was canceled before it was ever scheduled. */
   deliverAt?: Date;
 }>;
 
-/** Which schedules to list, and which page. */
+/** The filters and paging options of `list`. */
 export type ListOptions = Readonly<{
-  /** Only what is to be delivered before this time; sorted by it where there is no prefix (default: all). */
+  /**
+   * Lists only schedules that are due before this time. Without `prefix`, they are sorted by due time (default: all).
+   */
   before?: Date;
-  /** Of the key; sorted by key (default: all). */
+  /** Lists only keys with this prefix, sorted by key (default: all). */
   prefix?: string;
-  /** 1 to 500, default 100. A page may hold fewer and still not be the last. */
+  /** From 1 to 500 (default 100). A page can be shorter and still have a next page. */
   pageSize?: number;
   /**
-   * `nextPageToken` of the page before, with the same options (default: the first page). It names a key: not for
-   * strangers.
+   * The previous page's `nextPageToken`, for the same filters (default: the first page). It can contain a key, so do
+   * not give it to untrusted clients.
    */
   pageToken?: string;
 }>;
@@ -53,7 +53,7 @@ export function viewOf(entry: Entry): ScheduleView {
 
 const date: Check = (path, value) => {
   if (!(value instanceof Date)) throw refused(path, value, 'a Date');
-  if (Number.isNaN(value.getTime())) throw refusedAs(path, 'an invalid Date', 'a valid one');
+  if (Number.isNaN(value.getTime())) throw refusedAs(path, 'an invalid Date', 'a valid Date');
 };
 
 export const lister =

@@ -47,7 +47,7 @@ test('the cap is exact: one byte more goes to the payload store, or is refused w
   await assert.rejects(encodeTask(delayedOf(Buffer.alloc(1_001)), noRoom), {
     name: 'PermanentError',
     code: 'TASK_TOO_LARGE',
-    message: `the delayed message needs a task of ${bytes + 1} bytes; accepted: at most ${bytes} bytes`,
+    message: `The delayed message needs a task of ${bytes + 1} bytes, but the limit is ${bytes} bytes. Larger messages need a payload store.`,
   });
 });
 

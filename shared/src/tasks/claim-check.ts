@@ -1,9 +1,9 @@
 /**
- * The claim check (Hohpe and Woolf): a message that does not fit a task waits in the payload store, and the task
- * carries a reference to it.
+ * The claim check pattern: a message that is too large for a task goes to the payload store, and the task carries a
+ * reference.
  *
- * The payload is stored before the task is created, so no task refers to nothing. A crash in between, and a redelivery,
- * come to the same reference: what is stored is made of the message as it was received, not of this delivery's trace.
+ * The payload is stored before the task is created. It excludes the delivery's trace context, so a redelivery produces
+ * the same reference.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
@@ -16,34 +16,33 @@ import type { Task, TaskQueue } from './task-queue.ts';
 
 export type TaskEncoding = Readonly<{
   queue: Pick<TaskQueue, 'overheadBytes'>;
-  /** Absent: what does not fit a task is a permanent error. */
+  /** Without it, an oversized message is a permanent error. */
   payloads?: PayloadStore | undefined;
-  /** Body, name, target and headers together. */
+  /** The limit for the body, name, target and headers together. */
   maxTaskBytes: number;
-  /** The same for every delivery: `delayed.message` without this delivery's trace. Default: `delayed.message`. */
+  /** The message without this delivery's trace context (default: `delayed.message`). */
   plain?: Message;
-  /** What the content is stored for, the same for every delivery of the message. Default: `deliveryOf(delayed)`. */
+  /** The payload's owner, which is the same for every redelivery (default: `deliveryOf(delayed)`). */
   owner?: string;
 }>;
 
 /**
- * `delayed` as its tasks will carry it: as it is where that fits, else without its trace, else with a `payload` that is
- * stored when this resolves. Throws PermanentError `TASK_TOO_LARGE` where nothing fits.
+ * Returns a form of `delayed` that fits a task. It tries the message unchanged, then without its trace context, then as
+ * a stored payload. Throws PermanentError `TASK_TOO_LARGE` if none fits.
  */
 export async function offload(delayed: Delayed, encoding: TaskEncoding): Promise<Delayed> {
   return (await encodeOrOffload(delayed, encoding)).delayed;
 }
 
-/** The task for it, with its payload stored where it needs one. Throws as `offload` does. */
+/** Returns the task, after storing its payload if necessary. Throws the errors of `offload`. */
 export async function encodeTask(delayed: Delayed, encoding: TaskEncoding): Promise<Task> {
   const ready = await encodeOrOffload(delayed, encoding);
   return taskFor(ready.delayed, ready.body);
 }
 
 /**
- * The message of it whole, from the payload store where it is there. Throws what `PayloadStore.get` throws, and
- * TransientError `PAYLOAD_STORE_MISSING` without a payload store: the task must still be there when the deployment is
- * corrected.
+ * Returns `delayed` with its full message. Throws the errors of `PayloadStore.get`. Without a payload store, it throws
+ * TransientError `PAYLOAD_STORE_MISSING`, so that the task survives until the deployment is fixed.
  */
 export async function load(delayed: Delayed, payloads: PayloadStore | undefined): Promise<Delayed> {
   const { payload, message } = delayed;
@@ -51,23 +50,23 @@ export async function load(delayed: Delayed, payloads: PayloadStore | undefined)
   if (payloads === undefined) {
     throw new TransientError(
       'PAYLOAD_STORE_MISSING',
-      `the message is in payload ${payload.id}; accepted until a payload store is configured: tasks that carry their message`,
+      `The message is stored in payload ${payload.id}, but no payload store is configured. Set the payloads option.`,
     );
   }
   const whole = checkMessage(decodeMessage(await payloads.get(payload)));
   return { ...delayed, message: { ...whole, attributes: withTrace(whole, message.attributes) } };
 }
 
-/** What a task's body stands for, its message whole. Throws as `decodeDelayed` and `load` do. */
+/** Decodes a task body and loads its full message. */
 export async function loadTask(body: Uint8Array, payloads?: PayloadStore): Promise<Delayed> {
   return load(decodeDelayed(body), payloads);
 }
 
-/** As its tasks will carry it without anything stored: as it is, or without its trace. Undefined where it is too large. */
+/** Returns `delayed`, without its trace context if necessary, or undefined if it needs a payload. */
 export const withinLimit = (delayed: Delayed, encoding: TaskEncoding): Delayed | undefined =>
   encodePlain(delayed, encoding)?.delayed;
 
-/** What the content of `delayed` is called where it is stored for `owner`, whether or not it is. */
+/** Returns the reference that the payload has, or would have, for `owner`. */
 export const payloadRefOf = (delayed: Delayed, owner: string, plain: Message = delayed.message): PayloadRef =>
   payloadRef(owner, encodeMessage(plain));
 
@@ -93,7 +92,7 @@ async function encodeOrOffload(delayed: Delayed, encoding: TaskEncoding): Promis
   return ready;
 }
 
-/** Undefined where the task would be too large; what is too large by its data alone is not even encoded. */
+/** Returns undefined if the task would be too large. Oversized data is rejected before encoding. */
 function encodeWithinLimit(delayed: Delayed, { queue, maxTaskBytes }: TaskEncoding): Ready | undefined {
   const room = maxTaskBytes - queue.overheadBytes;
   if (delayed.payload === undefined && delayed.message.data.length > room) return undefined;
@@ -101,7 +100,7 @@ function encodeWithinLimit(delayed: Delayed, { queue, maxTaskBytes }: TaskEncodi
   return body.length > room ? undefined : { delayed, body };
 }
 
-/** The trace of the delivery that made the task, as if the task had carried the message; left out where it has no room. */
+/** Adds the trace context of the delivery that created the task, if it fits. */
 function withTrace(message: Message, envelope: Attributes): Attributes {
   const parent = envelope[ATTRIBUTE.traceparent];
   const state = envelope[ATTRIBUTE.tracestate];
@@ -122,6 +121,6 @@ function tooLarge(delayed: Delayed, { queue, maxTaskBytes }: TaskEncoding): Perm
   const bytes = encodeDelayed(delayed).length + queue.overheadBytes;
   return new PermanentError(
     'TASK_TOO_LARGE',
-    `the delayed message needs a task of ${bytes} bytes; accepted: at most ${maxTaskBytes} bytes`,
+    `The delayed message needs a task of ${bytes} bytes, but the limit is ${maxTaskBytes} bytes. Larger messages need a payload store.`,
   );
 }

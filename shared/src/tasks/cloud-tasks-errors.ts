@@ -1,7 +1,4 @@
-/**
- * What a refusal of Cloud Tasks means for the message: a dead letter, or another try by the next delivery or within
- * this one.
- */
+/** Classifies Cloud Tasks errors as permanent or transient. */
 import { PermanentError, textOf, TransientError } from '../core/errors.ts';
 import { statusOf, verdictOf } from '../core/faults.ts';
 
@@ -10,15 +7,12 @@ const ALREADY_EXISTS = 6;
 
 export const isAlreadyThere = (error: unknown): boolean => statusOf(error) === ALREADY_EXISTS;
 
-/** Over a rate or quota, or not reachable: refused for the moment, whether or not it was stored. */
+/** RESOURCE_EXHAUSTED and UNAVAILABLE. The task may have been stored. */
 const MOMENTARY: ReadonlySet<number> = new Set([8, 14]);
 
 export const isMomentary = (error: unknown): boolean => MOMENTARY.has(statusOf(error));
 
-/**
- * What a refusal means for the message. A status that is not in the table is transient: no message is dead-lettered by
- * mistake.
- */
+/** An unknown status is transient, so that no message is dead-lettered by mistake. */
 export function translate(error: unknown, queue: string): PermanentError | TransientError {
   if (error instanceof TransientError) return error;
   const { fault, code, text: what } = verdictOf('cloudTasks', error);

@@ -1,9 +1,8 @@
 /**
- * The task queue port over Cloud Tasks: App Engine targets, or HTTP targets with an OIDC token. No target
- * is called without a proof of the caller.
+ * The task queue adapter for Cloud Tasks. Tasks call either App Engine or an HTTP target with an OIDC token.
  *
- * A call is bounded in time. One that the service refuses for the moment (unavailable, over a rate) is made again with
- * growing pauses while the delivery has time; a task's name makes the repeat harmless.
+ * Each call has a timeout. `UNAVAILABLE` and `RESOURCE_EXHAUSTED` are retried with backoff within the delivery, because
+ * a nack would use a delivery attempt. The task name makes retries idempotent.
  */
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { type Clock, systemClock } from '../core/clock.ts';
@@ -31,52 +30,49 @@ import {
   text,
 } from '../core/options.ts';
 
-/** What a task calls: a service of App Engine, or a URL with an OIDC token of the service account. */
+/** The republisher's address: an App Engine service, or a URL that is called with an OIDC token. */
 export type TaskTarget =
-  /** The republisher as a service of the queue's own App Engine application. Default: the default service. */
+  /** A service of the queue's App Engine application (default: the default service). */
   | Readonly<{ appEngine: Readonly<{ service?: string }> }>
   /**
-   * The republisher anywhere else. A URL without a path gets `/republish`. The token is made for `serviceAccount`
-   * (an e-mail address) and `audience` (default: `url` exactly as given here).
+   * A republisher outside App Engine. If `url` has no path, `/republish` is added. The token is issued for the email
+   * address `serviceAccount` and for `audience` (default: `url` exactly as given).
    */
   | Readonly<{ url: string; serviceAccount: string; audience?: string }>;
 
 export type CloudTasksOptions = Readonly<{
-  /** `projects/…/locations/…/queues/…` */
+  /** The queue's full name, `projects/…/locations/…/queues/…`. */
   queue: string;
-  /** What the queue calls for a task. */
+  /** The republisher that the tasks call. */
   target: TaskTarget;
-  /**
-   * Bound on one call (default `10s`, at least `1ms`): well under the ack deadline of a push subscription. Never
-   * beyond the delivery.
-   */
+  /** The timeout of one call (default `10s`, at least `1ms`). The delivery's deadline also limits it. */
   callTimeout?: Duration;
   /**
-   * How long a call that is refused for the moment is repeated (default `20s`). Never beyond the delivery; from `0s`:
-   * not at all.
+   * How long to retry if Cloud Tasks is unavailable or over its quota (default `20s`, at least `0s`). `0s` disables retries. The
+   * delivery's deadline also limits it.
    */
   retryTimeout?: Duration;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   clock?: Clock;
-  /** Spreads the pauses; default Math.random. */
+  /** The source of backoff jitter (default `Math.random`). */
   random?: () => number;
 }>;
 
 const PATH = '/republish';
 const HEADERS = { 'Content-Type': 'application/octet-stream' };
-/** Tags, lengths and times of the stored form: a generous guess. */
+/** An upper estimate of a stored task's framing and timestamps. */
 const FRAME_BYTES = 256;
 const NAME_BYTES = 43;
-/** What is left of a delivery for its answer when a call has used up its time. */
+/** The time that is reserved for the delivery's response. */
 const RESERVE_MS = 1_000;
-/** A call that would be cut off sooner is hardly worth its beginning. */
+/** The minimum timeout of a call. */
 const LEAST_CALL_MS = 500;
 
-/** Clients of a local server, which calls `http` too. */
+/** Emulator clients, whose tasks may also call `http` URLs. */
 const localClients = new WeakSet<CloudTasksClient>();
 
 /**
- * Throws ConfigError for a queue that is not a full name or a target that nothing could be sent to.
+ * Returns a task queue backed by Cloud Tasks. Throws ConfigError for an invalid queue name, target or option.
  *
  * @example
  * const queue = cloudTasksQueue(cloudTasksClient(), {
@@ -85,7 +81,7 @@ const localClients = new WeakSet<CloudTasksClient>();
  * });
  */
 export function cloudTasksQueue(client: CloudTasksClient, options: CloudTasksOptions): TaskQueue {
-  port(['createTask'], 'a client of Cloud Tasks, for example cloudTasksClient()')('client', client);
+  port(['createTask'], 'a Cloud Tasks client, for example cloudTasksClient()')('client', client);
   checkOptions<CloudTasksOptions>(options, {
     queue: required(queueName),
     target: required(taskTarget),
@@ -117,7 +113,7 @@ export function cloudTasksQueue(client: CloudTasksClient, options: CloudTasksOpt
       try {
         await retryMomentary(clock, { until, signal, isMomentary, random }, () => {
           const limitMs = Math.min(callMs, Math.max(end - clock.monotonic(), LEAST_CALL_MS));
-          // The client's own time limit does not cover its search for credentials, so the call has one of ours as well.
+          // The client's timeout does not cover credential lookup, so add a second timeout.
           const call = client.createTask({ parent: queue, task }, { timeout: limitMs });
           return withTimeLimit(
             clock,
@@ -136,8 +132,8 @@ export function cloudTasksQueue(client: CloudTasksClient, options: CloudTasksOpt
 }
 
 /**
- * A client for production, or for a local server of Cloud Tasks at `emulatorHost` (`127.0.0.1:8123`), for which no
- * credentials are looked up. Google's client knows no emulator variable. The caller that makes it closes it.
+ * Creates a Cloud Tasks client, which you must close. With `emulatorHost`, such as `127.0.0.1:8123`, it connects to an
+ * emulator without credentials. Google's client does not read an emulator variable.
  *
  * @example
  * const client = cloudTasksClient({ emulatorHost: process.env['CLOUD_TASKS_EMULATOR_HOST'] });
@@ -176,7 +172,7 @@ function plaintextChannel(): ClientOptions {
 }
 
 /**
- * Whole seconds and nanoseconds, rounded up to the millisecond: never earlier than what was asked.
+ * Converts milliseconds to a protobuf timestamp. It rounds up to a whole millisecond, so a task is never early.
  *
  * @example
  * const { seconds, nanos } = timestampOf(1_500); // 1 and 500,000,000
@@ -195,7 +191,7 @@ const queueName: Check = (path, value) => {
 
 const account: Check = (path, value) => {
   if (typeof value !== 'string' || !/^[^@\s]+@[^@\s]+$/.test(value))
-    throw refused(path, value, 'the e-mail address of a service account');
+    throw refused(path, value, 'the email address of a service account');
 };
 
 const taskTarget: Check = (path, value) => {
@@ -222,16 +218,12 @@ function requestFor(target: TaskTarget, isLocal: boolean): (body: Uint8Array | s
   return (body) => ({ httpRequest: { ...common, url, oidcToken, body } });
 }
 
-/** The service sends a token, and so refuses each task for a URL without TLS: every delayed message would be a dead letter. */
+/** Cloud Tasks rejects a task with a token and an `http` URL, which would dead-letter every delayed message. */
 function urlOf(text: string, isLocal: boolean): string {
   const url = URL.parse(text);
   const isCalled = url?.protocol === 'https:' || (isLocal && url?.protocol === 'http:');
   if (url === null || !isCalled) {
-    throw refused(
-      'target.url',
-      text,
-      'an https URL, or http with a client for a local server (emulatorHost)',
-    );
+    throw refused('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
   }
   if (url.pathname === '/') url.pathname = PATH;
   return url.href;

@@ -1,5 +1,5 @@
 /**
- * What a task will carry, made of the message as it was received. Equal for every redelivery, but for the trace.
+ * Builds a task's content from a received message. Apart from the trace context, it is the same for every redelivery.
  */
 import { ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
@@ -12,12 +12,12 @@ import { schemaAttributes } from '../publish/schema.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
 import type { Delayed } from './task-body.ts';
 
-/** An option is removed from the message once it is applied. */
+/** These attributes are removed once they are applied. */
 const ASKED = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt];
 
 /**
- * A message that is due now: without what it asked for, and named, so that a redelivery that goes through a task is
- * recognised as the same message. `dropped` is its name where it found no room; such a message fits no task either.
+ * Prepares a message that is already due. It removes the delay and adds `dedupId`, so that a redelivery through a task
+ * has the same identity. `dropped` lists `dedupId` if it did not fit.
  */
 export function composeDue(
   message: Message,
@@ -37,8 +37,8 @@ export type DelayedParts = Readonly<{
 }>;
 
 /**
- * The first attempt, not yet on its way: `scheduleTimeMs` is the due time. `plain` is its message without this
- * delivery's trace, `dropped` are attributes of ours that found no room.
+ * Returns the first attempt, scheduled for the due time. `plain` is the message without trace context. `dropped` lists
+ * the toolkit's attributes that did not fit.
  */
 export function composeDelayed(
   message: Message,
@@ -49,7 +49,7 @@ export function composeDelayed(
     dropped,
   } = annotated(message, dedupId, dueTimeMs);
   const plain = { ...message, attributes };
-  // The attributes of the task's message are what the next hop reads its trace from.
+  // The next hop reads its trace context from these attributes.
   const traced = {
     ...plain,
     attributes: withTraceContext({ ...plain, topic }, message.attributes).attributes,
@@ -60,8 +60,8 @@ export function composeDelayed(
 }
 
 /**
- * Removing what was asked leaves room for one attribute more, but at the size limit not for its bytes: then the identity
- * is what is left out last, and a repeat of this message is not recognised.
+ * Adds the toolkit's attributes while they fit. `dedupId` has priority, because repeats cannot be recognized without
+ * it.
  */
 function annotated(message: Message, dedupId: string, dueTimeMs: number): Annotated {
   const { attributes } = message;
@@ -80,8 +80,8 @@ function annotated(message: Message, dedupId: string, dueTimeMs: number): Annota
 }
 
 /**
- * The message, not its `dedupId`: two messages of one `dedupId` are both scheduled, and the stage that removes duplicates
- * sees both. The publish time keeps apart the message IDs of an emulator that starts counting anew.
+ * Identifies the message by its ID, not its `dedupId`, so that deduplication sees both copies and can detect a
+ * conflict. The publish time separates IDs that a restarted emulator reuses.
  */
 export const messageKey = (message: Message, context: Pick<Context, 'consumer' | 'source'>): string =>
   hashOf(context.consumer, context.source, message.id, String(message.publishTime.getTime()));
@@ -92,7 +92,7 @@ export function warnOfDropped(
   { dropped }: Pick<Annotated, 'dropped'>,
 ): void {
   if (dropped.length === 0) return;
-  context.log.warn('no room for attributes of the toolkit', {
+  context.log.warn("The message has no room for some of the toolkit's attributes.", {
     messageId: message.id,
     dropped: dropped.join(' '),
   });

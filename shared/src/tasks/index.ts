@@ -1,4 +1,4 @@
-/** `pubsub-guarantees/tasks`: the port of task queues. Cloud Tasks has an entry point of its own: `/tasks/cloud-tasks`. */
+/** `pubsub-guarantees/tasks`: the task queue port. The Cloud Tasks adapter is in `/tasks/cloud-tasks`. */
 export { decodeDelayed, type Delayed } from './task-body.ts';
 export { type NamedQueue, severalQueues } from './several-queues.ts';
 export { taskHeaders } from './task-headers.ts';

@@ -1,7 +1,4 @@
-/**
- * The task queue port in memory, for tests of handlers and stages: it keeps to what the port promises, remembers
- * names, and dispatches on the clock that it is given. Everything is gone with the process.
- */
+/** An in-memory task queue for tests. It remembers task names and dispatches on the given clock. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import type { Task, TaskQueue } from './task-queue.ts';
@@ -12,15 +9,15 @@ type Dispatch = (task: Task, retryCount: number) => Promise<Readonly<{ status: n
 /** A task queue in memory, whose calls a test can count and fail. */
 export type MemoryTasks = TaskQueue &
   Readonly<{
-    /** Every task that was stored, in order. */
+    /** Every stored task, in creation order. */
     created: readonly Task[];
-    /** Stored and not yet answered with success. */
+    /** Counts the tasks that have not succeeded yet. */
     pending(): number;
-    /** Calls of `create`, those that failed included. */
+    /** Counts the calls to `create`, including failed calls. */
     calls(): number;
-    /** What the n-th call of `create` (from 1) does instead of answering. */
+    /** Makes the nth call to `create` fail, counting from 1. With `reply lost`, the task is still stored. */
     failOn(call: number, how: 'refused' | 'reply lost'): void;
-    /** Starts dispatching: what is due, and what falls due. Any status but 2xx is tried again after `backoffMs`. */
+    /** Starts dispatching due tasks. A task whose status is not 2xx is retried after `backoffMs`. */
     dispatchTo(dispatch: Dispatch, backoffMs?: number): void;
   }>;
 
@@ -28,7 +25,7 @@ export type MemoryTasks = TaskQueue &
 const LONGEST_MS = 720 * 3_600_000;
 
 /**
- * Throws ConfigError `INVALID_OPTION`.
+ * Creates an in-memory task queue for tests. Throws ConfigError for an invalid option.
  *
  * @example
  * const queue = memoryTasks({ clock: virtualClock() });
@@ -45,7 +42,7 @@ export function memoryTasks(options: Readonly<{ clock?: Clock }> = {}): MemoryTa
 
   const arm = (task: Task, milliseconds: number, retryCount: number): void => {
     clock.after(milliseconds, () => {
-      // A dispatch that fails in any way is tried again, as a connection that breaks would be.
+      // A dispatch that throws is retried, like a broken connection.
       void run(task, retryCount).catch(() => arm(task, target?.backoffMs ?? 0, retryCount + 1));
     });
   };
@@ -58,7 +55,7 @@ export function memoryTasks(options: Readonly<{ clock?: Clock }> = {}): MemoryTa
   const store = (task: Task): 'created' | 'exists' => {
     if (names.has(task.name)) return 'exists';
     if (task.scheduleTimeMs > clock.now() + LONGEST_MS) {
-      throw new PermanentError('TASK_REFUSED', 'the schedule time is more than 720 h ahead');
+      throw new PermanentError('TASK_REFUSED', 'The schedule time is more than 30 days ahead.');
     }
     names.add(task.name);
     created.push(task);

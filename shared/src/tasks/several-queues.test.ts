@@ -110,7 +110,7 @@ test('no queue, and a name that comes twice, are refused at the start', () => {
   ];
   assert.throws(
     () => severalQueues(twice),
-    refusal('queues[1].name', /"a" again\. Expected: each name once\.$/),
+    refusal('queues[1].name', /"a" again\. Expected: a unique name\.$/),
   );
   assert.equal(severalQueues([{ name: 'a', queue }]), queue);
 });

@@ -1,11 +1,10 @@
 /**
- * Several task queues as one: a queue dispatches 500 tasks a second at most
- * (https://cloud.google.com/tasks/docs/quotas), so more than that needs more queues.
+ * Spreads tasks over several queues, because one queue dispatches at most 500 tasks per second
+ * (https://cloud.google.com/tasks/docs/quotas).
  *
- * A task's name picks its queue, so that a redelivery, or a repeat after a lost reply, meets the task that is already
- * there. A queue that fails is not replaced by another: the task may be stored in it all the same. The choice is by
- * the highest weight (rendezvous hashing): a queue that is added or removed moves the tasks of that queue alone, one in
- * n, and a message whose redelivery falls into that change may be delivered twice, under one `dedupId`.
+ * Rendezvous hashing of the task name selects the queue, so a redelivery finds the existing task. There is no failover,
+ * because a failed call may have stored the task. Adding or removing one of n queues moves 1/n of the names. A message
+ * that is redelivered during that change can arrive twice with the same `dedupId`.
  */
 import { refused, refusedAs } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
@@ -14,13 +13,14 @@ import { listOf, required, objectOf, taskQueue as aQueue, text } from '../core/o
 
 /** One of the queues of `severalQueues`. */
 export type NamedQueue = Readonly<{
-  /** What the choice goes by: keep it for as long as the queue is the same one. Its full name is good. */
+  /** The name that is hashed to select the queue. Keep it stable, for example by using the queue's full name. */
   name: string;
   queue: TaskQueue;
 }>;
 
 /**
- * Their order means nothing. Throws ConfigError for none, and for a name that comes twice.
+ * Combines queues to raise the dispatch rate. Their order does not matter. Throws ConfigError for an empty list or a
+ * duplicate name.
  *
  * @example
  * const names = ['projects/p/locations/l/queues/a', 'projects/p/locations/l/queues/b'];
@@ -32,7 +32,7 @@ export type NamedQueue = Readonly<{
 export function severalQueues(queues: readonly NamedQueue[]): TaskQueue {
   listOf(
     objectOf<NamedQueue>({ name: required(text), queue: required(aQueue) }),
-    'a list of queues with their names',
+    'an array of { name, queue } objects',
   )('queues', queues);
   const [first, ...others] = queues;
   if (first === undefined) {
@@ -41,11 +41,11 @@ export function severalQueues(queues: readonly NamedQueue[]): TaskQueue {
   const names = queues.map(({ name }) => name);
   const again = names.findIndex((name, index) => names.indexOf(name) !== index);
   if (again >= 0) {
-    throw refusedAs(`queues[${again}].name`, `${JSON.stringify(names[again])} again`, 'each name once');
+    throw refusedAs(`queues[${again}].name`, `${JSON.stringify(names[again])} again`, 'a unique name');
   }
   if (others.length === 0) return first.queue;
   return {
-    // A task must fit whichever of them it is for.
+    // A task must fit into any of the queues.
     overheadBytes: Math.max(...queues.map(({ queue }) => queue.overheadBytes)),
     create: (task, limits) => chosen(task.name, first, others).queue.create(task, limits),
   };

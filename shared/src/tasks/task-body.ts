@@ -1,12 +1,10 @@
 /**
- * What a task carries, as bytes: the message as it will be published, where to and when. Nothing in it is base64 or
- * text made of data, so every byte comes back and a payload is not made a third larger.
+ * The binary format of a task body. Message data is stored raw, because base64 would add a third.
  *
- * Layout: one byte of version, the header's length in four bytes (big endian), the header as JSON, the stored message.
- * Version 1 holds a whole message. Version 2 also says which ledger entry decides about it, or which payload its message
- * is in; in the latter case the stored message has no data. What version 1 can say is written as version 1, so that
- * a republisher of before can read it. Bytes of any other form are a permanent error: a task that cannot be read is not
- * retried for ever.
+ * The layout is one version byte, the header length (four bytes, big endian), the JSON header and the stored message.
+ * Version 1 contains a whole message. Version 2 adds a ledger entry or a payload reference, and omits the data if there
+ * is a payload. Version 1 is written whenever possible, so that older republishers can read it. Any other format is a
+ * permanent error.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { hashOf } from '../core/hash.ts';
@@ -19,33 +17,33 @@ import type { Task } from './task-queue.ts';
 
 /** A delayed message, as its task carries it. */
 export type Delayed = Readonly<{
-  /** Identity of the delivery that asked for the delay, as a hash. Part of every name that it leads to. */
+  /** A hash that identifies the original message or its ledger entry. It is part of every task name. */
   key: string;
-  /** `projects/…/topics/…`: where the message goes. */
+  /** The destination topic, as `projects/…/topics/…`. */
   topic: string;
-  /** Milliseconds since the epoch: when the message goes, not before. */
+  /** The earliest time of delivery, in milliseconds since the epoch. */
   dueTimeMs: number;
-  /** What the task was scheduled for: the due time, or a hop on the way to it. */
+  /** The task's schedule time. For a long delay, it can be earlier than the due time. */
   scheduleTimeMs: number;
-  /** Counts deliberate schedulings of the same message anew. From 0. */
+  /** How often the message was scheduled again, from 0. */
   attempt: number;
-  /** Counts the tasks on the way to one due time. From 0. */
+  /** The task's position in the chain of tasks for one due time, from 0. */
   hop: number;
-  /** Where a ledger entry decides whether it may go: the entry's document ID and the generation that this task is for. */
+  /** The document ID and generation of the task's ledger entry, if it has one. */
   entry?: Readonly<{ id: string; generation: string }>;
   /**
-   * As it will be published; `id` and `publishTime` are those of the message that asked for the delay. With a `payload`
-   * the task carries it without its data, and without most attributes where they are many: `load` gives it whole.
+   * The message to publish, with the original `id` and `publishTime`. If `payload` is set, the data is omitted, and so
+   * are the publisher's attributes if all attributes together exceed 8 KiB.
    */
   message: Message;
-  /** Where the whole message is, when it is too large for a task. */
+  /** A reference to the full message, if it is too large for a task. */
   payload?: PayloadRef;
 }>;
 
 const INLINE = 1;
 const VERSION = 2;
 const PREFIX_BYTES = 5;
-/** Attributes that a task carries beside a payload, for the trace and for a dead letter. More than most messages have. */
+/** The limit on attributes that a task with a payload keeps for tracing and dead letters. */
 const ENVELOPE_BYTES = 8_192;
 const ENVELOPE_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.dedupId,
@@ -56,8 +54,8 @@ const ENVELOPE_ATTRIBUTES: readonly string[] = [
 ];
 
 /**
- * The task for it. Equal for every redelivery and every repeat, different for every generation, attempt and hop.
- * `body` is what `encodeDelayed` gives for it, where the caller has it already.
+ * Returns the task. Its name is the same for every redelivery, and differs for each generation, attempt and hop. Pass
+ * `body` if it is already encoded.
  */
 export function taskFor(delayed: Delayed, body: Uint8Array = encodeDelayed(delayed)): Task {
   const { key, topic, dueTimeMs, attempt, hop, entry } = delayed;
@@ -66,10 +64,7 @@ export function taskFor(delayed: Delayed, body: Uint8Array = encodeDelayed(delay
   return { name, scheduleTimeMs: delayed.scheduleTimeMs, body };
 }
 
-/**
- * Names the delivery itself, whatever hop it is at and however its due time was worked out: what owns its payload, so
- * that a redelivery comes to the same one, and two deliveries never share one.
- */
+/** Returns the owner of a payload. Redeliveries and hops share an owner, but different messages never do. */
 export const deliveryOf = ({ key, topic, attempt, entry }: Delayed): string =>
   hashOf('delivery', key, topic, String(attempt), entry?.generation ?? '');
 
@@ -83,8 +78,8 @@ export function encodeDelayed(delayed: Delayed): Buffer {
 }
 
 /**
- * What the body of a delayed message's task says, for a page or a command that shows it. Throws PermanentError
- * `UNREADABLE_TASK` or `UNREADABLE_MESSAGE`, ConfigError for what is no bytes.
+ * Decodes the body of a delayed message's task, for example to display it. Throws PermanentError `UNREADABLE_TASK` or
+ * `UNREADABLE_MESSAGE`, or ConfigError if `bytes` is not a Uint8Array.
  *
  * @example
  * const { topic, dueTimeMs, message } = decodeDelayed(body);
@@ -94,10 +89,10 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const version = buffer.length < PREFIX_BYTES ? undefined : buffer.readUInt8(0);
   if (version !== INLINE && version !== VERSION) {
-    throw unreadable(`the task does not begin with format version ${INLINE} or ${VERSION}`);
+    throw unreadable(`The task does not begin with format version ${INLINE} or ${VERSION}.`);
   }
   const end = PREFIX_BYTES + buffer.readUInt32BE(1);
-  if (end > buffer.length) throw unreadable('the task is shorter than its header says');
+  if (end > buffer.length) throw unreadable('The task body is truncated.');
   const header = parseHeader(buffer.toString('utf8', PREFIX_BYTES, end));
   return {
     key: text(header, 'key'),

@@ -1,6 +1,6 @@
 /**
- * What Cloud Tasks says about a dispatch in its headers. They are facts about time and attempts only: the
- * server decides before, and never by these, whether it trusts the caller.
+ * Reads the schedule time and retry count from Cloud Tasks' request headers. These values are never used for
+ * authentication.
  *
  * App Engine targets: https://cloud.google.com/tasks/docs/creating-appengine-handlers#reading-headers
  * HTTP targets: https://cloud.google.com/tasks/docs/creating-http-target-tasks#handler
@@ -10,14 +10,15 @@ import { isObject } from '../core/options.ts';
 export type TaskHeaders = Readonly<{
   /** The task's schedule time, milliseconds since the epoch. */
   etaMs?: number;
-  /** How often it was tried before, from 0. */
+  /** The number of earlier attempts. */
   retryCount?: number;
 }>;
 
 type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 /**
- * `headers` as Node gives them: names in lower case. A value that cannot be read counts as absent.
+ * Returns a task's schedule time and retry count. Header names must be lowercase, as in Node. Invalid values are
+ * omitted.
  *
  * @example
  * const { etaMs, retryCount } = taskHeaders({ 'x-cloudtasks-taskretrycount': '2' });

@@ -1,41 +1,39 @@
 /**
- * The port behind delayed delivery: a queue that keeps a few bytes until a due time and then calls the republisher
- * with them, again and again until it answers with success.
+ * The port behind delayed delivery. A queue stores a task until its schedule time, and then calls the republisher until
+ * the call succeeds.
  *
- * A crash between a task's creation and the acknowledgement of its message leads to the same name again, and so to
- * `exists`: one task, not two.
+ * Task names are deterministic, so a redelivery after a crash gets `exists` instead of a second task.
  */
 
-/** What a queue is asked to keep. */
+/** A task to create. */
 export type Task = Readonly<{
   /** 1 to 500 characters of `A-Za-z0-9_-`, evenly spread (https://cloud.google.com/tasks/docs/reference/rest/v2/projects.locations.queues.tasks). */
   name: string;
-  /** Milliseconds since the epoch; one in the past means at once. At most 30 days ahead. */
+  /** Milliseconds since the epoch, at most 30 days ahead. A time in the past means now. */
   scheduleTimeMs: number;
-  /** What the republisher receives, byte for byte. */
+  /** The request body that the republisher receives. */
   body: Uint8Array;
 }>;
 
-/** How long the caller can wait for an answer. */
+/** The time limits of a `create` call. */
 export type CreateLimits = Readonly<{
-  /** Time of the monotonic clock, as a delivery's `context.deadline`: the answer is there some time before it. */
+  /** A monotonic time, such as `context.deadline`. The call settles before it. */
   deadline?: number;
-  /** Aborted when the answer is of no use any more. */
+  /** Aborted when the caller no longer needs the result. */
   signal?: AbortSignal;
 }>;
 
 /** Creates tasks: `cloudTasksQueue` in production, `memoryTasks` in tests. */
 export type TaskQueue = Readonly<{
-  /** What the queue stores besides the body (name, target, headers): counts toward the size cap of a task. */
+  /** The bytes that the queue adds to each task for its name, target and headers. They count toward the size limit. */
   overheadBytes: number;
   /**
-   * Resolves only when the task is stored, and answers `exists` when its name is taken or was taken lately. A stored
-   * task is never dispatched before its schedule time on the queue's own clock, and is dispatched until the
-   * republisher answers with success.
+   * Resolves once the task is stored. Returns `exists` if the name is in use or was used recently. The queue never
+   * dispatches a task before its schedule time, and retries it until the republisher succeeds.
    *
-   * Settles within a bounded time, and before the deadline where one is given; until then it may try again what failed
-   * for the moment. Rejects with PermanentError when this task can never be stored (its size, its
-   * form), with TransientError otherwise; a transient rejection does not say that the task was not stored.
+   * The call settles within a bounded time, and before the deadline if there is one. It rejects with PermanentError if
+   * the task can never be stored, and otherwise with TransientError. After a TransientError, the task may have been
+   * stored.
    */
   create(task: Task, limits?: CreateLimits): Promise<'created' | 'exists'>;
 }>;

@@ -1,39 +1,38 @@
 /**
- * When a delayed message may go, and when it must wait: rules over clocks that may disagree (the stage's, the
- * republisher's, the task queue's and that of Pub/Sub).
+ * Decides when a delayed message is due, given that clocks can disagree.
  *
- * Never early because of one wrong clock, however wrong it is: the stage sends at once only what is due by its own clock
- * and by Pub/Sub's, and a task is published only when the queue, asked for the very due time, has dispatched it and the
- * republisher's clock is past it too. A clock that is slow makes a message late by as much, and never makes a loop that
- * does not sleep.
+ * One wrong clock never makes a message early. The middleware skips the queue only if the local clock and Pub/Sub's
+ * clock agree. The republisher publishes only if the queue's clock and its own clock agree. A slow clock makes a
+ * message late, but never causes a busy loop.
  */
 import type { Clock } from '../core/clock.ts';
 import type { Message } from '../core/message.ts';
 
 /**
- * The longest time from now to a task's schedule time: 29.5 days. Cloud Tasks refuses more than 720 h
- * (https://cloud.google.com/tasks/docs/quotas); the rest is the margin for clocks and for the call itself.
+ * The furthest that a task is scheduled ahead: 29.5 days. Cloud Tasks allows 30 days
+ * (https://cloud.google.com/tasks/docs/quotas), and the rest is a margin for clock skew.
  */
 export const LONGEST_HOP_MS = 29.5 * 86_400_000;
 
-/** A final task that seems early by no more than this waits in the process; otherwise it rests so long and goes back. */
+/**
+ * A final task that is early by at most this time waits in the process. An earlier task waits this long and is
+ * rescheduled.
+ */
 export const REST_MS = 5_000;
 
 /** The header with a task's schedule time may be cut to whole seconds. */
 const ETA_ROUNDING_MS = 1_000;
 
 export type AgreedTime = Readonly<{
-  /** Remembers the publish time of a message that has come. */
+  /** Records the publish time of a received message. */
   saw(message: Pick<Message, 'publishTime' | 'assumedPublishTime'>): void;
-  /** Milliseconds since the epoch; undefined before the first message with a publish time of the server's. */
+  /** Returns milliseconds since the epoch, or undefined until a message with a real publish time has arrived. */
   nowMs(): number | undefined;
 }>;
 
 /**
- * A time that has come by two clocks: that of the process, and Pub/Sub's, which has reached the publish time of every
- * message that the process has seen. It may be behind the true time by as long as no message came; it is ahead of it only
- * when both clocks are. What a message asks for says nothing of the time at which it is delivered, so its publish time
- * and its delay together are no second clock.
+ * Tracks a time that both the local clock and Pub/Sub's clock have reached: the earlier of the local time and the
+ * latest publish time seen. It lags while no messages arrive, and is ahead only if both clocks are.
  */
 export function agreedTime(clock: Pick<Clock, 'now'>): AgreedTime {
   let latestMs: number | undefined;
@@ -45,34 +44,34 @@ export function agreedTime(clock: Pick<Clock, 'now'>): AgreedTime {
   };
 }
 
-/** The schedule time of the next task: the due time itself where the queue takes it, else a hop on the way. */
+/** Returns the due time, or an intermediate time (a hop) if the due time is too far ahead for the queue. */
 export const scheduleTimeFor = (dueTimeMs: number, nowMs: number): number =>
   Math.min(dueTimeMs, nowMs + LONGEST_HOP_MS);
 
 export type Step =
   | Readonly<{ kind: 'publish' }>
-  /** Look again after so long. */
+  /** Check again after this time. */
   | Readonly<{ kind: 'wait'; milliseconds: number }>
-  /** Rest first, then make the next task. */
+  /** Wait, then create the next task. */
   | Readonly<{ kind: 'reschedule'; restMs: number }>;
 
 export type Wake = Readonly<{
   dueTimeMs: number;
   /** The schedule time that the task was created with. */
   scheduleTimeMs: number;
-  /** The schedule time that the queue says it had, where it says so: later than asked for on a repeat. */
+  /** The schedule time in the queue's request header, if any. It is later on a retry. */
   etaMs?: number;
   nowMs: number;
 }>;
 
 /**
- * Only a final task (one whose schedule time is the due time) may wait or fire. Everything else makes the next task,
- * even a hop that wakes seconds before the due time by the local clock, which may be fast.
+ * Only a final task, whose schedule time is the due time, can publish. A hop always creates another task, even if the
+ * local clock shows that the message is due.
  */
 export function nextStep({ dueTimeMs, scheduleTimeMs, etaMs, nowMs }: Wake): Step {
   if (scheduleTimeMs !== dueTimeMs) return { kind: 'reschedule', restMs: 0 };
-  // The queue ran it before the time that was asked for: by hand, or because it cut the schedule time short. Then the
-  // local clock would be the only one to say that the time has come; the next task has the queue's word again.
+  // The queue ran the task early, for example on an operator's request. Reschedule it, so that the local clock does not
+  // decide alone.
   const ranAhead = etaMs !== undefined && etaMs < dueTimeMs - ETA_ROUNDING_MS;
   if (ranAhead) return { kind: 'reschedule', restMs: REST_MS };
   const early = dueTimeMs - nowMs;

@@ -1,9 +1,8 @@
 /**
- * How payloads are stored in Firestore, and read back. A manifest says that all chunks are there; without it nothing
- * is.
+ * Converts payloads to and from Firestore documents. A payload exists only once its manifest does.
  *
- * `expiresAt` comes from the worker's clock: it serves the TTL policy and the sweep, days or weeks away from anything
- * that counts. Server timestamps decide whether a payload is done or unfinished.
+ * `expiresAt` uses the local clock, which is accurate enough for periods of days. Server timestamps record whether a
+ * payload is done or unfinished.
  */
 import type { DocumentData, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { isTimestamp, timestampAt } from '../../firestore/timestamps.ts';
@@ -24,7 +23,7 @@ export type Manifest = Readonly<{
   updateTime: Timestamp;
 }>;
 
-/** What is there, or why it cannot be used. */
+/** The result of reading a manifest. */
 export type Found =
   | Readonly<{ kind: 'absent' }>
   | Readonly<{ kind: 'found'; manifest: Manifest }>
@@ -64,7 +63,7 @@ export const chunkFields = (
   expiresAt: timestampAt(sdk, expiresAtMs),
 });
 
-/** Throws TransientError `UNREADABLE_STATE` for a later format: it waits for a reader that knows it. */
+/** Throws TransientError `UNREADABLE_STATE` for an unknown format, so that a newer release can read it later. */
 export function manifestIn(snapshot: DocumentSnapshot): Found {
   const data = dataOf(snapshot);
   if (data === undefined || snapshot.updateTime === undefined) return { kind: 'absent' };
@@ -76,14 +75,13 @@ export function manifestIn(snapshot: DocumentSnapshot): Found {
     chunkBytes > 0 &&
     typeof digest === 'string' &&
     isTimestamp(expiresAt);
-  if (!isWhole)
-    return { kind: 'damaged', what: 'a field of its manifest has no value of its kind', updateTime };
+  if (!isWhole) return { kind: 'damaged', what: 'its manifest has an invalid field', updateTime };
   const isDone = isTimestamp(doneAt);
   const expiresAtMs = expiresAt.toMillis();
   return { kind: 'found', manifest: { bytes, digest, chunkBytes, isDone, expiresAtMs, updateTime } };
 }
 
-/** The bytes of the chunk. Throws PermanentError `PAYLOAD_DAMAGED` where it is not what its place asks for. */
+/** Returns the chunk's bytes. Throws PermanentError `PAYLOAD_DAMAGED` if the chunk is missing or does not match. */
 export function chunkIn(
   snapshot: DocumentSnapshot,
   ref: PayloadRef,
@@ -95,20 +93,20 @@ export function chunkIn(
   knownVersion(snapshot, data);
   const isOurs = data['payload'] === ref.id && data['index'] === index;
   const content: unknown = data['data'];
-  if (!isOurs || !(content instanceof Uint8Array)) throw damaged(ref, `chunk ${index} is another document`);
+  if (!isOurs || !(content instanceof Uint8Array)) throw damaged(ref, `chunk ${index} has invalid fields`);
   if (content.length !== bytes) {
-    throw damaged(ref, `chunk ${index} has ${content.length} bytes; accepted: ${bytes}`);
+    throw damaged(ref, `chunk ${index} has ${content.length} bytes instead of ${bytes}`);
   }
   return content;
 }
 
 export const damaged = (ref: PayloadRef, what: string): PermanentError =>
-  new PermanentError('PAYLOAD_DAMAGED', `payload ${ref.id} cannot be used: ${what}`);
+  new PermanentError('PAYLOAD_DAMAGED', `Payload ${ref.id} is damaged: ${what}.`);
 
 function knownVersion(snapshot: DocumentSnapshot, data: DocumentData): void {
   if (data['v'] === VERSION) return;
   throw new TransientError(
     'UNREADABLE_STATE',
-    `document ${snapshot.ref.path} has format version ${JSON.stringify(data['v'])}; accepted: ${VERSION}`,
+    `Document ${snapshot.ref.path} has format version ${JSON.stringify(data['v'])}, but this release reads only version ${VERSION}.`,
   );
 }

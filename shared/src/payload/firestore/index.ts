@@ -1,15 +1,15 @@
 /**
  * The payload store in Firestore.
  *
- *   <collection>/<ref.id>                               the manifest: length, digest, whether it is done
- *   <collection>-chunks/<hashOf(ref.id, index)>         900,000 bytes of the content
+ *   <collection>/<ref.id>                         the manifest: length, digest and whether it is done
+ *   <collection>-chunks/<hashOf(ref.id, index)>   900,000 bytes of content
  *
- * Names are hashes of owner, content and index: well spread, and the same for every repeat. The manifest is written in the
- * last commit, so a crash leaves chunks that no record refers to: a repeat overwrites them, the sweep removes them. Both
- * collections want a TTL policy on `expiresAt`, an ascending index on it, one on `unfinishedAt` for the chunks, no other.
+ * The last commit writes the manifest. A crash can leave orphaned chunks, which a retry overwrites or the sweep
+ * deletes. Both collections need a TTL policy and an ascending index on `expiresAt`. The chunks also need an index on
+ * `unfinishedAt`.
  *
- * Cost of n chunks: put 1 read and n + 1 writes (and a second write of the first eight where there are more), a repeat
- * 1 read; get n + 1 reads; done 1 read and n + 1 writes; n + 1 deletes in the end.
+ * For n chunks, `put` costs 1 read and n + 1 writes, and a repeated `put` costs 1 read. Chunks before the last commit
+ * are written twice. `get` costs n + 1 reads, `done` 1 read and n + 1 writes, and removal n + 1 deletes.
  */
 import type { DocumentReference, Firestore, Timestamp, WriteBatch } from '@google-cloud/firestore';
 import { PermanentError } from '../../core/errors.ts';
@@ -43,7 +43,9 @@ import { checkOptions, text } from '../../core/options.ts';
 
 export type FirestorePayloadsOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-payload`; the chunks are in the collection of this name and `-chunks`. */
+    /**
+     * The collection of manifests (default `pubsub-guarantees-payload`). The chunk collection has the suffix `-chunks`.
+     */
     collection?: string;
   }>;
 
@@ -57,14 +59,15 @@ const CHUNK_BYTES = 900_000;
 /** 7.2 MB in a commit: a request has at most 10 MiB (https://cloud.google.com/firestore/quotas#writes_and_transactions). */
 const CHUNKS_PER_COMMIT = 8;
 
-/** How often a put is tried that conflicts with others of the same content each time. */
+/** The number of attempts of a `put` that conflicts with other writes of the same content. */
 const TRIES = 3;
 
-/** Chunks that a `get` has in memory besides the content itself. */
+/** The number of chunks that `get` reads concurrently. */
 const READS_AT_ONCE = 4;
 
 /**
- * The caller owns `firestore` and closes it. Throws ConfigError for a client of another copy of its package.
+ * Stores large messages in Firestore. You create and terminate the client. Throws ConfigError for an invalid client or
+ * option.
  *
  * @example
  * const later = delay(queue, { topic: 'projects/shop/topics/orders', payloads: firestorePayloads(new Firestore()) });
@@ -142,7 +145,7 @@ export function firestorePayloads(
       if (!isRefused(error)) throw error;
       const found = await read(ref);
       if (found.kind !== 'found' || found.manifest.isDone) return;
-      // A chunk is missing, or another process stored it anew a moment ago: then it is not done.
+      // Either a chunk is missing, or another process just stored the payload again. In the second case it is not done.
       if (!found.manifest.updateTime.isEqual(updateTime)) return;
       await commit('mark of a manifest', markManifest);
       await forEachAtMost(READS_AT_ONCE, documents, (document) => markChunk(document, removable));
@@ -178,13 +181,16 @@ export function firestorePayloads(
     async get(ref) {
       const found = await read(ref);
       if (found.kind === 'absent') {
-        throw new PermanentError('PAYLOAD_MISSING', `payload ${ref.id} of ${ref.bytes} bytes is not there`);
+        throw new PermanentError(
+          'PAYLOAD_MISSING',
+          `Payload ${ref.id} (${ref.bytes} bytes) does not exist. It may have expired, or be in another database or collection.`,
+        );
       }
       if (found.kind === 'damaged') throw damaged(ref, found.what);
       const { bytes, digest, chunkBytes, isDone } = found.manifest;
-      if (isDone) throw new PermanentError('PAYLOAD_DONE', `payload ${ref.id} is marked as done`);
+      if (isDone) throw new PermanentError('PAYLOAD_DONE', `Payload ${ref.id} is already marked as done.`);
       if (bytes !== ref.bytes || digest !== ref.digest)
-        throw damaged(ref, 'its manifest is of other content');
+        throw damaged(ref, 'its manifest describes different content');
       const content = Buffer.allocUnsafe(bytes);
       await forEachAtMost(READS_AT_ONCE, chunksOf(ref, chunkBytes), async (document, index) => {
         const start = index * chunkBytes;
@@ -192,7 +198,7 @@ export function firestorePayloads(
         const snapshot = await calls.call('read of a chunk', () => document.get());
         content.set(chunkIn(snapshot, ref, index, length), start);
       });
-      if (hashOf(content) !== digest) throw damaged(ref, 'its content has another digest');
+      if (hashOf(content) !== digest) throw damaged(ref, 'its content does not match the digest');
       return content;
     },
 

@@ -1,9 +1,8 @@
 /**
- * The sweep of payloads in Firestore: what has expired, where no TTL policy got there first, and chunks whose put never
- * reached its manifest. A document is removed only as it was found, so what is stored anew at the same time stays.
+ * Deletes expired payloads that the TTL policy has not removed yet, and chunks that never got a manifest. Each delete
+ * has a precondition, so a payload that is stored again concurrently survives.
  *
- * A sweep that is ended goes on behind the last document that it tried, when it is called again: documents that cannot
- * be removed do not keep it from the rest.
+ * An interrupted sweep resumes after the last document that it tried, so failing documents cannot block the rest.
  */
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { type Calls } from '../../firestore/calls.ts';
@@ -22,10 +21,10 @@ const WRITES_AT_ONCE = 8;
 
 type Collections = Readonly<{ manifests: CollectionReference; chunks: CollectionReference }>;
 
-/** Where the last sweep was ended: in which of its steps, and behind which document. */
+/** The step and the document at which the previous sweep stopped. */
 type Ended = Readonly<{ step: number; after: QueryDocumentSnapshot }>;
 
-/** The sweep of one payload store, which remembers where it was ended. */
+/** Returns a sweep that remembers its position between runs. */
 export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): PayloadSweep {
   const sdk = sdkOf(chunks.firestore);
   let ended: Ended | undefined;
@@ -37,7 +36,7 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
       await calls.call('removal', () => document.ref.delete({ lastUpdateTime: document.updateTime }));
       total.done += 1;
     };
-    /** A chunk that was begun long ago. Where its payload is there after all, another put had finished it. */
+    /** Deletes an old unfinished chunk, unless another `put` has completed its payload. */
     const settle = async (chunk: QueryDocumentSnapshot): Promise<void> => {
       const id: unknown = chunk.get('payload');
       if (typeof id !== 'string' || id === '') return remove(chunk);
@@ -78,7 +77,7 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
     const total: Tally = { due: 0, done: 0, failed: 0, isWhole: false };
     const from = ended;
     await sweepFrom(from, total, signal);
-    // What comes before the place at which it began, unless it was ended again.
+    // Wrap around to the documents before the starting position.
     if (from !== undefined && !signal.aborted) await sweepFrom(undefined, total, signal);
     total.isWhole = ended === undefined && !signal.aborted;
     return total;
@@ -87,15 +86,12 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
 
 type Step = Readonly<{
   query: Query;
-  /** The same, from where it begins. */
+  /** The query, starting at the resume position. */
   start: Query;
   work: (document: QueryDocumentSnapshot) => Promise<void>;
 }>;
 
-/**
- * Page after page to the end: undefined. Ended before: the last document that was tried. What could not be worked on is
- * met again by a later sweep.
- */
+/** Processes all pages and returns undefined. If interrupted, it returns the last document that it tried. */
 async function pages(
   { query, start, work }: Step,
   calls: Calls,
@@ -108,13 +104,13 @@ async function pages(
     const { docs } = await calls.call('query of payloads', () => from.limit(PAGE).get());
     await forEachAtMost(WRITES_AT_ONCE, docs, async (document) => {
       if (signal.aborted) return;
-      // They are begun in their order.
+      // Documents start in query order.
       tried = document;
       total.due += 1;
       try {
         await work(document);
       } catch (error) {
-        // Stored anew or removed by another process: nothing is left to do.
+        // A failed precondition means that another process rewrote or deleted the document.
         if (!isRefused(error)) total.failed += 1;
       }
     });

@@ -1,9 +1,7 @@
 /**
- * How an entry is stored in Firestore, and read back. What its tasks carry is one field of bytes, in the format of task
- * bodies.
+ * Converts ledger entries to and from Firestore documents. The message is one bytes field in the task body format.
  *
- * `expiresAt` serves the TTL policy alone and is there exactly once an entry has ended. Every time comes from a read time
- * of the store, or from a message's publish time.
+ * `expiresAt` is only for the TTL policy, and is set once an entry has ended.
  */
 import type { DocumentData, DocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { isTimestamp, timestampAt } from '../../firestore/timestamps.ts';
@@ -24,7 +22,7 @@ import type { FirestoreSdk } from '../../firestore/copy.ts';
 
 type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 
-/** Format of the documents. Those of 1 are in one range of `sweep` for all shards, where no sweep looks. */
+/** The document format. Version 1 has an unsharded `sweep` field, which the sweep does not query. */
 const VERSION = 2;
 
 const STATES: ReadonlySet<unknown> = new Set<EntryState>([
@@ -37,7 +35,7 @@ const STATES: ReadonlySet<unknown> = new Set<EntryState>([
   'cancelled',
 ]);
 
-/** The whole document: what is not in it is gone. */
+/** Returns the complete document, which replaces the stored one. */
 export function fieldsOf(
   sdk: FirestoreSdk,
   id: string,
@@ -69,12 +67,12 @@ export function fieldsOf(
     tried: tried === undefined ? null : { ...tried },
     at: timestampAt(sdk, atMs),
     ...sortKeys(id, entry, times, shards),
-    // Always there, or a TTL policy would act on what a replaced record left behind.
+    // Always written, so that a TTL policy cannot act on the expiry of a replaced entry.
     expiresAt: endsMs === undefined ? null : timestampAt(sdk, endsMs),
   };
 }
 
-/** Throws TransientError `UNREADABLE_ENTRY`: what is not exactly ours is neither fired nor overwritten. */
+/** Throws TransientError `UNREADABLE_ENTRY` for an invalid document, which is then neither fired nor overwritten. */
 export function entryOf(snapshot: StoredDocument): Entry | undefined {
   const data = dataOf(snapshot);
   if (data === undefined) return undefined;
@@ -129,7 +127,7 @@ function wrongField(data: DocumentData): string | undefined {
     at: isTimestamp(data['at']),
   };
   const wrong = Object.entries(checks).find(([, isRight]) => !isRight)?.[0];
-  return wrong === undefined ? undefined : `its field ${wrong} has no value of its kind`;
+  return wrong === undefined ? undefined : `its field ${wrong} is invalid`;
 }
 
 const isTextOrNull = (value: unknown): boolean => value === null || typeof value === 'string';
@@ -158,4 +156,4 @@ function delayedOf(snapshot: StoredDocument, bytes: Uint8Array) {
 }
 
 const unreadable = (snapshot: StoredDocument, text: string): TransientError =>
-  new TransientError('UNREADABLE_ENTRY', `document ${snapshot.ref.path} cannot be used: ${text}`);
+  new TransientError('UNREADABLE_ENTRY', `Cannot read the schedule document ${snapshot.ref.path}: ${text}`);

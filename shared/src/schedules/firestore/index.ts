@@ -1,13 +1,10 @@
 /**
- * The schedule ledger in Firestore, one document a key, named by a hash.
+ * The schedule ledger in Firestore, with one document per key.
  *
- * Queries are over one field each (`sweep`, `byKey`, `byDueTime`), which Firestore indexes by itself; all other fields
- * should be exempt from indexing, and `expiresAt` wants a TTL policy. The indexed texts begin with a hash of the
- * consumer. Times grow, and Firestore splits a range of an index that grows only gradually beyond 500 writes per second
- * (https://cloud.google.com/firestore/docs/best-practices#hotspots): `sweep` has one for each shard, so the entries of one
- * consumer have sixteen. `byDueTime` has what has a key alone, and one range for each consumer and source.
- *
- * A lost reply makes the client run a transaction again; the rules answer as they did. Time is the store's read time.
+ * Each query uses one field (`sweep`, `byKey` or `byDueTime`). Exempt the other fields from indexing, and set a TTL
+ * policy on `expiresAt`. An index of increasing values supports about 500 writes per second
+ * (https://cloud.google.com/firestore/docs/best-practices#hotspots), so `sweep` is sharded. `byDueTime` has one range
+ * per consumer and source, and covers only entries with a key.
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { toMilliseconds, type Duration } from '../../core/duration.ts';
@@ -34,32 +31,30 @@ import {
 
 export type FirestoreLedgerOptions = CallOptions &
   Readonly<{
-    /** Default `pubsub-guarantees-schedules`. */
+    /** The collection name (default `pubsub-guarantees-schedules`). */
     collection?: string;
     /**
-     * How long the record of an end is kept (default `32d`, `31d` to `36500d`): longer than a message about it may
-     * come again, seek included (31 days at most: https://cloud.google.com/pubsub/quotas#resource_limits). After that
-     * a redelivery would schedule it anew.
+     * How long a finished schedule is remembered (default `32d`, `31d` to `36500d`). A message that is redelivered
+     * after that is scheduled again. Pub/Sub keeps messages for up to 31 days.
      */
     retention?: Duration;
     /**
-     * When a task counts as lost (default `10m`, at least `1s`): longer after its time than the queue's own backlog
-     * ever is.
+     * How long after its due time a task counts as lost (default `10m`, at least `1s`). Set it above the queue's
+     * longest backlog.
      */
     lostAfter?: Duration;
     /**
-     * In how many ranges of the index the entries of a consumer wait for the sweep, default 16, 1 to 256. Each sweep asks
-     * each of them. The same for all that write and sweep the entries; the deployed republisher has the default, so
-     * beside it take no fewer.
+     * The number of shards of the sweep index (default 16, 1 to 256). All writers and sweeps must use the same value.
+     * The deployed republisher uses 16, so do not use fewer with it.
      */
     shards?: number;
   }>;
 
-/** The longest that a source keeps a message: https://cloud.google.com/pubsub/quotas#resource_limits */
+/** Pub/Sub's longest message retention: https://cloud.google.com/pubsub/quotas#resource_limits */
 const SHORTEST_RETENTION = '31d';
 
 /**
- * The caller makes the client and terminates it. Throws ConfigError for an invalid option.
+ * Stores schedules in Firestore. You create and terminate the client. Throws ConfigError for an invalid option.
  *
  * @example
  * const later = delay(queue, { topic: 'projects/shop/topics/orders', ledger: firestoreLedger(new Firestore()) });
@@ -88,7 +83,7 @@ export function firestoreLedger(
   const times = { ...LEDGER_TIMES, endedRetentionMs, lostGraceMs: toMilliseconds(lostAfter, 'lostAfter') };
   const entries = checkedFirestore(firestore).collection(collection);
 
-  // The server's clock minus this process's, from the latest query: it says until when entries are due.
+  // The server's time minus the local time at the latest query. It corrects the cutoff for due entries.
   let skewMs = 0;
 
   const ledger: TransactionalLedger<Transaction> = {
