@@ -224,7 +224,7 @@ function checkPayload(path: string, payload: unknown): void {
   } catch (error) {
     throw new PermanentError('INVALID_JOB', textOf(error));
   }
-  // jsonb refuses U+0000 and half a surrogate pair: https://www.postgresql.org/docs/current/datatype-json.html
+  // jsonb rejects U+0000 and unpaired surrogates: https://www.postgresql.org/docs/current/datatype-json.html
   if (/(?<!\\)(?:\\\\)*\\u(?:0000|d[89a-f])/i.test(text)) {
     throw new PermanentError(
       'INVALID_JOB',

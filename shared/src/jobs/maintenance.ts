@@ -1,5 +1,5 @@
 /**
- * The upkeep that every worker does for the whole queue: it makes due jobs ready, judges expired leases, creates recurring
+ * The upkeep that every worker does for the whole queue: it makes due jobs ready, handles expired leases, creates recurring
  * jobs and deletes expired records. Any number of processes can do this at once.
  *
  * It also warns if this process's event loop was blocked for long enough to put leases at risk.

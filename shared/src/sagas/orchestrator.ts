@@ -55,7 +55,7 @@ export type OrchestratorOptions = Readonly<{
  *
  * @example
  * const handle = inbox(firestoreInbox(firestore), { publisher })(
- *   orchestrator(firestoreSagas(firestore), [placeOrder], { topic: 'saga' }),
+ *   orchestrator(firestoreSagas(firestore), [placeOrder], { topic: 'saga', projectId: 'shop' }),
  * );
  * receive(pubsub.subscription('saga-sub'), compose(handle, [deadLetters, retryLater(queue, options), delay(queue, options)]), {
  *   consumer: 'order-sagas',

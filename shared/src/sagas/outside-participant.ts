@@ -33,7 +33,7 @@ export type Voided = Readonly<{ kind: 'voided' }>;
  * Return this from `call` if the service has canceled the idempotency key, so the call will never take effect.
  *
  * @example
- * const answer = voided();
+ * const result = voided();
  */
 export const voided = (): Voided => ({ kind: 'voided' });
 
@@ -75,12 +75,12 @@ export type OutsideOptions = Readonly<{
  *
  * @example
  * const charge = outsideParticipant(firestoreStepRecords(firestore), {
- *   replyTo: ['saga'],
+ *   replyTo: ['projects/shop/topics/saga'],
  *   steps: {
  *     charge: {
  *       async call({ total }: { total: number }, { saga, signal }) {
- *         const answer = await payments.charge({ total, idempotencyKey: saga.key, signal });
- *         return answer.declined ? refused('DECLINED') : done({ charge: answer.id });
+ *         const charged = await payments.charge({ total, idempotencyKey: saga.key, signal });
+ *         return charged.declined ? refused('DECLINED') : done({ charge: charged.id });
  *       },
  *     },
  *   },

@@ -41,7 +41,7 @@ export type Undone = Readonly<{ kind: 'undone'; reply: string }>;
  * PermanentError `INVALID_DATA` for a value that JSON cannot represent, and `LIMIT_EXCEEDED` above 900,000 bytes.
  *
  * @example
- * const answer = done({ charge: 'ch-17' });
+ * const result = done({ charge: 'ch-17' });
  */
 export function done(reply?: unknown): Done {
   const json = textOf(reply);
@@ -56,7 +56,7 @@ export function done(reply?: unknown): Done {
  * and the command is retried.
  *
  * @example
- * const answer = refused('LIMIT');
+ * const result = refused('LIMIT');
  */
 export function refused(code: string): Refused {
   checkCode(code);
@@ -67,7 +67,7 @@ export function refused(code: string): Refused {
  * Reports that the step was undone.
  *
  * @example
- * const answer = undone();
+ * const result = undone();
  */
 export const undone = (reply?: unknown): Undone => ({ kind: 'undone', reply: textOf(reply) });
 
@@ -110,7 +110,7 @@ export type ParticipantOptions<Tx> = Readonly<{
  *
  * @example
  * const credit = participant<Transaction>(firestoreStepRecords(firestore), {
- *   replyTo: ['saga'],
+ *   replyTo: ['projects/shop/topics/saga'],
  *   steps: {
  *     credit: {
  *       async do({ id, reserve }: { id: string; reserve: number }, { transaction }) {

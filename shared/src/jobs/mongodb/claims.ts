@@ -129,7 +129,7 @@ async function chosenOf(
   let slots = query.limit;
   for (const head of picked(heads)) {
     const { role, limitKey, crashes } = head;
-    // The head stays a candidate: where another worker has taken it since, this claim loses it and chooses again.
+    // The head stays a candidate. If another worker has taken it since, this claim loses it and chooses again.
     found.push(head);
     const limit = Math.min(slots, roomOf(role), roomOf(role, limitKey));
     if (crashes > 0 || limit <= 0) continue;

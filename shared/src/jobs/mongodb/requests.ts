@@ -66,7 +66,7 @@ const OPTIONS_POSITION = {
 /** A promise, or a cursor for `find` and `aggregate`. */
 type Pending = Promise<unknown> & Readonly<{ toArray(): Promise<unknown> }>;
 
-/** Of a cursor, only `toArray` is available. */
+/** A collection whose requests have timeouts. Its cursors support only `toArray`. */
 export type LimitedCollection<Schema extends Document> = Pick<
   Collection<Schema>,
   keyof typeof OPTIONS_POSITION | 'collectionName'

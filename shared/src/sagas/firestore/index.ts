@@ -55,7 +55,8 @@ export type FirestoreStepRecordsOptions = CallOptions &
  *
  * @example
  * const store = firestoreSagas(firestore);
- * const handle = inbox(firestoreInbox(firestore), { publisher })(orchestrator(store, [placeOrder], { topic: 'saga' }));
+ * const run = orchestrator(store, [placeOrder], { topic: 'saga', projectId: 'shop' });
+ * const handle = inbox(firestoreInbox(firestore), { publisher })(run);
  */
 export function firestoreSagas(
   firestore: Firestore,
@@ -114,7 +115,7 @@ export function firestoreSagas(
  * ConfigError for an invalid option.
  *
  * @example
- * const credit = participant(firestoreStepRecords(firestore), { replyTo: ['saga'], steps });
+ * const credit = participant(firestoreStepRecords(firestore), { replyTo: ['projects/shop/topics/saga'], steps });
  */
 export function firestoreStepRecords(
   firestore: Firestore,
