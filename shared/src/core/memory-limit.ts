@@ -15,6 +15,7 @@ const LARGEST_BYTES = 14 * MIB;
  * Returns a safe `limit` for `bytesInFlight` in a process with `memoryBytes` of memory. The result is (memory - 160
  * MiB) / 5, and at least 14 MiB so that the largest message fits.
  *
+ * @internal
  * @example
  * const limit = bytesFor(512 * 1_048_576); // 70 MiB
  */

@@ -29,6 +29,8 @@ export type DeadLetteringOptions = Readonly<{
 /**
  * The value of `deadLetterEncoding` if a dead letter's data contains the whole original. Read it with
  * `decodeMessage`.
+ *
+ * @internal
  */
 export const WHOLE_MESSAGE = 'message-v1';
 

@@ -7,6 +7,7 @@ import { callable } from '../core/options.ts';
  * Returns a payload store that calls `load` on first use. If `load` fails, the next call tries again. Throws
  * ConfigError if `load` is not a function.
  *
+ * @internal
  * @example
  * const store = lazyPayloads(async () => firestorePayloads(new Firestore()));
  */

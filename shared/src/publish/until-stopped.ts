@@ -8,6 +8,7 @@ import type { Publisher } from './publisher.ts';
  * Wraps a publisher so that pending and new publishes reject with TransientError `PUBLISH_STOPPED` after `stop` is
  * aborted. A rejected message may still reach the topic.
  *
+ * @internal
  * @example
  * const end = new AbortController();
  * const publisher = untilStopped(pubsubPublisher(pubsub), end.signal);

@@ -13,7 +13,11 @@ import { checkOptions, clock as aClock, log as aLog, required, text, whole } fro
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { ATTR, type Capability, count } from '../telemetry/instruments.ts';
 
-/** Limits the bytes that the requests of one process hold at once. */
+/**
+ * Limits the bytes that the requests of one process hold at once.
+ *
+ * @internal
+ */
 export type BytesInFlight = Readonly<{
   /** Runs one request. The bytes that it takes are released when `work` settles. */
   during<Result>(work: () => Promise<Result>): Promise<Result>;
@@ -46,6 +50,7 @@ const LINE_EVERY_MS = 60_000;
 /**
  * Creates a limit on the bytes that concurrent requests hold in memory. Throws ConfigError `INVALID_OPTION`.
  *
+ * @internal
  * @example
  * const room = bytesInFlight({ limit: bytesFor(512 * 1_048_576), clock, log, capability: 'delivery' });
  * const status = await room.during(async () => (room.take(contentLength) ? handle() : 429));
@@ -117,6 +122,7 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
  * Wraps a payload store so that loaded payloads count toward `room`. `get` rejects with TransientError `MEMORY_FULL`
  * if a payload does not fit.
  *
+ * @internal
  * @example
  * const room = bytesInFlight({ limit: bytesFor(512 * 1_048_576), capability: 'delivery' });
  * const bounded = payloadsThatFit(firestorePayloads(firestore), room);

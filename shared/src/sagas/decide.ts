@@ -29,7 +29,11 @@ import { advance, abort, stepRefused, stepSucceeded } from './progress.ts';
 import { checkState, fitInstance, MAX_SETTLED_STATE_BYTES, MAX_STATE_BYTES, MAX_TEXT_BYTES } from './size.ts';
 import { nextDueMs, withTimer } from './timer.ts';
 
-/** An event that the orchestrator applies to an instance. */
+/**
+ * An event that the orchestrator applies to an instance.
+ *
+ * @internal
+ */
 export type SagaEvent = Readonly<{
   /** The `dedupId` of the message, for the history. */
   id?: string;
@@ -64,7 +68,11 @@ export type SagaAnswer =
   | 'failed'
   | OperatorAnswer;
 
-/** What an event does to a saga: its next state, the commands to send, and its next timer. */
+/**
+ * What an event does to a saga: its next state, the commands to send, and its next timer.
+ *
+ * @internal
+ */
 export type Decision = Readonly<{
   answer: SagaAnswer;
   /** The instance to store. If it is absent, nothing is written or published. */
@@ -84,6 +92,7 @@ const HISTORY = 100;
  * it read the instance. `definition` must have the instance's version. Throws ConfigError `INVALID_OPTION` for an
  * invalid argument.
  *
+ * @internal
  * @example
  * const event = { kind: 'start', ref, body: JSON.stringify(order) } as const;
  * const { instance, commands } = decide(placeOrder, undefined, event, Date.now()); // commands: do credit

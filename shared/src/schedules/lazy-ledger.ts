@@ -19,6 +19,7 @@ export type LazyLedgerOptions = Readonly<{
  * Returns a ledger that calls `load` on first use. If `load` fails, the next call tries again. Throws ConfigError for
  * an invalid option.
  *
+ * @internal
  * @example
  * const ledger = lazyLedger(async () => firestoreLedger(new Firestore()));
  */

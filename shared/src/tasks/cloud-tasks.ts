@@ -174,6 +174,7 @@ function plaintextChannel(): ClientOptions {
 /**
  * Converts milliseconds to a protobuf timestamp. It rounds up to a whole millisecond, so a task is never early.
  *
+ * @internal
  * @example
  * const { seconds, nanos } = timestampOf(1_500); // 1 and 500,000,000
  */

@@ -20,6 +20,7 @@ type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
  * Returns a task's schedule time and retry count. Header names must be lowercase, as in Node. Invalid values are
  * omitted.
  *
+ * @internal
  * @example
  * const { etaMs, retryCount } = taskHeaders({ 'x-cloudtasks-taskretrycount': '2' });
  */
