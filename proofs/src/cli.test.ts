@@ -93,7 +93,7 @@ suite('the command on the local stack', () => {
     assert.match(lines.join('\n'), /\nheld {10}3, the first is 1\npoison {8}1: BAD.: never\\u001b\[2J \(/);
     assert.deepEqual(await run('streams', 'resume', 'k', ...of), {
       code: 0,
-      out: 'resumed: the next sweep goes on with it\n',
+      out: 'resumed: the next sweep will retry the message\n',
       err: '',
     });
     await assert.rejects(streams.skip(ref, 1), { code: 'NUMBER_HELD' });

@@ -91,7 +91,7 @@ if (binaries === undefined) {
       assert.match(early.err, /^error: Postgres: .* \(STORE_NOT_MIGRATED\)\n$/);
       assert.deepEqual(await command('migrate'), {
         code: 0,
-        out: 'the tables are those of this version\n',
+        out: 'The database is up to date.\n',
         err: '',
       });
       await pool.query('create role desk login');
@@ -171,7 +171,10 @@ if (binaries === undefined) {
       const claim = { roles: [{ role: 'shows', leaseMs: 30_000 }], limit: 1, suspect: false, ageingMs: 0 };
       const { claimed } = await store.exchange('worker-7', (call += 1), { renew: [], settle: [], claim });
       assert.match(await textOf('show', id), /\nstate +running\n[\s\S]*\nlease +worker-7 until .*Z\n/);
-      assert.match(await textOf('cancel', id), /^requested: it runs, and is told/);
+      assert.match(
+        await textOf('cancel', id),
+        /^requested: the job is running, so its handler will be asked to stop/,
+      );
       assert.match(await textOf('show', id), /\nstate +running, to be cancelled\n/);
       const settle = claimed.map(({ token }) => ({
         held: { id, token },
@@ -180,13 +183,13 @@ if (binaries === undefined) {
       await store.exchange('worker-7', (call += 1), { renew: [], settle });
       const ended = await textOf('show', id);
       assert.match(ended, /\nstate +cancelled\nruns +1\n/);
-      assert.match(ended, /\n\n20\S+Z +cancelled +began after \d+ ms, ran \d+ ms$/);
+      assert.match(ended, /\n\n20\S+Z +cancelled +started after \d+ ms, ran \d+ ms$/);
       assert.doesNotMatch(ended, /payload|lease|run at/);
       assert.match(await textOf('cancel', id), /^tooLate: /);
       assert.deepEqual(await command('show', '999999'), {
         code: 1,
         out: '',
-        err: 'error: there is no job 999999, or it ended more than 14 days ago; accepted: one that jobs list or jobs dead shows (JOB_UNKNOWN)\n',
+        err: 'error: There is no job 999999, or it ended more than 14 days ago. Use an ID from "jobs list" or "jobs dead". (JOB_UNKNOWN)\n',
       });
     });
 
@@ -210,7 +213,7 @@ if (binaries === undefined) {
         /\nstate +dead\n[\s\S]*\npayload +\{"page":1\}\nerror +BAD: no paper\n\n20\S+Z +dead /,
       );
       assert.deepEqual((await run('relaunch', one, '999999')).lines, [
-        'relaunched 1 of 2; the rest is not dead, or not there',
+        'relaunched 1 of 2; the other jobs are not dead or do not exist',
       ]);
       assert.match(await textOf('show', one), /\nstate +ready\n[\s\S]*\nruns +0\/3\n/);
       assert.deepEqual((await run('discard', other)).object, { ids: [other], discarded: 1 });
@@ -240,7 +243,7 @@ if (binaries === undefined) {
       await pool.query(
         `insert into jobs.job_key values (decode('ff', 'hex'), 'r', decode('ff', 'hex'), 1, now() - interval '1 day')`,
       );
-      assert.deepEqual((await run('tidy')).lines, ['deleted keys: 1, rows of the log: 0']);
+      assert.deepEqual((await run('tidy')).lines, ['Deleted keys: 1. Deleted log rows: 0.']);
     });
 
     test('work runs the handlers of a module, and ends with SIGTERM and exit code 0', async (t) => {
@@ -291,8 +294,8 @@ if (binaries === undefined) {
       }
       child.kill('SIGTERM');
       assert.deepEqual(await closed, [0, null], err);
-      assert.equal(err, 'works works, 2 at once; SIGTERM or Ctrl-C ends it\n');
-      assert.equal(out, 'stopped: what it held has ended, or was given back\n');
+      assert.equal(err, 'Running works with concurrency 2. Stop with Ctrl-C or SIGTERM.\n');
+      assert.equal(out, 'The worker has stopped. Its jobs have finished or were returned to the queue.\n');
     });
 
     test('without the package pg the command says that it needs it', async () => {
@@ -308,7 +311,7 @@ if (binaries === undefined) {
       });
       assert.match(
         err,
-        /^error: commands for Postgres need the package pg; accepted: .* \(CLIENT_MISSING\)\n$/,
+        /^error: Postgres commands need the package pg\. Run "npm install pg"\. Cause: no pg \(CLIENT_MISSING\)\n$/,
       );
     });
 

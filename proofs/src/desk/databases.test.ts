@@ -234,7 +234,7 @@ test('a DATABASE_URL that cannot serve is named, and its password is not', async
   for (const [url, action, message] of [
     [undefined, 'sagas list', /^DATABASE_URL is not set/],
     ['mongodb://127.0.0.1/shop', 'sagas list', /^DATABASE_URL is a MongoDB URL/],
-    ['mongodb://user:secret@', 'jobs list', /^DATABASE_URL is no URL(?!.*secret)/],
+    ['mongodb://user:secret@', 'jobs list', /^DATABASE_URL is not a valid MongoDB URL(?!.*secret)/],
   ] as const)
     await assert.rejects(deskAt(t, url).ask(action), { message });
 });

@@ -250,7 +250,7 @@ test('the command windows is a gate that needs neither credentials nor a server'
   assert.match(fitting.stdout, /holds +record lifetime 8d \(DEDUP_RETENTION\) +≥ message retention 7d/);
   const broken = await command('windows', keeping('2d'));
   assert.equal(broken.code, 1);
-  assert.match(broken.stdout, /RETENTION_TOO_SHORT: DEDUP_RETENTION is 2d.*set DEDUP_RETENTION to/);
+  assert.match(broken.stdout, /RETENTION_TOO_SHORT: DEDUP_RETENTION is 2d.*Set DEDUP_RETENTION to/);
 });
 
 const failFirestore = (code: 'UNAVAILABLE' | 'FAILED_PRECONDITION') =>

@@ -393,7 +393,7 @@ test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud
 
     for (const [republisher, outboxes, says] of [
       ['{}', '[]', /republisher must have either app_engine or cloud_run/],
-      ['{ app_engine = "a", cloud_run = "b" }', '[]', /republisher must have one of/],
+      ['{ app_engine = "a", cloud_run = "b" }', '[]', /republisher must have either/],
       ['null', '["other"]', /outboxes must be names that functions has/],
     ] as const) {
       await writeFile(file, watched(republisher, outboxes));

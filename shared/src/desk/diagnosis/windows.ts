@@ -36,10 +36,12 @@ export type Proof = Readonly<{
   unread: readonly Readonly<{ text: string; isOutage: boolean }>[];
 }>;
 
+const RETENTION_OPTION = /\b[Tt]he (?:deduplication )?retention\b/g;
+
 /** The library's text names its option, which an operator could take for the retention of the subscription. */
 function remedyOf({ code, left: [name], text }: Comparison): Pick<Inequality, 'text' | 'incident'> {
   return {
-    text: name === 'record lifetime' ? text.replaceAll(/\bretention\b/g, 'DEDUP_RETENTION') : text,
+    text: name === 'record lifetime' ? text.replaceAll(RETENTION_OPTION, 'DEDUP_RETENTION') : text,
     ...(code === 'RETENTION_TOO_SHORT' && { incident: 'docs/incidents/short-records.md' }),
   };
 }
