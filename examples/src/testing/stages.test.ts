@@ -1,4 +1,4 @@
-/** One exploration for each stage. `charge`, `ship` and `remind` are the example handlers in ../handlers.ts. */
+/** One exploration per stage. `charge`, `ship` and `remind` are the example handlers in ../handlers.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ack, outgoing } from 'pubsub-guarantees';

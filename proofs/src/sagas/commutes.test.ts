@@ -46,7 +46,7 @@ test('an undo that writes back the old value is shown with the shortest order th
     },
   };
   const lines = [
-    'the step does not commute:',
+    'The step does not commute. These orders leave different data:',
     '  do(bodies[1]) leaves 75',
     '  do(bodies[0]), do(bodies[1]), undo(bodies[0]) leaves 100',
   ];
@@ -66,6 +66,6 @@ test('a body that is always refused, and an undo that refuses, fail the check', 
 });
 
 test('one body alone, and a step without an undo, are refused', async () => {
-  await assert.rejects(check(credit, [10]), /bodies is .*Expected: a list of 2 to 3/);
+  await assert.rejects(check(credit, [10]), /bodies is .*Expected: an array of 2 to 3/);
   await assert.rejects(check({ do: async () => done() }), /step.undo is undefined/);
 });

@@ -84,7 +84,7 @@ test('the real client repeats a commit whose reply is lost, and the stack kills 
 test('a module that does not start is refused with the reason', async () => {
   await assert.rejects(exploreOnStack(stack, { ...common, module: moduleOf('missing') }), {
     name: 'ConfigError',
-    message: /^module is one that does not start:[^]*Cannot find module/,
+    message: /^module is a module that fails to start:[^]*Cannot find module/,
   });
 });
 

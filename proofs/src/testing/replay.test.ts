@@ -35,11 +35,11 @@ test('a failure is the same in every process, and its name alone runs it again',
   assert.deepEqual([first.passed, second.passed, again.passed], [false, false, false]);
   assert.match(
     first.text,
-    /mailed: does not hold with 1 fault: once\/complete#1=crash-before {3}\(run 5 of 32\)/,
+    /Invariant "mailed" failed with 1 fault: once\/complete#1=crash-before {3}\(run 5 of 32\)/,
   );
   assert.match(
     again.text,
-    /mailed: does not hold with 1 fault: once\/complete#1=crash-before {3}\(one run\)/,
+    /Invariant "mailed" failed with 1 fault: once\/complete#1=crash-before {3}\(one run\)/,
   );
   const lines = new Set(linesOf(first.text));
   assert.equal(lines.size, 11, first.text);
@@ -51,7 +51,7 @@ test('a success is one line', async () => {
   const { passed, text } = await run({ MAIL: 'not looked at' });
   assert.ok(passed, text);
   const [said] = text.split('\n');
-  assert.equal(said, 'explore once: 32 runs, 5 steps, every promise holds');
+  assert.equal(said, 'explore once: 32 runs, 5 steps, all invariants hold');
 });
 
 test('under vitest a success is one line, and a failed expect comes with the trace', async () => {
@@ -59,6 +59,6 @@ test('under vitest a success is one line, and a failed expect comes with the tra
   const root = fileURLToPath(new URL('child', import.meta.url));
   const { text } = await run({ NO_COLOR: '1' }, [vitest, 'run', '--root', root, '--reporter=default']);
   assert.match(text, /1 failed \| 1 passed/);
-  assert.match(text, /^explore once: 25 runs, 4 steps, every promise holds$/m);
+  assert.match(text, /^explore once: 25 runs, 4 steps, all invariants hold$/m);
   assert.match(text, /once\/complete#1=crash-before[^]*← second[^]*to have a length of 1 but got 2/);
 });

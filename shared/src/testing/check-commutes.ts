@@ -1,9 +1,9 @@
 /**
- * Checks that a step of a saga commutes with the same step of other sagas. Sagas are not isolated from each other, so
- * another saga's `do` may come between a `do` and its `undo`, and an undo that writes back an old value wipes it out.
+ * Checks that a saga step commutes with the same step of other sagas. Sagas are not isolated, so another saga's `do`
+ * can run between a `do` and its `undo`. An `undo` that restores an old value then erases that saga's change.
  *
- * Copies of a command, and an undo that overtakes its `do`, never reach the step: its record answers them. So the orders
- * here are all that a step can meet.
+ * Duplicate commands, and an `undo` that overtakes its `do`, never reach the step, because the step record handles
+ * them. The orders that are checked here are therefore the only possible ones.
  */
 import { AssertionError } from 'node:assert';
 import { inspect, isDeepStrictEqual } from 'node:util';
@@ -14,13 +14,13 @@ import { callable, checkOptions, holding, required } from '../core/options.ts';
 import type { ParticipantStep } from '../sagas/participant.ts';
 
 export type CommutesOptions<Tx> = Readonly<{
-  /** The bodies of two or three sagas that touch the same data. `do` and `undo` of a saga get the same one. */
+  /** The command bodies of two or three sagas that touch the same data. A saga's `do` and `undo` get the same body. */
   bodies: readonly unknown[];
-  /** Puts the data into the state that each order starts from. */
+  /** Restores the initial data before each order is run. */
   reset(): Promise<unknown>;
-  /** Runs `work` in a transaction: commits where it resolves, and rolls back and rejects with its error where it rejects. */
+  /** Runs `work` in a transaction. It must commit if `work` resolves, and roll back and rethrow if `work` rejects. */
   transact(work: (transaction: Tx) => Promise<void>): Promise<unknown>;
-  /** Reads what must not depend on the order, as a fresh value. The check compares it with `isDeepStrictEqual`. */
+  /** Returns a fresh copy of the data that must not depend on the order. It is compared with `isDeepStrictEqual`. */
   observe(): Promise<unknown>;
 }>;
 
@@ -30,11 +30,12 @@ type Call = Readonly<{ action: 'do' | 'undo'; saga: number }>;
 const MOST_BODIES = 3;
 
 /**
- * Runs `do` and `undo` of the sagas in every order, the shortest first. Orders that leave the same sagas done must leave
- * the same data. A `do` that refuses is rolled back, and ends its order. Resolves with the number of orders compared.
+ * Runs the sagas' `do` and `undo` calls in every possible order, shortest first. Two orders that leave the same sagas
+ * completed must leave the same data. A refused `do` is rolled back and ends that order. Resolves to the number of
+ * orders compared.
  *
- * Rejects with an AssertionError that shows two orders that differ, an undo that refuses, or a body that is refused in
- * every order; with what the step throws; and with ConfigError `INVALID_OPTION`.
+ * Rejects with an AssertionError if two orders leave different data, if an `undo` is refused, or if a body is refused
+ * in every order. Errors from the step propagate. Invalid options cause ConfigError `INVALID_OPTION`.
  *
  * @example
  * const account = accounts.doc('ada');
@@ -74,22 +75,22 @@ export async function checkCommutes<Tx>(
       const lines = [first, played].map(
         (one) => `  ${show(one.order)} leaves ${inspect(one.data, { depth: null })}`,
       );
-      fail(['the step does not commute:', ...lines].join('\n'));
+      fail(['The step does not commute. These orders leave different data:', ...lines].join('\n'));
     }
     for (const saga of sagas.filter((one) => callsOf(one) < 2))
       orders.push([...order, { action: callsOf(saga) === 0 ? 'do' : 'undo', saga }]);
   }
   for (const saga of neverDone)
-    fail(`the step refuses bodies[${saga}] in every order, so that body checks nothing`);
+    fail(`The step refuses bodies[${saga}] in every order. Use a body that the step accepts.`);
   return compared;
 }
 
 function someBodies(path: string, value: unknown): void {
   if (!Array.isArray(value) || value.length < 2 || value.length > MOST_BODIES)
-    throw refused(path, value, `a list of 2 to ${MOST_BODIES} bodies`);
+    throw refused(path, value, `an array of 2 to ${MOST_BODIES} bodies`);
 }
 
-/** False where the step refuses a `do` of the order. */
+/** Returns false if the step refuses a `do` in this order. */
 async function play<Tx>(
   step: ParticipantStep<Tx>,
   options: CommutesOptions<Tx>,
@@ -109,7 +110,7 @@ async function play<Tx>(
         });
         if (action === 'do' && answer?.kind === 'refused') throw rollBack;
         if (answer?.kind !== (action === 'do' ? 'done' : 'undone'))
-          fail(`${show(order)} ends with ${inspect(answer)}, so the saga could not end`);
+          fail(`${show(order)} ends with ${inspect(answer)}, so the saga could never finish.`);
       });
     } catch (error) {
       if (error === rollBack) return false;

@@ -1,6 +1,6 @@
 /**
- * `pubsub-guarantees/testing`: a search for the crash that a handler does not survive, virtual time, a publisher that
- * remembers, and every port in memory, with the faults that a test asks for. Nothing here outlives its process.
+ * `pubsub-guarantees/testing`: the crash explorer, a virtual clock, a recording publisher and in-memory stores that can
+ * inject faults. All data is lost when the process exits.
  */
 export { type MemoryInbox, memoryInbox, type MemoryTransaction } from '../dedup/inbox/memory.ts';
 export { memoryClaims } from '../dedup/memory.ts';

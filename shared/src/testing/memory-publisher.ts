@@ -1,20 +1,18 @@
-/**
- * A publisher that remembers, and fails on request before or after it has taken the message.
- */
+/** An in-memory publisher for tests. It can fail a call before or after it accepts the message. */
 import { TransientError } from '../core/errors.ts';
 import { checkOutgoing, type OutgoingMessage } from '../core/message.ts';
 import type { Publisher } from '../publish/publisher.ts';
 
-/** A publisher that keeps its messages, and whose calls a test can fail. */
+/** A publisher that records its messages and can fail chosen calls. */
 export type MemoryPublisher = Publisher &
   Readonly<{
     published: readonly OutgoingMessage[];
-    /** What the n-th call (from 1) does instead of succeeding. */
+    /** Fails the given call, counting from 1. With `'reply lost'`, the message is still recorded. */
     failOn(call: number, how: 'refused' | 'reply lost'): void;
   }>;
 
 /**
- * Takes what Pub/Sub takes, and refuses the rest as it does.
+ * Creates a publisher that records messages in memory. It rejects messages that Pub/Sub would reject.
  *
  * @example
  * const publisher = memoryPublisher();

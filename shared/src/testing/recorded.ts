@@ -1,6 +1,4 @@
-/**
- * Messages from a file, so that a fix is explored with the very messages that failed.
- */
+/** Reads messages from a file, so that you can test a fix with the messages that failed. */
 import { ATTRIBUTE, without } from '../core/attributes.ts';
 import { refused, refusedAs, textOf } from '../core/errors.ts';
 import { InputError, jsonLines, readText } from '../input/index.ts';
@@ -9,7 +7,7 @@ import { readEnvelope } from '../receive/envelope.ts';
 import { isFields } from '../receive/fields.ts';
 import { START_MS } from './virtual-clock.ts';
 
-/** What the toolkit added when it gave the message up. The handler did not see these. */
+/** The attributes that dead-lettering adds. The handler never saw them. */
 const ADDED = [
   ATTRIBUTE.deadLetterReason,
   ATTRIBUTE.deadLetterError,
@@ -23,10 +21,11 @@ const MAX_FILE_BYTES = 256 * 1_048_576;
 const FORM = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attributes": { … } }';
 
 /**
- * Reads messages for `explore` from a file of JSON lines. Each line is a message in Pub/Sub's REST form (`data` in
- * base64, `attributes`, `orderingKey`, `messageId`, `publishTime`), alone or under `message` as in the body of a push.
- * A dead letter loses the attributes that say why it is one. Throws ConfigError `INVALID_OPTION`, with the number of
- * the line, for a file that cannot be read, is empty, or holds anything else.
+ * Reads messages for `explore` from a JSON Lines file. Each line is a message in Pub/Sub's REST format (`data` in
+ * base64, `attributes`, `orderingKey`, `messageId`, `publishTime`), or a push request body with such a `message`. The
+ * toolkit's dead-letter attributes are removed.
+ *
+ * Throws ConfigError `INVALID_OPTION` if the file is unreadable, is empty or has an invalid line.
  *
  * @example
  * const failed = recorded(new URL('letters.jsonl', import.meta.url));

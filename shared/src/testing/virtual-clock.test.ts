@@ -73,8 +73,8 @@ test('until() moves as far as the promise needs, and passes a rejection on', asy
 
 test('until() fails rather than hanging when no timer can help', async () => {
   const clock = virtualClock(0);
-  await assert.rejects(clock.until(new Promise(() => {})), /no timer is left/);
-  await assert.rejects(clock.until(sleep(clock, 7_200_000), 1_000), /no timer is left/);
+  await assert.rejects(clock.until(new Promise(() => {})), /has no timer that could settle it/);
+  await assert.rejects(clock.until(sleep(clock, 7_200_000), 1_000), /has no timer that could settle it/);
 });
 
 test('runToIdle() runs repeating work up to its limit', async () => {

@@ -1,6 +1,6 @@
 /**
- * A clock that advances only when a test moves it. Timers fire in order of their time, then of their making, and
- * everything that follows from one is done before the next fires.
+ * A clock for tests. Timers fire in order of due time, then of creation. All promise callbacks from one timer run
+ * before the next timer fires.
  */
 // oxlint-disable-next-line no-restricted-imports -- not the global one, which a test runner's fake timers replace
 import { setImmediate } from 'node:timers';
@@ -9,15 +9,17 @@ import type { Clock } from '../core/clock.ts';
 /** A clock that moves only when a test moves it. */
 export type VirtualClock = Clock &
   Readonly<{
-    /** Moves time forward, firing what falls due on the way. */
+    /** Moves time forward and fires the timers that become due. */
     advance(milliseconds: number): Promise<void>;
     /** Moves from timer to timer until none is left, or `limitMs` of virtual time have passed. */
     runToIdle(limitMs?: number): Promise<void>;
-    /** Moves until `done` settles, and answers with it. Throws if it needs more than `limitMs` of virtual time. */
+    /**
+     * Advances until `done` settles and returns its result. Throws if that takes more than `limitMs` of virtual time.
+     */
     until<Value>(done: Promise<Value>, limitMs?: number): Promise<Value>;
-    /** The machine sleeps: wall time goes on, while the monotonic clock and its timers stop. */
+    /** Simulates a suspended machine: wall time advances, but the monotonic clock and its timers do not. */
     suspend(milliseconds: number): void;
-    /** Timers that have not fired. */
+    /** The number of timers that have not fired. */
     pending(): number;
   }>;
 
@@ -25,11 +27,12 @@ type Timer = { at: number; order: number; callback: () => void };
 
 export const START_MS = Date.UTC(2030, 0, 1);
 
-/** An hour: more than any test waits for by accident. */
+/** The default limit of virtual time, which stops a test that waits by accident. */
 const LIMIT_MS = 3_600_000;
 
 /**
- * `startMs` is its wall time at the beginning, in milliseconds since the epoch (default: the beginning of 2030).
+ * Creates a clock that moves only when you advance it. `startMs` is its initial time in milliseconds since the epoch
+ * (default: the start of 2030).
  *
  * @example
  * const clock = virtualClock();
@@ -87,7 +90,9 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
       while (!finished) {
         const timer = next();
         if (timer === undefined || timer.at > end)
-          throw new Error('not done, and no timer is left that could change it');
+          throw new Error(
+            'The promise is still pending, and the virtual clock has no timer that could settle it.',
+          );
         await fire(timer);
       }
       return done;

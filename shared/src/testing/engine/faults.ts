@@ -1,33 +1,33 @@
 /**
- * What a network, and a client that repeats requests by itself, can do to one request. The request is a function that
- * applies it; what the caller learns is how the returned promise settles.
+ * Simulates the faults that a network or a retrying client can cause in one request. A request is a function that
+ * applies its effect. The caller sees only how the returned promise settles.
  */
 import { type Clock, sleep } from '../../core/clock.ts';
 import type { Random } from './random.ts';
 
-/** All times are milliseconds. A crash is the fault of a process: only `startProcess` plays it. */
+/** Times are in milliseconds. Only `startProcess` injects crashes, because they affect a whole process. */
 export type Fault =
-  /** Applied and answered, after a time on its way there and a time on its way back. */
+  /** The request succeeds, with latency in each direction. */
   | Readonly<{ kind: 'none'; beforeMs?: number; afterMs?: number }>
-  /** Not applied, and an error. */
+  /** The request fails without being applied. */
   | Readonly<{ kind: 'refused' }>
-  /** Applied, and an error. */
+  /** The request is applied, but the caller gets an error. */
   | Readonly<{ kind: 'reply lost' }>
-  /** An error now, applied later. */
+  /** The caller gets an error now, and the request is applied later. */
   | Readonly<{ kind: 'delayed'; byMs: number }>
-  /** Applied, its reply lost, and sent again by the client: the caller gets the answer to the second request. */
+  /** The request is applied, its reply is lost, and the client retries. The caller gets the second reply. */
   | Readonly<{ kind: 'repeated' }>
-  /** Applied and answered now, and applied once more later: the first one was in flight when the client repeated it. */
+  /** The request succeeds now, and a delayed copy of it is applied later. */
   | Readonly<{ kind: 'late copy'; byMs: number }>
-  /** The process ends before or after the request is applied: nothing comes back. */
+  /** The process dies before or after the request is applied, and gets no reply. */
   | Readonly<{ kind: 'crash'; when: 'before' | 'after' }>;
 
 export type NetworkFault = Exclude<Fault, { kind: 'crash' }>;
 
-/** The error of a request that went wrong. `how` is a short text for people. */
+/** Creates the error for a failed request. `how` is a short description. */
 export type Lost = (how: string) => Error;
 
-/** Plays one request with its fault. `undefined` is `none` at once. */
+/** Runs one request with its fault. If the fault is `undefined`, the request runs immediately. */
 export async function send<Value>(
   clock: Clock,
   fault: NetworkFault | undefined,
@@ -59,12 +59,12 @@ export async function send<Value>(
   }
 }
 
-/** No caller gets its answer. */
+/** Applies the request later and discards its result. */
 function applyLater(clock: Clock, milliseconds: number, apply: () => Promise<unknown>): void {
   clock.after(milliseconds, () => void apply().catch(() => undefined));
 }
 
-/** The faults of a list, one after the other, and again from its beginning: what a drawn schedule holds. */
+/** Returns the listed faults in order, and starts again after the last one. */
 export function inTurn<One>(faults: readonly One[]): () => One | undefined {
   let calls = 0;
   return () => faults[(calls += 1) % faults.length];

@@ -1,6 +1,6 @@
 /**
- * The clock of a process that can be paused: time goes on, but its timers do not fire before `resume`, when other
- * waiting work may already have run. A process whose clock is never resumed has died.
+ * The clock of a process that can be paused. Time keeps passing, but no timer fires until `resume` is called. A clock
+ * that is never resumed simulates a dead process.
  */
 import type { Clock } from '../../core/clock.ts';
 

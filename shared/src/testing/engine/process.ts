@@ -1,42 +1,41 @@
 /**
- * A process that can be paused, and can die at every await. Between it and its ports, its clock and its handler stands
- * `call`. What the process has sent by the time of its death is applied all the same; it gets no answer any more, and
- * none of its timers fires. While it is paused, replies wait; when it goes on, it gets the replies before its timers
- * fire, which is the harder order for code that judges by its clock.
+ * A simulated process that can pause or die at any await. All of its requests go through `call`, and the plan decides
+ * which ones fail.
  *
- * It knows no port: which requests there are, and what goes wrong with which, says the plan.
+ * Requests that the process sent before it died are still applied, but it gets no replies and its timers never fire.
+ * After a pause, replies arrive before overdue timers fire, which is the harder order for code that checks its clock.
  */
 import type { Clock } from '../../core/clock.ts';
 import { type Fault, send } from './faults.ts';
 import { pausable } from './pausable.ts';
 
-/** `before`: the request is not sent yet. `after`: it is applied, and its answer has not reached the process. */
+/** `before` means that the request is not sent yet. `after` means that it is applied, but the reply has not arrived. */
 export type When = 'before' | 'after';
 
 export type Plan<Request extends string = string> = Readonly<{
-  /** What goes wrong with a request on its way. Asked once for each request, inside the call. Default: nothing. */
+  /** Returns the fault for a request. It is called once per request. Default: no fault. */
   faultOf?(request: Request): Fault | undefined;
   /** Whether the process dies here: asked before each request, and after each that was applied and answered. */
   dies?(request: Request, when: When): boolean;
-  /** Called once, at its death: to start another one, for example. */
+  /** Called once when the process dies, for example to start a replacement. */
   died?(): void;
   /** The error of a request that was refused, or of which the reply was lost. */
   lost(request: Request, how: string): Error;
 }>;
 
 export type Process<Request extends string = string> = Readonly<{
-  /** Time as the process sees it: its timers wait while it is paused, and are forgotten when it dies. */
+  /** The process's clock. Its timers wait during a pause and are dropped when the process dies. */
   clock: Clock;
   /** One request, which goes wrong as planned. Never settles when the process dies before the answer reaches it. */
   call<Value>(request: Request, apply: () => Promise<Value>): Promise<Value>;
-  /** A place that is no request, for example inside a transaction or at a timer. Whether the process lives on. */
+  /** A crash point that is not a request, for example inside a transaction. Returns whether the process survives. */
   pass(request: Request, when: When): boolean;
   /** Resolves while the process runs: when its pause is over, never once it is dead. */
   awake(): Promise<void>;
   alive(): boolean;
   /** Dies between two awaits. */
   crash(): void;
-  /** Does nothing for so many milliseconds; another pause replaces this one. Does nothing to a dead process. */
+  /** Pauses the process for this many milliseconds, replacing any current pause. It has no effect on a dead process. */
   pause(milliseconds: number): void;
 }>;
 
@@ -44,7 +43,7 @@ export function startProcess<Request extends string = string>(
   clock: Clock,
   plan: Plan<Request>,
 ): Process<Request> {
-  /** What every await of the process also waits for. */
+  /** A promise that every await of the process also waits for. */
   let paused: Promise<void> | undefined;
   let isAlive = true;
   const own = pausable(clock);
@@ -81,7 +80,7 @@ export function startProcess<Request extends string = string>(
         pass(request, 'after');
         return value;
       } finally {
-        // An error, too, reaches a running process alone.
+        // Errors are also delivered only while the process is running.
         if (paused !== undefined) await awake();
       }
     },

@@ -1,10 +1,8 @@
-/**
- * A small seeded generator (mulberry32), so that one number names a whole schedule.
- */
+/** A small seeded random number generator (mulberry32), so that one seed reproduces a whole fault schedule. */
 export type Random = Readonly<{
   /** True with this probability. */
   chance(share: number): boolean;
-  /** A whole number from 0, below `limit`. */
+  /** Returns an integer from 0 to `limit - 1`. */
   upTo(limit: number): number;
   pick<Item>(items: readonly Item[]): Item;
 }>;

@@ -1,27 +1,29 @@
 /**
- * Names of cases. A fault is a step and what goes wrong there, `once/complete#1=crash-before`; a case is its faults in
- * the order in which they strike, joined by commas; `none` is the case without one. A step is `NAME#N`: the N-th call of
- * that name in the first delivery. `@2` behind it stands for the second delivery, `@relay1` for the first pass of a relay.
+ * Formats and parses case names. A fault is written `STEP=KIND`, for example `once/complete#1=crash-before`. A case is
+ * a comma-separated list of faults in the order they occur, or `none`.
+ *
+ * The step `NAME#N` is the Nth call of that name in the first delivery. The suffix `@2` selects the second delivery,
+ * and `@relay1` selects the first pass of a relay.
  */
 import { refusedAs } from '../../core/errors.ts';
 
-/** What can go wrong at a step. */
+/** The faults that can be injected at a step. */
 export const FAULT_KINDS = [
   /** The process dies, and the call is not made. */
   'crash-before',
-  /** The call is applied; then the process dies, and gets no answer. */
+  /** The call is applied, and then the process dies without a reply. */
   'crash-after',
-  /** The call is applied, and its answer is lost: an error. */
+  /** The call is applied, but the caller gets an error. */
   'lost-reply',
-  /** The call is not applied: an error. */
+  /** The call fails without being applied. */
   'error',
   /** A second delivery, or pass, starts at this step, in another process. */
   'duplicate',
-  /** Delivered once more after its end. */
+  /** The message is redelivered after its delivery has finished. */
   'again',
-  /** The process does nothing for longer than its lease and its delivery, and then goes on with this step. */
+  /** The process freezes for longer than its lease and ack deadline, and then continues with this step. */
   'stall',
-  /** An error now; the call is applied when its caller has given up. Of a message: it comes behind all others. */
+  /** The call fails now and is applied later. For a message, it arrives after all the others. */
   'late',
 ] as const;
 
@@ -38,14 +40,14 @@ export const nameOfCase = (faults: readonly PlannedFault[]): string =>
 
 const FAULT = /^([^\s=,#@]+#[1-9]\d*(?:@[a-z-]*[1-9]\d*)?)=([a-z-]+)$/;
 
-/** Throws ConfigError for a text that is no name. `path` is where it comes from. */
+/** Throws ConfigError if `text` is not a case name. `path` names the source of the text in the error. */
 export function parseCase(path: string, text: string): readonly PlannedFault[] {
   if (text.trim() === NONE) return [];
   return text.split(',').map((part) => {
     const [, step, kind] = FAULT.exec(part.trim()) ?? [];
     const known = FAULT_KINDS.find((one) => one === kind);
     if (step !== undefined && known !== undefined) return { step, kind: known };
-    const accepted = `none, or STEP#N=FAULT, several joined by commas, where FAULT is ${FAULT_KINDS.join(', ')}`;
+    const accepted = `none, or a comma-separated list of STEP#N=FAULT, where FAULT is one of ${FAULT_KINDS.join(', ')}`;
     throw refusedAs(path, JSON.stringify(part), accepted);
   });
 }

@@ -1,7 +1,6 @@
 /**
- * The subscription of a run: it delivers each message until an acknowledgement of it has arrived, as Pub/Sub does. A
- * delivery that is refused comes again after a growing pause, one that is not answered after its deadline, and one whose
- * process died 30 s after that.
+ * The simulated subscription. Like Pub/Sub, it delivers each message until it is acknowledged. It redelivers a nacked
+ * message with backoff, an unanswered message after the ack deadline, and any message 30 s after its process dies.
  */
 import { sleep } from '../../core/clock.ts';
 import { codeOf, textOf, TransientError } from '../../core/errors.ts';
@@ -14,8 +13,8 @@ import type { Observed } from './observed.ts';
 import { DELIVERY, type Activity, type World } from './world.ts';
 
 /**
- * What a process answers about a message. `settleNow` is for a handler that acknowledges while it still runs: from then
- * on its own answer counts for nothing.
+ * A process's response to a message. A handler that acknowledges while it is still running calls `settleNow`, and its
+ * return value is then ignored.
  */
 export type Deliver = (message: Message, settleNow: (outcome: Outcome) => void) => Promise<Outcome>;
 
@@ -32,17 +31,17 @@ export type Subscription = Readonly<{
 export type SubscriptionParts = Readonly<{
   world: World;
   observed: Observed;
-  /** A process that takes a delivery; another one than `not` where there is one. */
+  /** Returns a process for a delivery, avoiding `not` if possible. */
   pick(not?: Machine): Running;
   /** Whether messages can overtake each other. */
   canOvertake: boolean;
 }>;
 
-/** Of Pub/Sub, here: longer than a lease of 30 s, so that a delivery which comes again can take over. */
+/** Longer than a lease of 30 s, so that a redelivery can take over the lease. */
 const ACK_DEADLINE_MS = 60_000;
 const AFTER_DEATH_MS = 30_000;
 const BACKOFF = { minMs: 10_000, maxMs: 600_000 };
-/** A message that comes behind all others. */
+/** The delay of a message that is overtaken by all the others. */
 const OVERTAKEN_MS = 15_000;
 
 export function subscription({ world, observed, pick, canOvertake }: SubscriptionParts): Subscription {
@@ -56,7 +55,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
     counts: new Map(),
   };
 
-  /** One delivery. Resolves once its answer is known, or that there is none. */
+  /** Runs one delivery. Resolves when its outcome is known or it has timed out. */
   const attempt = (
     message: Message,
     index: number,
@@ -73,7 +72,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
         resolve(how);
       };
       const cancel = clock.after(ACK_DEADLINE_MS, () => {
-        if (!isOver) world.say('no answer within the ack deadline', activity);
+        if (!isOver) world.say('the ack deadline expires', activity);
         end('unanswered');
       });
       machine.onDeath(() => {
@@ -142,7 +141,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
           ? world.within(arrivals, () => world.step('message', 'message')).fault
           : undefined;
         if (fault === 'late') {
-          world.say(`✗ message ${index + 1} comes behind all others`, arrivals);
+          world.say(`✗ message ${index + 1} arrives after all the others`, arrivals);
           await sleep(clock, OVERTAKEN_MS);
         }
         await until(message, index);

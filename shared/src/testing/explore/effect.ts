@@ -1,6 +1,6 @@
 /**
- * Doubles of what a handler does outside of the toolkit: a card service, a mailer, a database of its own. Every call of a
- * method is a step at which the world may fail, and what was applied is remembered for the invariants.
+ * Test doubles for the services that a handler calls, such as a payment provider or a mailer. Each method call is a
+ * step where a fault can be injected. Applied calls are recorded for the invariants.
  */
 import { TransientError } from '../../core/errors.ts';
 import { callable, checkOptions, flag, listOf, text } from '../../core/options.ts';
@@ -17,30 +17,30 @@ type ArgumentsOf<Api> = {
 
 export type EffectOptions<Api extends object> = Readonly<{
   /**
-   * The idempotency key of a call, where the service behind honours one: a second call of a method under the same key is
-   * answered as the first one and not applied. Undefined for a call without one. Default: no call has a key.
+   * Returns a call's idempotency key, or undefined if it has none. A second call of the same method with the same key
+   * returns the first result and is not applied. Default: calls have no key.
    */
   idempotentBy?: (...args: ArgumentsOf<Api>) => string | undefined;
   /**
-   * What a call writes to and the fencing token that it sends, where the service behind refuses a token lower than the
-   * highest one that it has seen (`FENCED`). Default: it looks at no token.
+   * Returns the resource that a call writes to (`of`) and the fencing token that it sends. The double rejects a token
+   * with `FENCED` if it has seen a higher one for that resource. Default: tokens are not checked.
    */
   fencedBy?: (...args: ArgumentsOf<Api>) => Readonly<{ of: string; token: string | undefined }>;
-  /** Makes what answers, anew for each run: a service in memory. Default: each method resolves with undefined. */
+  /** Creates an in-memory implementation for each run. Default: every method resolves to undefined. */
   fake?: () => Api;
-  /** The methods that change nothing. They are steps, but not among `applied`, and a run may skip them. Default: none. */
+  /** The methods that change nothing. They can fail, but are not recorded in `applied`. Default: none. */
   reads?: readonly (keyof Api & string)[];
-  /** A run may do without it and still count as done, as with a fallback or a metric. Default: false. */
+  /** Allows a run to skip this effect without counting as lost work, as for a metric. Default: false. */
   optional?: boolean;
 }>;
 
-/** What `effect` makes: `Api` is what the handler gets. */
+/** The value that `effect` returns. The handler receives a double of type `Api`. */
 export type Effect<Api extends object> = Readonly<{ kind: 'effect'; api?: Api }>;
 
 /** The effects of a handler under test, by name. */
 export type Effects = Readonly<Record<string, Effect<object>>>;
 
-/** What the handler gets: each effect as its own interface. */
+/** The doubles that the handler receives, by effect name. */
 export type Doubles<Given extends Effects> = Readonly<{
   [Name in keyof Given]: Given[Name] extends Effect<infer Api> ? Api : never;
 }>;
@@ -53,17 +53,17 @@ export type AppliedCall = Readonly<{
   atMs: number;
 }>;
 
-/** What invariants see of an effect. */
+/** The record of an effect that invariants receive. */
 export type AppliedCalls = Readonly<{
-  /** What was applied, in that order: reads, calls that were refused, and repeats of a key, are not among it. */
+  /** The calls that took effect, in order. It excludes reads, rejected calls and repeats of an idempotency key. */
   applied: readonly AppliedCall[];
 }>;
 
 const settings = new WeakMap<Effect<object>, EffectOptions<Record<string, Method>>>();
 
 /**
- * A double of a service that a handler calls, of the interface `Api` whose methods return promises. Throws ConfigError
- * `INVALID_OPTION`.
+ * Declares a test double for a service that your handler calls. All methods of `Api` must return promises. Throws
+ * ConfigError `INVALID_OPTION` for invalid options.
  *
  * @example
  * type Card = { charge(order: { key: string; cents: number }): Promise<void> };
@@ -76,7 +76,7 @@ export function effect<Api extends object = Record<string, (...args: unknown[]) 
     idempotentBy: callable,
     fencedBy: callable,
     fake: callable,
-    reads: listOf(text, 'a list of names of methods'),
+    reads: listOf(text, 'an array of method names'),
     optional: flag,
   });
   const made: Effect<Api> = Object.freeze({ kind: 'effect' });
@@ -90,7 +90,7 @@ export const isEffect = (value: unknown): value is Effect<object> =>
 /** One application of a call. */
 type Applied = AppliedCall & Readonly<{ message: number | undefined }>;
 
-/** The service behind an effect, for one run. */
+/** The state of an effect during one run. */
 export type Service = Readonly<{
   /** The double that a process of the run calls. */
   doubleFor(machine: Pick<Machine, 'call'>): object;
@@ -142,7 +142,7 @@ function openService(world: World, name: string, given: Effect<object>): Service
     return { value, note };
   };
   const counts = new Map<string, number>();
-  /** How often this very call was applied before. */
+  /** Returns how many times an identical call was applied before. */
   const times = (method: string, args: readonly unknown[]): number => {
     const call = `${method} ${jsonOf(args)}`;
     const before = counts.get(call) ?? 0;
@@ -209,7 +209,7 @@ function copyOf<Value>(value: Value, around: readonly unknown[] = []): Value {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part)])) as Value;
 }
 
-/** What the language looks for in any object that is awaited or printed. */
+/** Properties that JavaScript reads from any object that is awaited or printed. */
 const NO_METHODS: ReadonlySet<string> = new Set(['then', 'toJSON', 'inspect', 'constructor']);
 
 const ORDINALS = ['', '← second', '← third', '← fourth', '← fifth'];

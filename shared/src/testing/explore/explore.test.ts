@@ -65,24 +65,24 @@ test('a handler that keeps its promises is worth one line', async () => {
     invariants: { charged: ({ effects }) => effects.card.applied.length === 1 },
   });
   assert.equal(failure, undefined);
-  assert.equal(said, 'explore once: 32 runs, 5 steps, every promise holds');
+  assert.equal(said, 'explore once: 32 runs, 5 steps, all invariants hold');
 });
 
-const TWO_MAILS = `mailed: does not hold with 1 fault: once/complete#1=crash-before   (run 5 of 32)
+const TWO_MAILS = `Invariant "mailed" failed with 1 fault: once/complete#1=crash-before   (run 5 of 32)
     0.001  delivery 1  once/claim order-1 → claimed, token 1893456000001000
     0.002  delivery 1  card.charge({"key":"order-1"}) → ok
     0.003  delivery 1  mail.send(buyer) → ok
     0.003  delivery 1  ✗ the process dies before once/complete
-   30.004  delivery 2  once/claim order-1 → there is a record already
-   30.005  delivery 2  once/look order-1 → claimed, its lease is over
+   30.004  delivery 2  once/claim order-1 → a record already exists
+   30.005  delivery 2  once/look order-1 → claimed, lease expired
    30.006  delivery 2  once/claim order-1 → claimed, token 1893456030006000
    30.007  delivery 2  card.charge({"key":"order-1"}) → ok   (same key, not applied again)
    30.008  delivery 2  mail.send(buyer) → ok   ← second
    30.009  delivery 2  once/complete order-1 → ok
    30.010  delivery 2  ack → handled
-the invariant returned false
-again: EXPLORE='once/complete#1=crash-before'
-hint: mail.send took effect twice: a call outside of a transaction must be safe to repeat`;
+The invariant returned false.
+Replay: EXPLORE='once/complete#1=crash-before'
+Hint: mail.send took effect twice. A call outside a transaction must be safe to repeat.`;
 
 const mailed = {
   mailed: ({ effects }: SeenOf<typeof shop.effects>) => effects.mail.applied.length <= 1,
@@ -110,10 +110,10 @@ test('a case that breaks nothing is printed with its run, and so is the run with
   const held = await asked('card.charge#1=error', () => explored(shop));
   assert.match(
     held.said,
-    /^explore once: card\.charge#1=error\n[^]*card\.charge\({"key":"order-1"}\) ✗ fails, and is not applied\n[^]*nack: UNAVAILABLE\n[^]*every promise holds$/,
+    /^explore once: card\.charge#1=error\n[^]*card\.charge\({"key":"order-1"}\) ✗ fails, and is not applied\n[^]*nack: UNAVAILABLE\n[^]*all invariants hold$/,
   );
   const plain = await asked('none', () => explored(shop));
-  assert.match(plain.said, /^explore once: none\n.*once\/claim[^✗]*ack → handled\nevery promise holds$/);
+  assert.match(plain.said, /^explore once: none\n.*once\/claim[^✗]*ack → handled\nall invariants hold$/);
 });
 
 test('a step that does not come is said, and a name that is none is refused', async () => {
@@ -123,7 +123,7 @@ test('a step that does not come is said, and a name that is none is refused', as
     const refused = asked(name, () => explored(shop));
     await assert.rejects(refused, {
       name: 'ConfigError',
-      message: /^EXPLORE is ".*"\. Expected: none, or STEP#N=/,
+      message: /^EXPLORE is ".*"\. Expected: none, or a comma-separated list of STEP#N=/,
     });
   }
 });
@@ -146,12 +146,12 @@ test('what takes two faults is found at depth 2, and named by both', async () =>
   assert.equal((await explored({ ...options, depth: 1 })).failure, undefined);
   const { failure } = await explored({ ...options, depth: 2 });
   assert.equal(failure?.replay, 'primary.send#1=error,fallback.send#1=error');
-  assert.match(failure.message, /^sent: does not hold with 2 faults: /);
+  assert.match(failure.message, /^Invariant "sent" failed with 2 faults: /);
 });
 
 test('more pairs than runs are drawn by the seed, and the line says so', async () => {
   const { said } = await explored({ ...shop, depth: 2, runs: 100, seed: 7 });
-  assert.match(said, /^explore once: 100 of \d{3,} runs, drawn by seed 7, 5 steps, every promise holds;/);
+  assert.match(said, /^explore once: 100 of \d{3,} runs, sampled with seed 7, 5 steps, all invariants hold;/);
 });
 
 test('an effect of the run without a fault that another run leaves out is lost', async () => {
@@ -163,7 +163,7 @@ test('an effect of the run without a fault that another run leaves out is lost',
     },
   });
   assert.equal(failure?.invariant, 'nothing is lost');
-  assert.match(failure.message, /0 of 1 calls of mail\.send took effect \(message 1\)/);
+  assert.match(failure.message, /0 of 1 calls of mail\.send took effect\. \(message 1\)/);
 });
 
 test('a dead letter is no loss', async () => {
@@ -269,7 +269,7 @@ for (const [what, waits] of [
     assert.equal(failure?.code, 'NOT_DETERMINISTIC');
     assert.match(
       failure.message,
-      /two runs without a fault differ\n {2}first: {2}delivery 1 {2}mail\.send\(buyer/,
+      /Two runs without a fault differ:\n {2}first: {2}delivery 1 {2}mail\.send\(buyer/,
     );
   });
 }
@@ -293,7 +293,7 @@ test('what a process keeps in memory is gone when it dies, and not before', asyn
       },
     },
   });
-  assert.match(failure?.message ?? '', /^counted: does not hold with 1 fault: .*=crash-before /);
+  assert.match(failure?.message ?? '', /^Invariant "counted" failed with 1 fault: .*=crash-before /);
 });
 
 test('a handler waits on the clock that it is given, and its lease is renewed meanwhile', async () => {
@@ -309,7 +309,7 @@ test('a handler waits on the clock that it is given, and its lease is renewed me
       },
   });
   assert.equal(failure, undefined);
-  assert.match(said, /every promise holds/);
+  assert.match(said, /all invariants hold/);
 });
 
 test('an async invariant is awaited', async () => {
@@ -360,12 +360,15 @@ test('a random value is noticed where the trace has shortened it away', async ()
 
 test('the fake timers of a test do not stop an exploration', async (t) => {
   t.mock.timers.enable();
-  assert.match((await explored(shop)).said, /every promise holds/);
+  assert.match((await explored(shop)).said, /all invariants hold/);
 });
 
 test('a handler in place of the function that makes it, and documents without a transaction, are refused', async () => {
   const handler = (async () => ack()) as never;
-  await assert.rejects(explored({ handler }), { name: 'ConfigError', message: /^what handler returns is/ });
+  await assert.rejects(explored({ handler }), {
+    name: 'ConfigError',
+    message: /^The return value of handler is/,
+  });
   await assert.rejects(explored({ ...shop, documents: {} }), {
     name: 'ConfigError',
     message: /^documents is/,
@@ -374,7 +377,7 @@ test('a handler in place of the function that makes it, and documents without a 
 
 test('the line of a success says when a message is a dead letter even without a fault', async () => {
   const { said } = await explored({ handler: () => () => Promise.reject(new PermanentError('BAD', 'bad')) });
-  assert.match(said, /every promise holds; messages given up even without a fault: 1$/);
+  assert.match(said, /all invariants hold; messages given up even without a fault: 1$/);
 });
 
 test('the line of a success names a key that two messages share, and a repeat that no invariant judges', async () => {
@@ -391,7 +394,7 @@ test('the line of a success names a key that two messages share, and a repeat th
   });
   assert.match(
     said,
-    /; card.charge dropped a call under the key of another message; mail.send can take effect twice$/,
+    /; card.charge ignored a call that reused another message’s idempotency key; mail.send can take effect twice$/,
   );
 });
 
@@ -403,7 +406,10 @@ test('a forgotten await is named, and does not end the process of the test', asy
       return ack();
     },
   });
-  assert.match(failure?.message ?? '', /it answered before mail.send did: is an await missing/);
+  assert.match(
+    failure?.message ?? '',
+    /The handler finished before mail.send returned\. Is an await missing/,
+  );
 });
 
 test('a loop without an end is stopped and named', async () => {

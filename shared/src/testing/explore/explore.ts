@@ -1,7 +1,6 @@
 /**
- * Runs a handler once for every place at which the world may fail, and rejects with the shortest run that breaks a
- * promise. Everything is in memory and on virtual time: no server, no port, no sleep. Two runs of one case are equal,
- * in any process and on any machine, so the name of a case is all that is needed to see it again.
+ * Runs a handler once for each possible fault and reports the simplest run that violates an invariant. Runs use
+ * in-memory stores and a virtual clock. They are deterministic, so a case's name is enough to reproduce it.
  */
 import type { MemoryTransaction } from '../../dedup/inbox/memory.ts';
 import type { InboxHandler } from '../../dedup/inbox/run.ts';
@@ -24,7 +23,7 @@ import { pipelineStage } from './stages/pipeline.ts';
 import { type PlainHandler, plainStage, pullStage } from './stages/plain.ts';
 import { type SagaService, sagaStage } from './stages/saga.ts';
 
-/** What each stage takes as a handler. */
+/** The handler type of each stage. */
 export type HandlerOf = Readonly<{
   plain: PlainHandler;
   pull: PlainHandler;
@@ -43,23 +42,26 @@ export type StageName = keyof HandlerOf;
 
 export type ExploreOptions<Name extends StageName, Given extends Effects> = SearchOptions<Given> &
   Readonly<{
-    /** What stands around the handler. */
+    /** The middleware to run around the handler. */
     stage: Name;
     /**
-     * Makes the handler, once for each process of each run: what it keeps in memory is gone when its process dies. It waits
-     * for nothing but its effects, its transaction and the clock that it is given.
+     * Creates the handler. It is called once for each simulated process, so a crash discards the handler's in-memory
+     * state. The handler may await only its effects, its transaction and the provided clock.
      */
     handler: (effects: Doubles<Given>, parts: HandlerParts) => HandlerOf[Name];
-    /** What the transactions of `inbox`, `outbox`, `jobs` and `saga` find at the beginning, by ID (default: nothing). */
+    /** The initial documents, by ID, for the stages `inbox`, `outbox`, `jobs` and `saga`. Default: none. */
     documents?: Readonly<Record<string, unknown>>;
   }>;
 
 /**
- * Resolves when every promise held in every run, and prints one line. Rejects with ExploreError `INVARIANT_BROKEN` (the
- * first case that broke a promise, with its run line by line) or `NOT_DETERMINISTIC`, and with ConfigError
- * `INVALID_OPTION`. With the variable `EXPLORE` set to the name of a case it plays that one alone and prints its run.
+ * Runs a handler many times, with a different fault each time. If every invariant holds in every run, it prints a
+ * one-line summary and resolves.
  *
- * A step has up to seven faults: five steps are 32 cases at depth 1, and about 1,000 at depth 2.
+ * Rejects with ExploreError `INVARIANT_BROKEN`, whose message has a trace of the first failing run, or with
+ * `NOT_DETERMINISTIC`. Invalid options cause ConfigError `INVALID_OPTION`. If the environment variable `EXPLORE` names
+ * a case, only that case runs and its trace is printed.
+ *
+ * Each step has up to seven faults. Five steps give about 30 cases at depth 1 and about 1,000 at depth 2.
  *
  * @example
  * type Card = { charge(order: { key: string }): Promise<void> };
@@ -81,7 +83,7 @@ export async function explore<Name extends StageName, Given extends Effects = Re
   return exploreLevel(`explore ${options.stage}`, levelOf(STAGES[options.stage](), options), options);
 }
 
-/** The runs of a handler inside any stage: the kit's own tests pass mutants. */
+/** Builds the runs for a handler in any stage. The kit's own tests pass mutated stages. */
 export function levelOf<Made, Given extends Effects>(
   stage: Stage<Made>,
   options: Omit<ExploreOptions<StageName, Given>, 'stage' | 'handler'> &
@@ -89,7 +91,11 @@ export function levelOf<Made, Given extends Effects>(
 ): Level {
   const { handler, documents } = options;
   if (documents !== undefined && stage.hasDocuments !== true)
-    throw refusedAs('documents', 'given to a stage without transactions', 'with inbox, outbox, jobs or saga');
+    throw refusedAs(
+      'documents',
+      'set for a stage without transactions',
+      'no value, unless stage is inbox, outbox, jobs or saga',
+    );
   return inMemory({
     ...scenarioOf(options, START_MS),
     stage,

@@ -1,6 +1,6 @@
 /**
- * What a run did for each message, and how a run with faults is compared with the run without one. That run defines the
- * work: every other run must do it too, and must not publish a repeat under a new name.
+ * Records each run's work per message and compares it with the fault-free run. Every other run must do the same work,
+ * and must not republish a message under a new `dedupId`.
  */
 import { PROMISES, type World } from './world.ts';
 
@@ -9,7 +9,7 @@ type Counts = ReadonlyMap<string, number>;
 
 type MessageFacts = Readonly<{
   isCompleted: boolean;
-  /** It ended as a dead letter, a dead job or a compensated saga: the work was given up, and with a reason. */
+  /** Whether the message ended as a dead letter, a dead job or a compensated saga. */
   isGivenUp: boolean;
   /** Calls with different arguments. */
   effects: Counts;
@@ -19,7 +19,7 @@ type MessageFacts = Readonly<{
   changed?: number;
 }>;
 
-/** By the message's place among those that came in. */
+/** Indexed by the message's position in the input. */
 export type Facts = readonly MessageFacts[];
 
 export function countDistinct(pairs: readonly (readonly [group: string, value: string])[]): Counts {
@@ -29,7 +29,7 @@ export function countDistinct(pairs: readonly (readonly [group: string, value: s
 }
 
 export function compare(world: World, facts: Facts, baseline: Facts): void {
-  /** Two orders for the last item: a fault changes which one gets it, and nothing is lost. */
+  /** If two orders compete for the last item, a fault can change the winner without losing any work. */
   const hasMoved = (kind: 'effects' | 'published', name: string): boolean =>
     facts.some((other, index) => other[kind].has(name) && baseline[index]?.[kind].has(name) === false);
 
@@ -37,19 +37,19 @@ export function compare(world: World, facts: Facts, baseline: Facts): void {
     const expected = baseline[message] ?? actual;
     for (const [topic, count] of actual.published) {
       if (count > (expected.published.get(topic) ?? 1))
-        world.broke(PROMISES.names, `${count} different messages were published to ${topic}`, message);
+        world.broke(PROMISES.names, `${count} different messages were published to ${topic}.`, message);
     }
     if (actual.isGivenUp || expected.isGivenUp) continue;
     if (expected.isCompleted && !actual.isCompleted)
-      world.broke(PROMISES.lost, 'the handler never finished', message);
+      world.broke(PROMISES.lost, 'The handler never finished.', message);
     if ((actual.changed ?? 0) < (expected.changed ?? 0))
-      world.broke(PROMISES.lost, `${actual.changed} of ${expected.changed} documents were changed`, message);
+      world.broke(PROMISES.lost, `${actual.changed} of ${expected.changed} documents were changed.`, message);
     for (const kind of ['effects', 'published'] as const) {
       for (const [name, count] of expected[kind]) {
         const done = actual[kind].get(name) ?? 0;
         if (done >= count || hasMoved(kind, name)) continue;
         const what = kind === 'effects' ? `calls of ${name} took effect` : `messages reached ${name}`;
-        world.broke(PROMISES.lost, `${done} of ${count} ${what}`, message);
+        world.broke(PROMISES.lost, `${done} of ${count} ${what}.`, message);
       }
     }
   }

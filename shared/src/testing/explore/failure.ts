@@ -1,7 +1,4 @@
-/**
- * What a person reads of a run that broke something: which promise, by which faults, the run line by line, how to run it
- * again, and what usually helps.
- */
+/** Formats the report of a failed run: the violated invariant, the faults, the trace, the replay setting and a hint. */
 import { isDeepStrictEqual } from 'node:util';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
@@ -9,12 +6,15 @@ import { nameOfCase, type PlannedFault } from './case-name.ts';
 import type { Played } from './verdict.ts';
 import { type Line, PROMISES, type Violation } from './world.ts';
 
-/** Why `explore` rejects. `code` is `INVARIANT_BROKEN`, or `NOT_DETERMINISTIC` where two runs of one case differ. */
+/**
+ * The error that `explore` rejects with. `code` is `INVARIANT_BROKEN`, or `NOT_DETERMINISTIC` if two runs of the same
+ * case differ.
+ */
 export class ExploreError extends Error {
   readonly code: 'INVARIANT_BROKEN' | 'NOT_DETERMINISTIC';
-  /** The name of the case, for the variable `EXPLORE`. */
+  /** The name of the failing case. Set the environment variable `EXPLORE` to it to replay the case. */
   readonly replay: string;
-  /** The promise that broke: one of the kit's, or the name of one of the given invariants. */
+  /** The name of the violated invariant, which is either built in or one of yours. */
   readonly invariant: string | undefined;
   constructor(
     code: ExploreError['code'],
@@ -47,22 +47,22 @@ export function broken(found: Found): ExploreError {
   const whose = message === undefined ? '' : ` (message ${message + 1})`;
   const advice = adviceOn(invariant, played);
   const lines = [
-    `${invariant}: does not hold ${by}   (${place})`,
+    `Invariant "${invariant}" failed ${by}   (${place})`,
     ...traceOf(played.lines, messages, message),
     `${text}${whose}`,
-    `again: EXPLORE='${name}'`,
-    ...(advice === undefined ? [] : [`hint: ${advice}`]),
+    `Replay: EXPLORE='${name}'`,
+    ...(advice === undefined ? [] : [`Hint: ${advice}`]),
   ];
   return new ExploreError('INVARIANT_BROKEN', lines.join('\n'), { replay: name, invariant });
 }
 
 const counted = (faults: number): string => (faults === 1 ? '1 fault' : `${faults} faults`);
 
-/** A longer run is cut to the lines around its beginning, its faults, the first repeated effect and its end. */
+/** A longer trace shows only the lines near its start, its faults, the first repeated effect and its end. */
 const MOST_LINES = 60;
 const AROUND = 10;
 
-/** `about` is the message that the failure is about: those that it has nothing to do with are left out. */
+/** `about` is the index of the message that failed. Lines about unrelated messages are omitted. */
 export function traceOf(
   lines: readonly Line[],
   messages: readonly Message[],
@@ -91,7 +91,7 @@ export function traceOf(
   });
 }
 
-/** Equal lines of one moment, such as a sweep's reads of its shards, become one. */
+/** Merges identical consecutive lines, such as a sweep's shard reads. */
 function folded(lines: readonly Line[]): readonly Line[] {
   const groups: { line: Line; times: number }[] = [];
   for (const line of lines) {
@@ -108,14 +108,14 @@ function adviceOn(invariant: string, played: Played): string | undefined {
   const repeated = played.repeated();
   switch (invariant) {
     case PROMISES.lost:
-      return 'mark, delete and acknowledge only after the work has succeeded, and let errors through';
+      return 'Mark, delete or acknowledge only after the work succeeds, and let errors propagate.';
     case PROMISES.ends:
-      return 'the handler may fail each time, or wait for a real timer, a socket or a file; a stream may lack a number';
+      return 'Check whether the handler always fails or waits for a real timer, socket or file, and whether a sequence number is missing.';
     case PROMISES.names:
-      return 'return what is to be published from the handler, or publish it under a dedupId made of the message';
+      return 'Return outgoing messages from the handler, or derive their dedupId from the incoming message.';
     default:
       if (repeated === undefined) return undefined;
-      return `${repeated} took effect twice: a call outside of a transaction must be safe to repeat`;
+      return `${repeated} took effect twice. A call outside a transaction must be safe to repeat.`;
   }
 }
 
@@ -130,7 +130,7 @@ export function differing(first: Played, second: Played): ExploreError | undefin
   const place = one.findIndex((text, at) => text !== other[at]);
   if (place < 0) return undefined;
   const lines = [
-    'the handler is not deterministic: two runs without a fault differ',
+    'The handler is not deterministic. Two runs without a fault differ:',
     `  first:  ${one[place]}`,
     `  second: ${other[place]}`,
     BE_DETERMINISTIC,
@@ -140,9 +140,9 @@ export function differing(first: Played, second: Played): ExploreError | undefin
 
 export function notRepeatable(faults: readonly PlannedFault[]): ExploreError {
   const replay = nameOfCase(faults);
-  const text = `the handler is not deterministic: ${replay} broke a promise once, and not again`;
+  const text = `The handler is not deterministic. The case ${replay} failed once and passed when it was repeated.`;
   return new ExploreError('NOT_DETERMINISTIC', `${text}\n${BE_DETERMINISTIC}`, { replay });
 }
 
 const BE_DETERMINISTIC =
-  'hint: take IDs from the message and times from the message or context.now(); keep no state outside of `handler`';
+  'Hint: Take IDs from the message and times from the message or context.now(). Keep all state inside `handler`.';

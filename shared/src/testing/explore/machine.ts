@@ -1,6 +1,6 @@
 /**
- * A process of the explored service: it runs the stage and the handler, and its calls are steps at which it fails as
- * planned. When it dies, what it had sent is applied, and it is never heard of again; another process takes its place.
+ * A simulated process that runs the stage and the handler. Each of its calls is a step where a planned fault can occur.
+ * If it dies, the calls that it already sent are still applied, and another process replaces it.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Clock, sleep } from '../../core/clock.ts';
@@ -10,7 +10,7 @@ import { type Process, startProcess } from '../engine/process.ts';
 import type { FaultKind } from './case-name.ts';
 import { inSameActivity, type StepKind, type World } from './world.ts';
 
-/** What a call says in the trace, and what comes of it. */
+/** A call, with its description for the trace. */
 export type Call<Value> = Readonly<{
   name: string;
   kind: StepKind;
@@ -32,7 +32,7 @@ export type Machine = Readonly<{
   isAlive(): boolean;
   /** Whether it would take a delivery now. */
   isAwake(): boolean;
-  /** Calls back when it dies; at once where it has. */
+  /** Calls back when the process dies, or immediately if it is already dead. */
   onDeath(callback: () => void): void;
   /** Names that no other process gives: for owners and the like. */
   newId(): string;
@@ -43,15 +43,15 @@ const running = new AsyncLocalStorage<Machine>();
 /** The process that makes the current call. */
 export function currentMachine(): Machine {
   const machine = running.getStore();
-  if (machine === undefined) throw new Error('a store was called from outside of every process');
+  if (machine === undefined) throw new Error('A store was called from outside a simulated process.');
   return machine;
 }
 
 /** How long a call takes. */
 const CALL_MS = 1;
-/** Longer than a lease (30 s) and a delivery (60 s): when the process goes on, another one has taken over. */
+/** Longer than a lease (30 s) and the ack deadline (60 s), so another process takes over during a stall. */
 export const STALL_MS = 75_000;
-/** Longer than a caller waits for an answer, and than the pause before a message is delivered again. */
+/** Longer than both a caller's timeout and the first redelivery backoff. */
 const LATE_MS = 15_000;
 
 export const AGAIN_MS = 20_000;
@@ -123,7 +123,7 @@ export function startMachine(world: World, name: string): Machine {
   return machine;
 }
 
-/** What the network or the process does. The others are no fault of a call. */
+/** The faults that affect a call. The remaining kinds affect a delivery. */
 const NETWORK: Readonly<Partial<Record<FaultKind, Fault>>> = {
   'crash-before': { kind: 'crash', when: 'before' },
   'crash-after': { kind: 'crash', when: 'after' },
@@ -138,7 +138,7 @@ export function announce(fault: FaultKind, name: string, about: () => string): s
     case 'duplicate':
       return `✗ delivered a second time, before ${name}`;
     case 'again':
-      return `✗ delivered once more ${AGAIN_MS / 1_000} s after its end`;
+      return `✗ redelivered ${AGAIN_MS / 1_000} s after this delivery ends`;
     case 'stall':
       return `✗ the process stalls for ${STALL_MS / 1_000} s before ${name}`;
     case 'crash-before':
@@ -146,14 +146,14 @@ export function announce(fault: FaultKind, name: string, about: () => string): s
     case 'error':
       return `${about()} ✗ fails, and is not applied`;
     case 'late':
-      return `${about()} ✗ no answer: it is still on its way`;
+      return `${about()} ✗ fails now, and is applied later`;
     case 'crash-after':
     case 'lost-reply':
       return undefined;
   }
 }
 
-/** What follows on an answer in the trace. */
+/** The text that follows a call's result in the trace. */
 export const AFTER: Readonly<Partial<Record<FaultKind, string>>> = {
   'crash-after': '   ✗ then the process dies',
   'lost-reply': '   ✗ the reply is lost',

@@ -1,6 +1,4 @@
-/**
- * The messages that come into a run: written out in the test, or recorded.
- */
+/** Converts the messages that a test provides into the input of a run. */
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { refused, textOf } from '../../core/errors.ts';
 import { encodeJson } from '../../input/json.ts';
@@ -8,8 +6,9 @@ import type { Message } from '../../core/message.ts';
 import { type MessageParts, outgoing } from '../../publish/compose-message.ts';
 
 /**
- * The parts of `outgoing`, where data that is neither text nor bytes is sent as JSON; what `outgoing` or a saga's `start`
- * returns, whose `topic` is ignored; or a whole message as `recorded` returns it, which is delivered as it is.
+ * An input message, in one of three forms. You can pass the fields that `outgoing` takes, in which case data other than
+ * a string or bytes is sent as JSON. You can pass the result of `outgoing` or a saga's `start`, whose `topic` is
+ * ignored. You can also pass a message from `recorded`, which is delivered unchanged.
  */
 export type GivenMessage =
   | (Omit<MessageParts, 'data'> & Readonly<{ data?: unknown; topic?: string }>)
@@ -19,7 +18,7 @@ export type GivenMessage =
 export const TOPIC = 'projects/explore/topics/in';
 export const SOURCE = 'projects/explore/subscriptions/in';
 
-/** The messages are published a millisecond apart, from `startMs` on. Throws what `outgoing` throws. */
+/** Publishes the messages one millisecond apart, starting at `startMs`. Throws the same errors as `outgoing`. */
 export function messagesOf(given: readonly GivenMessage[], startMs: number): readonly Message[] {
   return given.map((one, index) => {
     if ('publishTime' in one) return { ...one, subscription: SOURCE };
@@ -42,13 +41,13 @@ function bodyOf(path: string, data: unknown): MessageParts['data'] {
   try {
     return encodeJson(data, path);
   } catch (error) {
-    throw refused(path, data, `text, bytes, or a value that JSON can hold (${textOf(error)})`);
+    throw refused(path, data, `a string, bytes or a JSON-serializable value (${textOf(error)})`);
   }
 }
 
 /**
- * For each message the place of its original: its own, or that of an earlier message which it repeats. A repeat is no
- * work of its own, so the run counts what either does towards the original.
+ * Returns, for each message, the index of the first message that it duplicates, or else its own index. Work done for a
+ * duplicate counts toward the original.
  */
 export function originalsOf(messages: readonly Message[]): readonly number[] {
   const names = messages.map(({ id, attributes, orderingKey }) => {

@@ -1,6 +1,6 @@
 /**
- * What one run showed of each message, and the promises that are checked while it goes on: no acknowledgement before the
- * work is done, one lease at a time, tokens that grow.
+ * Records what happens to each message in a run and checks invariants along the way. A message is acknowledged only
+ * after its work, has one lease at a time and gets increasing fencing tokens.
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { codeOf, TransientError } from '../../core/errors.ts';
@@ -14,10 +14,12 @@ import { currentMachine, type Machine } from './machine.ts';
 import { jsonOf, shown } from './shown.ts';
 import { PROMISES, type World } from './world.ts';
 
-/** What became of a message, in short: `ack handled`, `dead letter NO_SUCH_ORDER`; undefined: nothing yet. */
+/**
+ * A message's outcome, such as `ack handled` or `dead letter NO_SUCH_ORDER`. It is undefined until the message ends.
+ */
 export type Ended = string | undefined;
 
-/** `topic` is the topic's ID, without its project; `atMs` is milliseconds since the run began. */
+/** A published message. `topic` is the topic ID without its project. `atMs` is milliseconds since the run began. */
 export type PublishedMessage = OutgoingMessage & Readonly<{ atMs: number }>;
 
 /** What a fencing token belongs to, and whether the handler may be called again under the same one. */
@@ -27,7 +29,7 @@ export type Observed = Readonly<{
   published: readonly PublishedMessage[];
   deadLetters: readonly PublishedMessage[];
   outcomes: readonly Ended[];
-  /** The handler begins on this message, under a lease. Call what it answers when the handler is done. */
+  /** Records that the handler starts under a lease. Call the returned function when the handler finishes. */
   began(message: number, context: Pick<Context, 'fencingToken' | 'signal'>, how: Lease): () => void;
   /** Under this `dedupId` a message leaves that belongs to the one that came in. */
   owns(dedupId: string, message: number): void;
@@ -83,19 +85,29 @@ export function observe(
     outcomes,
     began(message, context, how) {
       const { lease } = how;
-      if (stored.has(message)) world.broke(PROMISES.again, 'it runs again', message);
+      if (stored.has(message))
+        world.broke(PROMISES.again, 'The handler ran again for a completed message.', message);
       const others = running.get(message) ?? new Set();
-      // A process that stalls believes what it likes. A signal is made when it is asked for, and most handlers never ask.
+      // A stalled process may wrongly assume that it has the lease. The signal is read lazily, because most handlers
+      // never create it.
       for (const { machine, context: other } of others) {
         if (machine.isAwake() && !other.signal.aborted && !context.signal.aborted)
-          world.broke(PROMISES.leases, 'two runs of it believe that they have the lease', message);
+          world.broke(
+            PROMISES.leases,
+            'Two handler calls have the lease of this message at the same time.',
+            message,
+          );
       }
       const run = { machine: currentMachine(), context };
       running.set(message, others.add(run));
       const [token, before] = [BigInt(context.fencingToken ?? 0), tokens.get(lease) ?? 0n];
       const isRerun = how.mayRerun && token === before;
       if (context.fencingToken !== undefined && token <= before && !isRerun)
-        world.broke(PROMISES.tokens, `a run began with token ${token}, after token ${before}`, message);
+        world.broke(
+          PROMISES.tokens,
+          `The handler started with token ${token} after token ${before}.`,
+          message,
+        );
       tokens.set(lease, token > before ? token : before);
       return () => void others.delete(run);
     },
@@ -109,7 +121,7 @@ export function observe(
       const claimsDone =
         outcome.kind === 'ack' && (outcome.reason === 'handled' || outcome.reason === 'duplicate');
       if (claimsDone && !done.has(message))
-        world.broke(PROMISES.lost, 'it was acknowledged before its handler was done', message);
+        world.broke(PROMISES.lost, 'The message was acknowledged before its handler finished.', message);
     },
     ended: (message, how) => void (outcomes[message] = how),
     sent: add,
@@ -134,7 +146,7 @@ export function observe(
         isCompleted: done.has(message),
         isGivenUp: GIVEN_UP.test(outcome) || deadLetters.some((one) => sources.get(one) === message),
         effects: countDistinct(callsFor(services, message)),
-        // A message without a name is another message each time.
+        // Without a `dedupId`, each publish counts as a different message.
         published: countDistinct(
           published
             .filter((one) => sources.get(one) === message)

@@ -1,6 +1,4 @@
-/**
- * What `explore` and `exploreOnStack` have in common: their options, the variable `EXPLORE`, and what they print.
- */
+/** The options, the `EXPLORE` environment variable and the output that `explore` and `exploreOnStack` share. */
 import { refused } from '../../core/errors.ts';
 import { callable, type Check, isObject, listOf, required, type Shape, whole } from '../../core/options.ts';
 import { parseCase } from './case-name.ts';
@@ -9,7 +7,7 @@ import { type GivenMessage, messagesOf } from './messages.ts';
 import { type Explored, type Level, replay, search } from './search.ts';
 import type { Invariant, Scenario, Seen } from './verdict.ts';
 
-/** What the invariants of a handler with these effects see. */
+/** The argument that invariants receive, typed for these effects. */
 export type SeenOf<Given extends Effects> = Seen &
   Readonly<{ effects: Readonly<Record<keyof Given, AppliedCalls>> }>;
 
@@ -17,17 +15,17 @@ export type SeenOf<Given extends Effects> = Seen &
 export type SearchOptions<Given extends Effects> = Readonly<{
   /** The services that the handler calls (default: none). */
   effects?: Given;
-  /** In the order in which they are published; at least one. */
+  /** The messages to publish, in order. At least one is required. */
   messages: readonly GivenMessage[];
-  /** How many faults a run may have: 1 (default) or 2. */
+  /** The maximum number of faults per run: 1 (default) or 2. */
   depth?: 1 | 2;
-  /** How many cases are played at most (default 2,000, at least 2). Single faults come first. */
+  /** The maximum number of runs (default 2,000, minimum 2). Single faults run before pairs. */
   runs?: number;
-  /** Draws the cases where there are more than `runs` (default 1, at least 0). */
+  /** Selects the sample if there are more cases than `runs` (default 1, minimum 0). */
   seed?: number;
-  /** What must hold at the end of every run, by name, besides the promises of the stage (default: nothing more). */
+  /** Your own checks, by name. They run at the end of every run, in addition to the built-in invariants. */
   invariants?: Readonly<Record<string, Invariant<SeenOf<Given>>>>;
-  /** Takes the one line of a success, and the run that `EXPLORE` names (default: standard output). */
+  /** Receives the summary line, or the trace of the case that `EXPLORE` names. Default: `console.log`. */
   print?: (text: string) => void;
 }>;
 
@@ -35,7 +33,7 @@ const someEffects: Check = (path, value) => {
   if (typeof value !== 'object' || value === null) throw refused(path, value, 'an object of effects');
   for (const [name, given] of Object.entries(value)) {
     if (!/^\w+$/.test(name)) throw refused(`${path}.${name}`, name, 'a name of letters, digits and _');
-    if (!isEffect(given)) throw refused(`${path}.${name}`, given, 'what effect() makes');
+    if (!isEffect(given)) throw refused(`${path}.${name}`, given, 'a value returned by effect()');
   }
 };
 
@@ -45,7 +43,7 @@ const someInvariants: Check = (path, value) => {
 };
 
 const someMessages: Check = (path, value) => {
-  listOf(isObject, 'a list of messages')(path, value);
+  listOf(isObject, 'an array of messages')(path, value);
   if ((value as readonly unknown[]).length === 0) throw refused(path, value, 'at least one message');
 };
 
@@ -68,19 +66,19 @@ export const scenarioOf = <Given extends Effects>(
   invariants: (options.invariants ?? {}) as Scenario['invariants'],
 });
 
-/** Plays the case that `EXPLORE` names, or else all of them. `title` begins what is printed. */
+/** Runs the case that `EXPLORE` names, or else all cases. `title` prefixes the output. */
 export async function exploreLevel<Given extends Effects>(
   title: string,
   level: Level,
-  // oxlint-disable-next-line no-console -- the one line of a success, for the test's own output
+  // oxlint-disable-next-line no-console -- the summary line, for the test's own output
   { depth = 1, runs = 2_000, seed = 1, invariants = {}, print = console.log }: SearchOptions<Given>,
 ): Promise<Explored> {
   const asked = process.env['EXPLORE'];
   if (asked !== undefined && asked !== '') {
     const { lines, isReached, failure } = await replay(level, parseCase('EXPLORE', asked));
     if (failure !== undefined) throw failure;
-    // The variable reaches every exploration of a suite, and is meant for one of them.
-    if (isReached) print([`${title}: ${asked}`, ...lines, 'every promise holds'].join('\n'));
+    // The variable applies to every exploration in a test suite, but usually targets only one.
+    if (isReached) print([`${title}: ${asked}`, ...lines, 'all invariants hold'].join('\n'));
     else print(`${title}: ${asked}: not every step of this case was reached`);
     return { runs: 1, cases: 1, steps: [], notes: [], repeated: [] };
   }
@@ -90,7 +88,7 @@ export async function exploreLevel<Given extends Effects>(
   const but = [...notes, ...unjudged.map((name) => `${name} can take effect twice`)]
     .map((note) => `; ${note}`)
     .join('');
-  const drawn = played < cases ? `${played} of ${cases} runs, drawn by seed ${seed}` : `${played} runs`;
-  print(`${title}: ${drawn}, ${steps.length} steps, every promise holds${but}`);
+  const drawn = played < cases ? `${played} of ${cases} runs, sampled with seed ${seed}` : `${played} runs`;
+  print(`${title}: ${drawn}, ${steps.length} steps, all invariants hold${but}`);
   return explored;
 }

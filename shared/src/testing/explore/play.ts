@@ -1,6 +1,6 @@
 /**
- * One run in memory: the messages come in, processes deliver them, and the planned faults strike. Everything must end
- * within an hour of virtual time after the last message is due.
+ * Executes one run in memory: it delivers the messages and injects the planned faults. The run must finish within one
+ * virtual hour after the last message is due.
  */
 import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
@@ -18,11 +18,11 @@ import type { Ground, Service, Stage } from './stage.ts';
 import { judge, type Played, type RunOptions, type Scenario } from './verdict.ts';
 import { newWorld, PROMISES, type World } from './world.ts';
 
-/** What the handler is made with, besides its effects. */
+/** The second argument of the `handler` option. */
 export type HandlerParts = Readonly<{
-  /** Time as the process sees it: for handlers that wait, in place of the machine's. */
+  /** The simulated process's clock. Use it instead of real timers if your handler waits. */
   clock: Clock;
-  /** For handlers that publish by themselves. */
+  /** A publisher for handlers that publish directly. */
   publisher: Publisher;
 }>;
 
@@ -128,13 +128,13 @@ async function play<Given>(
     inbound.receive(message, originals[index] ?? index, index);
   if (await runUntil(isOver, world, pick, dueTimes)) {
     for (const { service } of slots) service.stop?.();
-    // Processes that stalled go on, and calls that are late arrive.
+    // Let stalled processes resume and late calls arrive.
     await clock.runToIdle(LIMIT_MS);
   } else {
     const left = inbound.isEmpty()
-      ? 'every message is acknowledged, but stored work is left'
+      ? 'every message is acknowledged, but stored work is unfinished'
       : 'a message is not acknowledged';
-    world.broke(PROMISES.ends, `after an hour ${left}`);
+    world.broke(PROMISES.ends, `After one virtual hour, ${left}.`);
   }
   opened.check?.();
   return judge(
@@ -144,7 +144,7 @@ async function play<Given>(
   );
 }
 
-/** Moves time and runs the passes. Returns false when the time is over before the work is. */
+/** Advances the clock and runs the background passes. Returns false if the time limit comes before the work ends. */
 async function runUntil(
   isOver: () => boolean,
   world: World,
@@ -205,7 +205,7 @@ function runBeside<Value>(
   });
 }
 
-/** A message that breaks the wire contract has none: the stage refuses it. */
+/** Returns no due time for a message with invalid attributes, because the stage rejects it. */
 function dueTimeOf(message: Message): number | undefined {
   try {
     return parseDeliveryOptions(message).deliverAtMs;

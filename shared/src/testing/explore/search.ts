@@ -1,6 +1,6 @@
 /**
- * Which cases are played, and in which order: none, each fault alone, then pairs. Fewest faults first, so that the first
- * failure is a smallest one. Where there are more cases than runs, a seed draws which are played.
+ * Chooses the cases and their order: no fault, then single faults, then pairs. The first failure therefore has the
+ * fewest faults. If there are more cases than runs, a seed selects a sample.
  */
 import type { Message } from '../../core/message.ts';
 import { randomFrom } from '../engine/random.ts';
@@ -9,15 +9,15 @@ import { broken, differing, type ExploreError, notRepeatable, traceOf } from './
 import type { Played, RunOptions } from './verdict.ts';
 import type { Step } from './world.ts';
 
-/** What a successful exploration covered. */
+/** The summary of a successful exploration. */
 export type Explored = Readonly<{
-  /** Cases that were played. */
+  /** The number of cases that ran. */
   runs: number;
-  /** Cases that were found with at most `depth` faults. */
+  /** The number of cases found with at most `depth` faults. */
   cases: number;
-  /** The steps of the run without a fault, in their order: `once/claim#1`. */
+  /** The steps of the fault-free run, in order, for example `once/claim#1`. */
   steps: readonly string[];
-  /** What broke no promise, but may be a mistake. The line of a success ends with them. */
+  /** Warnings about behavior that violates no invariant but may be a mistake. They are also printed in the summary. */
   notes: readonly string[];
   /** Each `effect.method` that a single fault applied twice with equal arguments. */
   repeated: readonly string[];
@@ -37,7 +37,7 @@ export type Level = Readonly<{
   play(faults: Case, options: RunOptions): Promise<Played>;
 }>;
 
-/** Plays every case. Throws ExploreError at the first one that breaks something. */
+/** Runs the cases. Throws ExploreError at the first one that violates an invariant. */
 export async function search(level: Level, { depth, runs, seed }: Limits): Promise<Explored> {
   const { messages, isDeterministic } = level;
   const first = await level.play([], { isTraced: true });
@@ -79,16 +79,18 @@ export async function search(level: Level, { depth, runs, seed }: Limits): Promi
   };
 }
 
-/** What the run without a fault leaves undone cannot be missed in any other run. */
+/** Warns about work that even the fault-free run skips, because comparing runs cannot detect it. */
 function notesOn({ facts, sharedKeys }: Played): readonly string[] {
   const givenUp = facts.filter(({ isGivenUp }) => isGivenUp).length;
   return [
     ...(givenUp === 0 ? [] : [`messages given up even without a fault: ${givenUp}`]),
-    ...new Set(sharedKeys.map((name) => `${name} dropped a call under the key of another message`)),
+    ...new Set(
+      sharedKeys.map((name) => `${name} ignored a call that reused another message’s idempotency key`),
+    ),
   ];
 }
 
-/** One case alone, with its lines. */
+/** Runs one case and returns its trace. */
 export async function replay(
   level: Level,
   faults: Case,
@@ -105,7 +107,8 @@ export async function replay(
 }
 
 async function assertRepeats(level: Level, first: Played): Promise<void> {
-  // A handler that reads the machine's clock must read another time now. No timer waits here: a test may have faked them.
+  // Let real time pass, so that a handler that reads the system clock gets a different value. This avoids timers
+  // because a test may have faked them.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
   const difference = differing(first, await level.play([], { isTraced: true }));
   if (difference !== undefined) throw difference;
@@ -117,7 +120,7 @@ const faultsAt = (steps: readonly Step[]): readonly PlannedFault[] =>
     steps.filter((step) => step.faults.includes(kind)).map(({ id }) => ({ step: id, kind })),
   );
 
-/** The fault, and each one that can strike after it in the run that it makes. */
+/** Pairs the fault with each fault that can occur later in the resulting run. */
 function followedBy(single: Case, steps: readonly Step[]): readonly Case[] {
   const struck = steps.findIndex(({ id }) => id === single[0]?.step);
   return faultsAt(steps.slice(struck + 1)).map((second) => [...single, second]);

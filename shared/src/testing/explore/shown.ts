@@ -1,12 +1,13 @@
 /**
- * Values as a trace shows them: short, the same in every process, and with their content, because they are a test's.
+ * Formats values for a trace. The output is short and deterministic. It includes the content, because this is test
+ * data.
  */
 const CHARACTERS = 60;
 
 const shortened = (text: string): string =>
   text.length > CHARACTERS ? `${text.slice(0, CHARACTERS - 1)}…` : text;
 
-/** A text as it is, everything else as JSON; bytes as their text. */
+/** Shows strings unchanged, bytes as text and other values as JSON. */
 export function shown(value: unknown): string {
   if (typeof value === 'string') return shortened(value);
   if (value instanceof Uint8Array) return shortened(Buffer.from(value).toString());
@@ -14,7 +15,7 @@ export function shown(value: unknown): string {
   return shortened(jsonOf(value));
 }
 
-/** What a value is compared by. */
+/** Serializes a value for comparison. */
 export function jsonOf(value: unknown): string {
   try {
     return JSON.stringify(value, replaced) ?? String(value);

@@ -1,6 +1,6 @@
 /**
- * A stage as it is explored: the stores of a run, which are sound and shared by its processes, and what a process of it
- * runs around the handler. Faults stand between a process and the stores.
+ * The interface of a stage: the stores that a run's processes share, and the middleware that each process runs around
+ * the handler. The stores are correct. Faults are injected between a process and the stores.
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Context, Handler } from '../../core/handler.ts';
@@ -20,7 +20,7 @@ import { shown } from './shown.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import { PROMISES, type StepKind, type World } from './world.ts';
 
-/** What a run has. */
+/** The shared state of a run. */
 export type Ground = Readonly<{
   world: World;
   observed: Observed;
@@ -96,7 +96,7 @@ export const deliverTo =
       handlerTimeout: HANDLER_TIMEOUT,
     });
 
-/** The handler, seen from the run: when it begins and when it is done. `leaseOf` is what its token belongs to. */
+/** Wraps the handler to record when it starts and finishes. `leaseOf` names the resource that its token belongs to. */
 export function watched<Received extends Message, Given extends Context>(
   { world, observed, indexOf, dueMs }: Ground,
   handler: (message: Received, context: Given) => Promise<Outcome>,
@@ -109,7 +109,7 @@ export function watched<Received extends Message, Given extends Context>(
     isTimed?: boolean;
   }>,
 ): (message: Received, context: Given) => Promise<Outcome> {
-  callable('what handler returns', handler);
+  callable('The return value of handler', handler);
   return async (message, context) => {
     const index = indexOf(message);
     const run = async (): Promise<Outcome> => {
@@ -118,7 +118,7 @@ export function watched<Received extends Message, Given extends Context>(
       if (due !== undefined && world.clock.now() < due)
         world.broke(
           PROMISES.early,
-          `its handler begins ${due - world.clock.now()} ms before it is due`,
+          `The handler started ${due - world.clock.now()} ms before the message was due.`,
           index,
         );
       const lease = { lease: String(index), mayRerun: how.endsBy === 'commit' };
@@ -126,7 +126,7 @@ export function watched<Received extends Message, Given extends Context>(
       try {
         const outcome = await handler(message, context);
         const isDone = (outcome as Outcome | undefined)?.kind === 'ack';
-        // Said before any fault is played: an error in a call that is not awaited would end the test's own process.
+        // Report this before any fault is injected, because an error in an unawaited call would crash the test process.
         const floating =
           isDone && !world.hasFaults
             ? [...world.unanswered].find(({ activity }) => activity === world.current())
@@ -134,7 +134,7 @@ export function watched<Received extends Message, Given extends Context>(
         if (floating !== undefined)
           world.broke(
             PROMISES.awaited,
-            `it answered before ${floating.name} did: is an await missing?`,
+            `The handler finished before ${floating.name} returned. Is an await missing?`,
             index,
           );
         if (isDone && how.endsBy === 'ack') observed.completed(index);
@@ -169,8 +169,8 @@ export function currentName({ world, messages }: Ground): string {
 type Method = (...args: never[]) => Promise<unknown>;
 
 /**
- * A store as a process sees it: each of the named methods is a step `PREFIX/METHOD`. Methods without a name are left as they are; the store is an object
- * of closures.
+ * Wraps a store so that each named method becomes a step called `PREFIX/METHOD`. Other methods are unchanged. The store
+ * must be an object of closures.
  */
 export function storeSteps<Store extends object>(
   machine: Machine,

@@ -28,7 +28,7 @@ const charging = ({ card: given }: { card: Card }): Handler => {
   };
 };
 
-/** How it failed; undefined where every promise holds. */
+/** How it failed; undefined where all invariants hold. */
 async function failureOf<Name extends StageName, Given extends Effects = Record<never, never>>(
   options: ExploreOptions<Name, Given>,
 ): Promise<ExploreError | undefined> {
@@ -142,7 +142,7 @@ test('plain: the same messages without the stage are out of order', async () => 
     messages: numbered,
     invariants: steps,
   });
-  assert.match(failure?.message ?? '', /^inOrder: does not hold even without a fault/);
+  assert.match(failure?.message ?? '', /^Invariant "inOrder" failed even without a fault/);
 });
 
 test('later: a message is handled when it is due, and not before', async () => {
@@ -361,14 +361,17 @@ test('saga: a seat is taken and paid for, or neither', () => held(aTrip()));
 
 test('saga: a compensation that only a timeout calls for is explored', async () => {
   const failure = await failureOf(aTrip('undoes nothing'));
-  assert.match(failure?.message ?? '', /^all or nothing: does not hold with 1 fault[^]*▸ trip-1: undo seat/);
+  assert.match(
+    failure?.message ?? '',
+    /^Invariant "all or nothing" failed with 1 fault[^]*▸ trip-1: undo seat/,
+  );
 });
 
 test('saga: a key for each attempt charges twice when the command is sent again', async () => {
   const failure = await failureOf(aTrip('a key for each attempt'));
   assert.match(
     failure?.message ?? '',
-    /^all or nothing: does not hold with 1 fault: steps\/change#2@4=crash-before/,
+    /^Invariant "all or nothing" failed with 1 fault: steps\/change#2@4=crash-before/,
   );
 });
 
@@ -377,7 +380,7 @@ test('saga: a step without a participant, and a message that starts nothing, are
     explore({ ...aTrip(), handler: () => ({ sagas: [trip] }) }),
     /participant of step seat is missing/,
   );
-  await assert.rejects(explore({ ...aTrip(), messages: orders }), /messages\[0\] is no message of a saga/);
+  await assert.rejects(explore({ ...aTrip(), messages: orders }), /messages\[0\] is not a saga message/);
 });
 
 test('pull: a listener acknowledges by ack() alone, also after it has returned', async () => {
@@ -387,7 +390,7 @@ test('pull: a listener acknowledges by ack() alone, also after it has returned',
     handler: (given) => (message) => void given.card.charge('key').then(message.ack, message.nack),
   });
   const failure = await failureOf({ ...pull, handler: (given) => () => given.card.charge('key') });
-  assert.match(failure?.message ?? '', /after an hour a message is not acknowledged/);
+  assert.match(failure?.message ?? '', /After one virtual hour, a message is not acknowledged/);
 });
 
 test('outbox: a document that a second transaction writes behind a mark is lost', async () => {
@@ -401,5 +404,5 @@ test('outbox: a document that a second transaction writes behind a mark is lost'
       },
     messages: [{ data: 'order' }],
   });
-  assert.match(failure?.message ?? '', /^nothing is lost[^]*1 of 2 documents were changed/);
+  assert.match(failure?.message ?? '', /^Invariant "nothing is lost"[^]*1 of 2 documents were changed/);
 });

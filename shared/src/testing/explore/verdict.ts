@@ -1,6 +1,6 @@
 /**
- * The end of a run, in memory and on the local stack alike: the comparison with the run without a fault, and the user's
- * own invariants.
+ * Evaluates a finished run, in memory or on the local stack. It compares the run with the fault-free run and calls the
+ * user's invariants.
  */
 import { textOf } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
@@ -12,19 +12,22 @@ import type { Ended, Observed, PublishedMessage } from './observed.ts';
 import { jsonOf } from './shown.ts';
 import type { Line, Step, Violation, World } from './world.ts';
 
-/** What the user's invariants see when a run is over. */
+/** The result of a run, which your invariants receive. */
 export type Seen = Readonly<{
   effects: Readonly<Record<string, AppliedCalls>>;
-  /** Every publish that arrived, repeats included. */
+  /** Every message that was published, including duplicates. */
   published: readonly PublishedMessage[];
   deadLetters: readonly PublishedMessage[];
-  /** By message: `ack handled`, `dead letter CODE`, `dead job CODE`, `saga completed`; undefined where it has not ended. */
+  /**
+   * Each message's outcome, such as `ack handled`, `dead letter CODE`, `dead job CODE` or `saga completed`. An
+   * unfinished message has undefined.
+   */
   outcomes: readonly Ended[];
-  /** What is committed, by the ID of the document; empty where the stage has no transactions. */
+  /** The committed documents, by ID. It is empty if the stage has no transactions. */
   documents: Readonly<Record<string, unknown>>;
 }>;
 
-/** It fails by returning false, by throwing (as `assert` and `expect` do), or by rejecting. */
+/** A check that runs at the end of each run. It fails if it returns false, throws or rejects. */
 export type Invariant<Sight extends Seen = Seen> = (seen: Sight) => boolean | void | Promise<boolean | void>;
 
 /** What every run of one exploration has in common. */
@@ -34,7 +37,7 @@ export type Scenario = Readonly<{
   invariants: Readonly<Record<string, Invariant>>;
 }>;
 
-/** `baseline` is what the run without a fault did: absent for that run itself. */
+/** `baseline` is the work of the fault-free run. It is absent for that run itself. */
 export type RunOptions = Readonly<{ isTraced: boolean; baseline?: Facts }>;
 
 export type Played = Readonly<{
@@ -81,7 +84,7 @@ export async function judge(
   for (const [name, holds] of Object.entries(invariants)) {
     try {
       const answer = await holds(seen);
-      if (answer !== undefined && !answer) world.broke(name, `the invariant returned ${jsonOf(answer)}`);
+      if (answer !== undefined && !answer) world.broke(name, `The invariant returned ${jsonOf(answer)}.`);
     } catch (error) {
       world.broke(name, textOf(error));
     }

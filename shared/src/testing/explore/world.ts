@@ -1,14 +1,14 @@
 /**
- * The world of one run: its clock, what is going on, the steps that began, the planned faults, and what was seen.
+ * The state of one run: its clock, activities, steps, planned faults and trace.
  *
- * What is going on is a delivery, or a pass of a sweep or a relay. A call finds out which one it belongs to from where it
- * was made, through every await and every timer of a process: two deliveries in one process do not mix their steps.
+ * An activity is a delivery, or one pass of a sweep or relay. The current activity follows awaits and timers, so two
+ * deliveries in one process do not mix their steps.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type VirtualClock, virtualClock } from '../virtual-clock.ts';
 import type { FaultKind, PlannedFault } from './case-name.ts';
 
-/** The promises that hold for every handler, as a failure names them. */
+/** The names of the built-in invariants. They are public through `ExploreError.invariant`. */
 export const PROMISES = {
   lost: 'nothing is lost',
   awaited: 'the handler waits for its effects',
@@ -22,7 +22,7 @@ export const PROMISES = {
   once: 'a transaction is committed at most once',
 } as const;
 
-/** What a step is, which says what can go wrong there. */
+/** The kind of a step determines which faults apply to it. */
 export type StepKind = 'write' | 'read' | 'ack' | 'message';
 
 const CALL: readonly FaultKind[] = [
@@ -35,7 +35,7 @@ const CALL: readonly FaultKind[] = [
   'late',
 ];
 
-/** Of a read, an answer that is lost is an error, and one that comes late is no news. */
+/** For a read, a lost reply is the same as an error, and a late call changes nothing. */
 const FAULTS_OF: Readonly<Record<StepKind, readonly FaultKind[]>> = {
   write: CALL,
   read: ['crash-before', 'error', 'stall'],
@@ -74,7 +74,7 @@ export type World = Readonly<{
   hasFaults: boolean;
   /** The calls of effects that have not been answered, but for optional ones. */
   unanswered: Set<Readonly<{ name: string; activity: Activity | undefined }>>;
-  /** Whether a loop without an end was seen: no further call is answered then. */
+  /** Whether an endless loop was detected. After that, no call returns. */
   isHalted(): boolean;
   current(): Activity | undefined;
   /** Runs `work` as a part of the activity. */
@@ -91,7 +91,7 @@ export type World = Readonly<{
 
 const activities = new AsyncLocalStorage<Activity>();
 
-/** Of one name in one delivery. At a millisecond a call, the hour of a run would allow millions. */
+/** The limit per name and delivery. At one millisecond per call, the time limit alone would allow millions of calls. */
 const MOST_CALLS = 5_000;
 
 /** Where a call comes from that no delivery and no pass has made. */
@@ -137,7 +137,7 @@ export function newWorld(faults: readonly PlannedFault[], isTraced: boolean): Wo
       counts.set(name, number);
       if (number === MOST_CALLS) {
         isHalted = true;
-        const text = `${name} was called ${MOST_CALLS} times by one delivery; an effect without a fake answers undefined`;
+        const text = `${name} was called ${MOST_CALLS} times in one delivery. Check for an endless loop: an effect without a fake returns undefined.`;
         violations.push({ invariant: PROMISES.ends, text });
       }
       const id = `${name}#${number}${suffix}`;

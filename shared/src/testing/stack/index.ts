@@ -1,6 +1,6 @@
 /**
- * `pubsub-guarantees/testing/stack`: the search of `explore` with Google's real clients, in a real process that is killed
- * at each of its calls to the local stack.
+ * `pubsub-guarantees/testing/stack`: runs the search of `explore` with Google's real clients, in a child process that
+ * is killed at each of its calls to the local stack.
  */
 import type { Clock } from '../../core/clock.ts';
 import { refused } from '../../core/errors.ts';
@@ -17,8 +17,9 @@ import { startProcesses } from './processes.ts';
 export type { LocalStack } from './local-stack.ts';
 
 /**
- * What the explored module exports as `service`. It is called in each process for each run, and returns the handler as
- * `receive` would get it, guarantees included, and the sweep or relay that belongs to it. `clock` follows the stack's.
+ * The function that your module exports as `service`. It is called in each process for each run. Return the handler
+ * with its middleware, as you would pass it to `receive`, and optionally its sweep or relay. `clock` follows the local
+ * stack's clock.
  */
 export type StackService<Doubles = Readonly<Record<string, object>>> = (
   effects: Doubles,
@@ -38,11 +39,13 @@ const aFileUrl: Check = (path, value) => {
 };
 
 /**
- * As `explore`, but the steps are the gRPC calls that the service makes to the stack, and its effects; a crash is
- * SIGKILL. Each run begins with what the stack holds now, and the stack holds that again afterwards; its clock has moved
- * on. Nothing else may call the stack meanwhile. A run with a crash costs the start of a process.
+ * Works like `explore`, but the steps are your service's effects and its gRPC calls to the local stack. A crash is a
+ * real SIGKILL, so each one costs a process start.
  *
- * Rejects with ExploreError `INVARIANT_BROKEN`, and with ConfigError `INVALID_OPTION`, also for a module that does not start.
+ * The stack's data is restored after each run, but its clock is not. Nothing else may use the stack meanwhile.
+ *
+ * Rejects with ExploreError `INVARIANT_BROKEN`. Invalid options, or a module that fails to start, cause ConfigError
+ * `INVALID_OPTION`.
  *
  * @example
  * // stack: await startStack() of pubsub-guarantees-emulator
@@ -56,7 +59,7 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
   stack: LocalStack,
   options: StackExploreOptions<Given>,
 ): Promise<Explored> {
-  port(['save', 'load', 'documents'], 'what startStack() resolves with')('stack', stack);
+  port(['save', 'load', 'documents'], 'a stack from startStack()')('stack', stack);
   checkOptions<StackExploreOptions<Effects>>(options, { module: required(aFileUrl), ...SEARCH_SHAPE });
   const scenario = scenarioOf(options, Math.floor(stack.clock.now()));
   const saved = stack.save();

@@ -1,6 +1,4 @@
-/**
- * What the kit needs of the local stack, which is another package, and how it reads the gRPC calls that arrive there.
- */
+/** The part of the local stack's interface that the kit needs, and helpers that describe its gRPC calls. */
 import type { Attributes, OutgoingMessage } from '../../core/message.ts';
 import type { FaultKind } from '../explore/case-name.ts';
 import type { StepKind } from '../explore/world.ts';
@@ -13,7 +11,7 @@ type Action = Readonly<
 
 export type RpcVerdict = Readonly<{ action?: Action | undefined; applied?(status: string): void }>;
 
-/** What `startStack()` of `pubsub-guarantees-emulator` resolves with. */
+/** The stack that `startStack()` from `pubsub-guarantees-emulator` resolves to. */
 export type LocalStack = Readonly<{
   addresses: Readonly<{ project: string; pubsub?: string; firestore?: string; tasks?: string }>;
   clock: Readonly<{ now(): number; advance(milliseconds: number): Promise<unknown> }>;
@@ -28,8 +26,8 @@ export type LocalStack = Readonly<{
 }>;
 
 /**
- * A lost reply is UNAVAILABLE, which Google's clients repeat by themselves. An error has a code that Firestore's client
- * does not repeat for a plain write, so that the handler sees it.
+ * A lost reply is UNAVAILABLE, which Google's clients retry. An error uses a code that Firestore's client does not
+ * retry for a plain write, so that the handler sees it.
  */
 export const ACTIONS: Readonly<Partial<Record<FaultKind, Action>>> = {
   'crash-before': { type: 'kill-caller', when: 'before' },

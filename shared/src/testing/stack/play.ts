@@ -1,7 +1,7 @@
 /**
- * One run on the local stack. The kit delivers one message at a time to a real process, so every gRPC call that arrives
- * at the stack is a step of that delivery, and the kit knows without a timer when the run is over. Between two rounds of
- * deliveries it moves the stack's clock past the leases, and runs the service's sweep.
+ * Executes one run on the local stack. The kit delivers one message at a time to a real process, so every gRPC call
+ * belongs to that delivery and no timer is needed to detect the end. Between rounds of deliveries, it moves the clock
+ * past the leases and runs the service's sweep.
  */
 import { refusedAs, TransientError } from '../../core/errors.ts';
 import type { FaultKind, PlannedFault } from '../explore/case-name.ts';
@@ -29,12 +29,12 @@ type Work = Readonly<{ process: ServiceProcess; activity: Activity; index: numbe
 
 /** The pauses after the rounds of deliveries: each longer than a lease, and an hour together. */
 const PAUSES_MS = [75_000, 75_000, 150_000, 300_000, 600_000, 1_200_000, 1_200_000];
-/** A call does not say which message it is for, so all work counts for the first one: runs are compared by their totals. */
+/** A gRPC call does not identify its message, so all work counts toward the first message and totals are compared. */
 const ALL = 0;
 
 /**
- * A crash after a call leaves what a crash before the next step leaves, and costs another process: it is played only by
- * its name. A call that is late has no counterpart here.
+ * A crash after a call leaves the same state as a crash before the next step, so it runs only if `EXPLORE` names it.
+ * Late calls are not supported on the stack.
  */
 const NOT_SEARCHED: ReadonlySet<FaultKind> = new Set(['crash-after', 'late']);
 
@@ -108,7 +108,7 @@ export async function playOnStack(
         if (fault !== 'crash-after' && fault !== 'lost-reply') return applying;
       }
       if (fault === 'crash-before' || fault === 'crash-after') await work.process.kill();
-      throw new TransientError('UNAVAILABLE', `${name} got no answer`);
+      throw new TransientError('UNAVAILABLE', `${name} got no reply.`);
     };
     return world.within(work.activity, () => services.get(effect)?.invoke({ call }, method, args));
   };
@@ -125,8 +125,8 @@ export async function playOnStack(
       if ((await process.ask({ kind: 'begin', effects: [...services.keys()] })) === undefined)
         throw refusedAs(
           'module',
-          `one that does not start:\n${process.whyEnded()}\n`,
-          'one that exports service()',
+          `a module that fails to start:\n${process.whyEnded()}\n`,
+          'a module that exports service()',
         );
     }
     const work = { process, index, activity: world.begin(index === undefined ? 'sweep' : DELIVERY, ALL) };
@@ -134,7 +134,7 @@ export async function playOnStack(
     const answer = await process.ask(request, (call) => onEffect(work, call));
     working.splice(working.indexOf(work), 1);
     const why = answer === undefined ? process.whyEnded() : undefined;
-    if (why !== undefined) world.say(`the process ended by itself: ${why}`, work.activity);
+    if (why !== undefined) world.say(`the process exited unexpectedly: ${why}`, work.activity);
     return [work, answer];
   };
 
@@ -167,7 +167,10 @@ export async function playOnStack(
 
   const detach = stack.faults.attachCaller({ kill: async () => working.at(-1)?.process.kill(), onCall });
   if (!(await comesToAnEnd().finally(detach)))
-    world.broke(PROMISES.ends, 'after an hour a message is not acknowledged, or the sweep has work left');
+    world.broke(
+      PROMISES.ends,
+      'After one virtual hour, a message is not acknowledged or the sweep has unfinished work.',
+    );
   const played = await judge(plot, { world, observed, services, documents: stack.documents() }, options);
   return {
     ...played,

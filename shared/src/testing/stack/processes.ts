@@ -1,6 +1,6 @@
 /**
- * The real processes of the explored service. One serves run after run until a fault kills it; its successors load
- * their modules meanwhile, because that takes longer than a run. All of them end with the test's process.
+ * Manages the service's child processes. A process is reused until a fault kills it. Replacements start in advance,
+ * because loading takes longer than a run. All of them exit with the test process.
  */
 /* oxlint-disable no-restricted-imports -- the adapter for processes, behind an entry point of its own */
 import { fork } from 'node:child_process';
@@ -86,7 +86,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
   const serve = async (effect: EffectCall): Promise<void> => {
     const { call } = effect;
     try {
-      if (asked?.onEffect === undefined) throw new Error('an effect was called outside of a delivery');
+      if (asked?.onEffect === undefined) throw new Error('An effect was called outside a delivery.');
       tell({ kind: 'returned', call, value: await asked.onEffect(effect) });
     } catch (error) {
       tell({

@@ -1,6 +1,4 @@
-/**
- * What the test's process and a process of the explored service say to each other over Node's IPC channel.
- */
+/** The IPC messages between the test process and a service process. */
 import type { Message } from '../../core/message.ts';
 
 export type ToService = Readonly<

@@ -1,6 +1,6 @@
 /**
- * The program of a process that `exploreOnStack` starts. It loads the user's module, and runs the deliveries and sweeps
- * that the test's process asks for. Effects live in the test's process, so that they outlast this one.
+ * The entry point of a process that `exploreOnStack` starts. It loads the user's module and runs deliveries and sweeps
+ * on request. Effects live in the test process, so they survive a crash of this one.
  */
 import { flushCompileCache } from 'node:module';
 import { type Clock, systemClock } from '../../core/clock.ts';
@@ -41,7 +41,7 @@ async function callEffect(effect: string, method: string, args: unknown[]): Prom
 
 async function begin(effects: readonly string[]): Promise<void> {
   const { service } = await loading;
-  callable('the export "service" of the module', service);
+  callable('The export "service" of the module', service);
   const doubles = effects.map(
     (name) => [name, doubleOf((method, args) => callEffect(name, method, args))] as const,
   );
@@ -61,7 +61,7 @@ async function deliver(message: Message): Promise<void> {
 async function sweep(): Promise<void> {
   try {
     const { due = 0, done = 0 } = (await made.sweep?.(contextFor(clock, { consumer: CONSUMER }))) ?? {};
-    answer({ isDone: done >= due, text: due === 0 ? '' : `${done} of ${due} due are done` });
+    answer({ isDone: done >= due, text: due === 0 ? '' : `finished ${done} of ${due} due items` });
   } catch (error) {
     answer({ isDone: false, text: `the sweep failed: ${textOf(error)}` });
   }

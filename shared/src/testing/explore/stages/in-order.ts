@@ -1,6 +1,6 @@
 /**
- * In-order delivery, explored: streams in memory of which each request is a step, and a sweep once a minute. The handler
- * sees the numbers of a stream one after the other, whatever overtakes what.
+ * The `inOrder` stage: in-memory streams whose requests are steps, and a sweep every minute. It checks that the handler
+ * receives each stream's messages in sequence.
  */
 import { parseDeliveryOptions, type Sequence } from '../../../core/attributes.ts';
 import { contextFor } from '../../../core/context.ts';
@@ -48,7 +48,7 @@ export const inOrderStage = (ordering?: Ordering): Stage<Handler> => ({
 /** The streams of a run. */
 export type Streams = Readonly<{
   start(machine: Machine): OrderedDelivery;
-  /** The handler, with an eye on the numbers that it sees. */
+  /** Wraps the handler to check the order of sequence numbers. */
   inTurn(handler: Handler): Handler;
   hasWork(): boolean;
 }>;
@@ -62,7 +62,7 @@ export function openStreams(ground: Ground, ordering: Ordering = orderedDelivery
   const keys = new Set(numbered.map((sequence) => sequence?.key).filter((key) => key !== undefined));
   const begun = new Set<number>();
 
-  /** Numbers of its stream in front of it whose handler is not done. */
+  /** Returns the earlier sequence numbers in the stream whose handler has not finished. */
   const missingBefore = ({ key, number }: Sequence): readonly number[] =>
     numbered.flatMap((other, index) =>
       other?.key === key && other.number < number && !observed.isCompleted(index) ? [other.number] : [],
@@ -79,7 +79,7 @@ export function openStreams(ground: Ground, ordering: Ordering = orderedDelivery
         if (missing.length > 0)
           world.broke(
             PROMISES.order,
-            `number ${sequence.number} begins before ${missing.join(', ')} is done`,
+            `Sequence number ${sequence.number} started before ${missing.join(', ')} finished.`,
             index,
           );
       }
@@ -152,7 +152,7 @@ function streamSteps(machine: Machine, store: MemoryStreams, ground: Ground): St
         'write',
         ref.key,
         () => store.commit(ref, ...rest),
-        (version) => (version === undefined ? 'refused: the stream has changed' : stateOf(ref)),
+        (version) => (version === undefined ? 'rejected: the stream has changed' : stateOf(ref)),
       ),
     // A commit inside goes wrong with the transaction as a whole.
     transact: (ref, work) =>

@@ -1,6 +1,6 @@
 /**
- * The inbox, explored: the handler's transaction, the record that the message is done and the outgoing messages are one
- * commit in memory, of which each request is a step. A relay publishes what a crash left behind, once a minute.
+ * The `inbox` stage. The handler's writes, the message's record and the outgoing messages share one in-memory commit.
+ * Every minute, a relay publishes the messages that a crash left behind.
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import { documentInbox } from '../../../dedup/inbox/documents.ts';
@@ -28,7 +28,8 @@ export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
   open(ground) {
     const { world, observed } = ground;
     const { start, hasWork, documents } = openInbox(ground, (message) => {
-      if (observed.isCompleted(message)) world.broke(PROMISES.once, 'it was committed twice', message);
+      if (observed.isCompleted(message))
+        world.broke(PROMISES.once, 'The message was committed twice.', message);
       observed.completed(message);
       observed.recorded(message);
     });

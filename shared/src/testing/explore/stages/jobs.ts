@@ -1,6 +1,6 @@
 /**
- * Jobs, explored: each message is enqueued as a job, and a real worker in each process claims, renews and settles over
- * a store in memory. A poll that finds nothing is no step. A relay publishes what completed jobs have left in the outbox.
+ * The `jobs` stage. Each message becomes a job, and each process runs a real worker on an in-memory store. An empty
+ * poll is not a step. A relay publishes the messages that completed jobs added to the outbox.
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import { storeUnavailable } from '../../../core/errors.ts';
@@ -25,11 +25,11 @@ import { deliverTo, type Ground, type Stage, storeCall, watched } from '../stage
 import type { Activity } from '../world.ts';
 import { hasPendingRows, outboxNetwork, ownedTable, relayPass } from './rows.ts';
 
-/** What the stage `jobs` takes in place of a handler. */
+/** The value that `handler` returns for the `jobs` stage. */
 export type JobService = Readonly<{
-  /** The job for a message, as `enqueueing` takes it. */
+  /** Converts a message to a job, as for `enqueueing`. */
   toJob(message: Message): NewJob;
-  /** As `worker` takes them. */
+  /** The worker's roles, as for `worker`. */
   roles: Readonly<Record<string, RoleOptions<MemoryJobTransaction>>>;
 }>;
 
@@ -103,7 +103,7 @@ export const jobsStage = (): Stage<JobService> => ({
   },
 });
 
-/** A run waits for jobs that are due within half of its hour. */
+/** A run waits only for jobs that are due within half an hour. */
 const AWAITED_MS = 1_800_000;
 
 function openQueue(ground: Ground): Queue {

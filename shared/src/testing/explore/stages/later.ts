@@ -1,6 +1,6 @@
 /**
- * Delayed delivery, explored: the stage, a task queue in memory, and the republisher, whose publish comes in again. Never
- * early, whatever fails. Messages with a `scheduleKey` have an entry in a ledger, and a sweep.
+ * The `later` stage: the delay middleware, an in-memory task queue and the republisher. It checks that no message
+ * arrives early. Messages with a `scheduleKey` also use a ledger and its sweep.
  */
 import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { contextFor } from '../../../core/context.ts';

@@ -1,5 +1,5 @@
 /**
- * De-duplication, explored: claims in memory by the protocol of Firestore's, of which each call is a step.
+ * The `once` stage: deduplication with in-memory claims that follow the Firestore protocol. Each store call is a step.
  */
 import {
   documentClaims,
@@ -17,7 +17,7 @@ import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { currentName, deliverTo, type Ground, type Stage, watched } from '../stage.ts';
 
-/** A call of a store that hangs. */
+/** The timeout for a store call that hangs. */
 export const STORE_TIMEOUT_MS = 5_000;
 
 /** De-duplication over documents that fail: `dedup`, or what is put in its place on purpose. */
@@ -72,7 +72,7 @@ export function claimSteps<Documents extends ClaimDocuments>(
       },
       answer: (answer) => {
         if (answer.kind === 'refused')
-          return write.kind === 'claim' ? 'there is a record already' : 'refused: the claim is lost';
+          return write.kind === 'claim' ? 'a record already exists' : 'rejected: the claim was lost';
         return write.kind === 'claim' ? `claimed, token ${documents.tokenOf(answer.revision)}` : 'ok';
       },
       lost,
@@ -115,5 +115,5 @@ function textOf(found: FoundClaim): string {
   const { record, readAtMs } = found;
   if (record.state === 'done') return 'done';
   const leftMs = record.sinceMs + record.leaseMs - readAtMs;
-  return leftMs > 0 ? `claimed, for ${(leftMs / 1_000).toFixed(3)} s more` : 'claimed, its lease is over';
+  return leftMs > 0 ? `claimed, for ${(leftMs / 1_000).toFixed(3)} s more` : 'claimed, lease expired';
 }

@@ -1,6 +1,6 @@
 /**
- * The outbox, explored: a call of the service (a request, or a message that comes in) writes in a transaction and adds
- * messages to the outbox there; the process publishes them after its commit, and a relay does once a minute.
+ * The `outbox` stage. The handler writes data and outbox messages in one transaction. The process publishes the
+ * messages after the commit, and a relay runs every minute.
  */
 import { ATTRIBUTE } from '../../../core/attributes.ts';
 import type { Clock } from '../../../core/clock.ts';
@@ -23,13 +23,13 @@ import { hasPendingRows, outboxNetwork, ownedTable, relayPass, type Sweeping } f
 /** The context of a handler that `explore` runs with an outbox. */
 export type OutboxContext = Context &
   Readonly<{
-    /** As Firestore's `runTransaction`: reads and writes by `get` and `set`. */
+    /** Runs a transaction with `get` and `set`, like Firestore's `runTransaction`. */
     transact: MemoryOutbox['transact'];
-    /** Publishes after the commit in this process. */
+    /** The outbox. Its `afterCommit` publishes from this process. */
     outbox: Outbox<MemoryOutboxTransaction>;
   }>;
 
-/** What handles one call. It acknowledges as a plain subscriber does: by resolving. */
+/** Handles one request. Resolving acknowledges the request. */
 export type OutboxHandler = (call: PlainMessage, context: OutboxContext) => Promise<unknown>;
 
 export const outboxStage = (): Stage<OutboxHandler> =>
@@ -56,7 +56,7 @@ export const outboxOver = <Given extends object>(
     for (const [id, value] of Object.entries(ground.documents)) table.put(`${OWN}${id}`, value);
     return {
       start(machine, publisher, handler) {
-        callable('what handler returns', handler);
+        callable('The return value of handler', handler);
         const { clock, newId } = machine;
         const store = memoryOutbox({ clock, table, network: outboxNetwork(ground, 'outbox'), shards: 1 });
         const opened = open({ store, publisher, clock, newId });
@@ -78,7 +78,10 @@ export const outboxOver = <Given extends object>(
           const stream = `${attributes[ATTRIBUTE.sequenceKey]} of ${topic}`;
           const expected = next.get(stream) ?? 1;
           if (number > expected)
-            ground.world.broke(PROMISES.order, `number ${number} of ${stream} leaves before ${expected}`);
+            ground.world.broke(
+              PROMISES.order,
+              `Sequence number ${number} of ${stream} was published before ${expected}.`,
+            );
           next.set(stream, Math.max(expected, number + 1));
         }
       },

@@ -1,6 +1,4 @@
-/**
- * The pipeline, explored: later, in order and once around one handler, in the order of `guarded`.
- */
+/** The `pipeline` stage: delayed delivery, ordering and deduplication around one handler, composed as in `guarded`. */
 import { memoryDocuments } from '../../../dedup/memory.ts';
 import { retryLater } from '../../../delay/retry-later.ts';
 import { guarded } from '../../../guarded.ts';

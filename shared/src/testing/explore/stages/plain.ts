@@ -1,7 +1,6 @@
 /**
- * A subscriber without a guarantee around it, explored as it is: it acknowledges by `message.ack()` and refuses by
- * `message.nack()` or by rejecting. At the stage `plain` it also acknowledges by resolving, as a push endpoint answers 2xx;
- * at the stage `pull` it does not, as a listener of Google's client does not.
+ * The `plain` and `pull` stages, which run a subscriber without middleware. The handler calls `message.ack()` or
+ * `message.nack()`, or rejects. In `plain`, resolving also acknowledges, as in a push endpoint.
  */
 import { TransientError } from '../../../core/errors.ts';
 import type { Context } from '../../../core/handler.ts';
@@ -11,16 +10,16 @@ import { ack, type Outcome, retry } from '../../../core/outcome.ts';
 import type { Machine } from '../machine.ts';
 import { type Ground, deliverTo, type Service, type Stage, watched } from '../stage.ts';
 
-/** As Google's client gives one to a listener. */
+/** A message with `ack` and `nack`, like the one that Google's client passes to a listener. */
 export type PlainMessage = Message & Readonly<{ ack(): void; nack(): void }>;
 
-/** Any subscriber. What it resolves with is not looked at. */
+/** A handler without middleware. Its resolved value is ignored. */
 export type PlainHandler = (message: PlainMessage, context: Context) => unknown;
 
 export const plainStage = (): Stage<PlainHandler> => ({
   open: (ground) => ({
     start(machine, _publisher, handler) {
-      callable('what handler returns', handler);
+      callable('The return value of handler', handler);
       return plainService(ground, machine, handler);
     },
   }),
@@ -29,10 +28,10 @@ export const plainStage = (): Stage<PlainHandler> => ({
 export const pullStage = (): Stage<PlainHandler> => ({
   open: (ground) => ({
     start(machine, _publisher, listener) {
-      callable('what handler returns', listener);
+      callable('The return value of handler', listener);
       return plainService(ground, machine, async (message, context) => {
         await listener(message, context);
-        // Without an answer the delivery ends at its time limit, and the message comes again.
+        // Without an ack or nack, the delivery times out and the message is redelivered.
         return new Promise(() => {});
       });
     },
@@ -49,7 +48,7 @@ export const plainService = (ground: Ground, machine: Machine, handler: PlainHan
         if (index !== undefined) ground.observed.completed(index);
         settleNow(ack());
       },
-      nack: () => settleNow(retry(new TransientError('NACK', 'the handler has refused it'))),
+      nack: () => settleNow(retry(new TransientError('NACK', 'The handler called nack().'))),
     };
     const own = watched(ground, (given: PlainMessage, context) => run(handler, given, context), {
       endsBy: 'ack',

@@ -1,6 +1,4 @@
-/**
- * The outbox rows of a run, which the inbox, the outbox, jobs and sagas all have, and their relay.
- */
+/** The outbox rows and relay that the inbox, outbox, jobs and saga stages share. */
 import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { type MemoryRow, memoryTable, type Network, type Table } from '../../../outbox/memory/table.ts';
 import { outgoingOf } from '../../../outbox/rows.ts';

@@ -1,6 +1,6 @@
 /**
- * Sagas, explored: the orchestrator and all participants run in each process over one inbox in memory. Every command,
- * reply and timer that they publish comes in again as a delivery, so each of them can fail, repeat or come late.
+ * The `saga` stage. Each process runs the orchestrator and all participants on one in-memory inbox. Every command,
+ * reply and timer is a delivery, so each can fail, repeat or arrive late.
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import type { MemoryTransaction } from '../../../dedup/inbox/memory.ts';
@@ -21,9 +21,9 @@ import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { deliverTo, type Stage, storeSteps } from '../stage.ts';
 import { openInbox } from './inbox.ts';
 
-/** What the stage `saga` takes in place of a handler. Each step of each saga needs a participant. */
+/** The value that `handler` returns for the `saga` stage. Every step of every saga needs a participant. */
 export type SagaService = Readonly<{
-  /** As `orchestrator` takes them. */
+  /** The saga definitions, as for `orchestrator`. */
   sagas: readonly SagaDefinition[];
   /** Steps that write through a transaction, as `participant` takes them (default: none). */
   steps?: Readonly<Record<string, ParticipantStep<MemoryTransaction>>>;
@@ -42,10 +42,10 @@ export const sagaStage = (): Stage<SagaService> => ({
       if (attributes[NAME.saga] === undefined)
         throw refusedAs(
           `messages[${index}]`,
-          'no message of a saga',
-          'what saga.start(id, data, { topic }) returns',
+          'not a saga message',
+          'a message from saga.start(id, data, { topic })',
         );
-      // One start has many deliveries. Whether its work is done shows in the instance, and not at an acknowledgement.
+      // One saga has many deliveries, so its instance, not an acknowledgment, shows whether the work is done.
       observed.completed(index);
     }
     return {
@@ -96,9 +96,9 @@ function checked(service: SagaService): Required<SagaService> {
   for (const { name } of sagas.flatMap(({ plan }) => plan)) {
     if (Object.hasOwn(steps, name) === Object.hasOwn(outside, name))
       throw refusedAs(
-        `the participant of step ${name}`,
+        `The participant of step ${name}`,
         'missing or given twice',
-        'one in steps or one in outside',
+        'exactly one entry, in either steps or outside',
       );
   }
   return { sagas, steps, outside };
