@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The servers, or with `--toolkit` (which `npm start` gives) the whole toolkit, until Ctrl-C, SIGTERM or the end of the
- * command that it was started for. Ended in any way it leaves no process and no port.
+ * The command-line entry point. It runs the emulators, or the whole toolkit with `--toolkit`, until Ctrl-C, SIGTERM or
+ * the exit of the user's command. It leaves no process or open port behind.
  */
 import { createRequire } from 'node:module';
 import { rmSync } from 'node:fs';
@@ -30,9 +30,9 @@ function fail(message: string, code: number): never {
 
 async function startAll(line: CommandLine): Promise<Started> {
   const { start, json, jsonLog, quiet, save, writeEnv, command } = line;
-  // Not only at the end, when what was to be saved would be lost.
+  // Check now that the file is writable. At shutdown, a failure would lose the state.
   for (const file of [save, writeEnv]) if (file !== undefined) asOption(() => assertWritable(pathOf(file)));
-  // With a command standard output is its own.
+  // If there is a command, leave standard output to it.
   const print = command.length > 0 ? console.error : console.log;
   const write = quiet ? () => undefined : json ? console.error : print;
   const removeEnv = (): unknown => writeEnv !== undefined && rmSync(pathOf(writeEnv), { force: true });

@@ -1,4 +1,4 @@
-/** The local stack, for use inside tests: its servers one by one, all of them on one clock, or the whole toolkit. */
+/** The local stack's API for tests. Start a single emulator, all three on one clock, or the whole toolkit. */
 export type { TaskLook, TasksLook } from './cloud-tasks/look.ts';
 export { type CloudTasksOptions, type RunningCloudTasks, startCloudTasks } from './cloud-tasks/index.ts';
 export { type Cancel, type Clock, systemClock } from './clock.ts';

@@ -22,7 +22,7 @@ test('knows an address of this machine by its number, however it is written', ()
     'http://2130706434.1/',
   ]) {
     if (URL.canParse(url))
-      assert.match(remoteTarget(new URL(url)) ?? '', /is not an address of this machine; accepted: /, url);
+      assert.match(remoteTarget(new URL(url)) ?? '', /is not an address of this machine\. Expected: /, url);
   }
 });
 

@@ -33,4 +33,4 @@ export const loopbackLookup: LookupFunction = (hostname, options, callback) => {
 };
 
 const refusal = (host: string): string =>
-  `${host} is not an address of this machine; accepted: localhost, 127.0.0.1, [::1], and any with --remote-targets (remoteTargets: true)`;
+  `${host} is not an address of this machine. Expected: localhost, 127.0.0.1, [::1], and any with --remote-targets (remoteTargets: true).`;

@@ -32,8 +32,8 @@ export class SavedError extends Error {
 const SHOWN = 100;
 
 export function refused(place: string, value: unknown, accepted: string): SavedError {
-  if (value === undefined) return new SavedError(`${place} is missing; accepted: ${accepted}`);
-  return new SavedError(`${place} is ${shown(value)}; accepted: ${accepted}`);
+  if (value === undefined) return new SavedError(`${place} is missing. Expected: ${accepted}.`);
+  return new SavedError(`${place} is ${shown(value)}. Expected: ${accepted}.`);
 }
 
 function shown(value: unknown): string {
@@ -71,7 +71,7 @@ export function record<S extends Shape>(
     for (const field of Object.keys(given)) {
       if (!Object.hasOwn(shape, field)) {
         const known = Object.keys(shape).join(', ') || 'no fields';
-        throw new SavedError(`${at(place, field)} is not known; accepted: ${known}`);
+        throw new SavedError(`${at(place, field)} is an unknown field. Expected: ${known}.`);
       }
     }
     const found: Record<string, unknown> = {};
@@ -161,7 +161,7 @@ export function oneOf<Name extends string>(...names: readonly Name[]): Read<Name
 export function whole(from: number, to: number): Read<number> {
   return (value, place) => {
     if (typeof value === 'number' && Number.isInteger(value) && value >= from && value <= to) return value;
-    throw refused(place, value, `a whole number from ${from} to ${to}`);
+    throw refused(place, value, `an integer from ${from} to ${to}`);
   };
 }
 

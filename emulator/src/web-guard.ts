@@ -29,13 +29,13 @@ export function refusedForeign(request: IncomingMessage, response: ServerRespons
 function foreignRequest(headers: IncomingHttpHeaders): string | undefined {
   const { host, origin, 'sec-fetch-site': site } = headers;
   if (host === undefined || !LOOPBACK_HOST.test(host)) {
-    return `the header Host is ${JSON.stringify(host ?? '')}; accepted: localhost, 127.0.0.1 or [::1], and a port`;
+    return `The header Host is ${JSON.stringify(host ?? '')}. Expected: localhost, 127.0.0.1 or [::1], and a port.`;
   }
   if (origin !== undefined && origin.toLowerCase() !== `http://${host.toLowerCase()}`) {
-    return `the header Origin is ${JSON.stringify(origin)}; accepted: none, or http://${host}`;
+    return `The header Origin is ${JSON.stringify(origin)}. Expected: none, or http://${host}.`;
   }
   if (site !== undefined && !(typeof site === 'string' && OWN_SITES.has(site.toLowerCase()))) {
-    return `the header Sec-Fetch-Site is ${JSON.stringify(site)}; accepted: none, same-origin, or no such header`;
+    return `The header Sec-Fetch-Site is ${JSON.stringify(site)}. Expected: none, same-origin, or no such header.`;
   }
   return undefined;
 }

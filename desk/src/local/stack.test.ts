@@ -66,14 +66,14 @@ test('a delayed message waits, the clock is moved to its time, and it arrives', 
 test('a duplicate, a message ahead of its turn and a stale one are lines of the log', async () => {
   const twice = { topic: topic('dedup-in'), data: 'pay', attributes: 'dedupId=order-1', copies: '2' };
   await send('/desk/publish', twice);
-  await shows('/desk/log', /a duplicate: acknowledged without a run/);
+  await shows('/desk/log', /duplicate: acknowledged without running the handler/);
   const numbered = (sequence: number) => ({
     topic: topic('fifo-in'),
     data: `number ${sequence}`,
     attributes: `sequenceKey=customer-7\nsequence=${sequence}`,
   });
   await send('/desk/publish', numbered(2));
-  await shows('/desk/log', /ahead of its turn: held/);
+  await shows('/desk/log', /held: waiting for an earlier message/);
   await shows('/desk/streams/list?consumer=fifo', /customer-7[\s\S]*Waiting for message 1/);
   await shows('/desk/log', /Ordered streams <span class="count">1</);
   toolkit.faults.set({ rules: [{ service: 'pubsub', method: 'Seek', action: { type: 'fail' } }] });
@@ -82,7 +82,7 @@ test('a duplicate, a message ahead of its turn and a stale one are lines of the 
   await send('/desk/publish', numbered(1));
   await shows('/desk/streams/list?consumer=fifo', /customer-7[\s\S]*Up to date/);
   await send('/desk/publish', numbered(1));
-  await shows('/desk/log', /stale: acknowledged without a run/);
+  await shows('/desk/log', /stale: acknowledged without running the handler/);
   const arrived = await read('/desk/subscriptions/demo-project/dedup-out-sub');
   assert.match(arrived, /1 waiting, 0 in flight/);
 });

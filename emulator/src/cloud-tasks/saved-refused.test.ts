@@ -16,42 +16,39 @@ const task = (fields: object) =>
 const PLACE = 'tasks.queues[0].tasks[0]';
 
 const REFUSED: readonly (readonly [saved: unknown, says: string | RegExp])[] = [
-  ['x', 'tasks is "x"; accepted: an object'],
-  [{ queue: [] }, 'tasks.queue is not known; accepted: queues, rememberedQueueNames'],
-  [{ queues: [{}] }, 'tasks.queues[0].name is missing; accepted: a string'],
+  ['x', 'tasks is "x". Expected: an object.'],
+  [{ queue: [] }, 'tasks.queue is an unknown field. Expected: queues, rememberedQueueNames.'],
+  [{ queues: [{}] }, 'tasks.queues[0].name is missing. Expected: a string.'],
   [
     { queues: [{ name: 'q' }] },
     'tasks.queues[0].name is refused: Queue name must be formatted: "projects/<PROJECT_ID>/locations/<LOCATION_ID>/queues/<QUEUE_ID>".',
   ],
   [
     { queues: [{ name: QUEUE }, { name: QUEUE }] },
-    `tasks.queues[1].name is "${QUEUE}"; accepted: each one once`,
+    `tasks.queues[1].name is "${QUEUE}". Expected: each one once.`,
   ],
-  [queue({ state: 'DISABLED' }), 'tasks.queues[0].state is "DISABLED"; accepted: RUNNING, PAUSED'],
+  [queue({ state: 'DISABLED' }), 'tasks.queues[0].state is "DISABLED". Expected: RUNNING, PAUSED.'],
   [
     queue({ rateLimits: { maxDispatchesPerSecond: 501 } }),
     'tasks.queues[0] is refused: RateLimits.maxDispatchesPerSecond must be less than or equal to 500.',
   ],
   [
     queue({ rateLimits: { maxBurstSize: 5 } }),
-    'tasks.queues[0].rateLimits.maxBurstSize is not known; accepted: maxDispatchesPerSecond, maxConcurrentDispatches',
+    'tasks.queues[0].rateLimits.maxBurstSize is an unknown field. Expected: maxDispatchesPerSecond, maxConcurrentDispatches.',
   ],
   [
     queue({ retryConfig: { minBackoff: 5 } }),
-    'tasks.queues[0].retryConfig.minBackoff is 5; accepted: a duration in seconds as in 10s or 0.5s',
+    'tasks.queues[0].retryConfig.minBackoff is 5. Expected: a duration in seconds as in 10s or 0.5s.',
   ],
   [
     task({ name: `${PARENT}/other/tasks/t` }),
-    `${PLACE}.name is "${PARENT}/other/tasks/t"; accepted: the name of a task of ${QUEUE}`,
+    `${PLACE}.name is "${PARENT}/other/tasks/t". Expected: the name of a task of ${QUEUE}.`,
   ],
   [
     task({ scheduleTime: undefined }),
-    `${PLACE}.scheduleTime is missing; accepted: a time as in 2030-01-31T23:59:59.123Z`,
+    `${PLACE}.scheduleTime is missing. Expected: a time as in 2030-01-31T23:59:59.123Z.`,
   ],
-  [
-    task({ dispatchCount: 1.5 }),
-    `${PLACE}.dispatchCount is 1.5; accepted: a whole number from 0 to 2147483647`,
-  ],
+  [task({ dispatchCount: 1.5 }), `${PLACE}.dispatchCount is 1.5. Expected: an integer from 0 to 2147483647.`],
   [
     task({ dispatchDeadline: '1s' }),
     `${PLACE} is refused: Task.dispatchDeadline must be between [15s, 30m].`,
@@ -62,7 +59,7 @@ const REFUSED: readonly (readonly [saved: unknown, says: string | RegExp])[] = [
   ],
   [
     task({ appEngineHttpRequest: {} }),
-    `${PLACE} has httpRequest and appEngineHttpRequest; accepted: one of them`,
+    `${PLACE} has httpRequest and appEngineHttpRequest. Expected: only one of them.`,
   ],
   [
     task({ httpRequest: undefined, appEngineHttpRequest: {} }),
@@ -78,11 +75,11 @@ const REFUSED: readonly (readonly [saved: unknown, says: string | RegExp])[] = [
   ],
   [
     task({ httpRequest: { ...httpRequest, body: '%' } }),
-    `${PLACE}.httpRequest.body is "%"; accepted: base64`,
+    `${PLACE}.httpRequest.body is "%". Expected: base64.`,
   ],
   [
     task({ lastAttempt: { scheduleTime: TIME, dispatchTime: 5 } }),
-    `${PLACE}.lastAttempt.dispatchTime is 5; accepted: a time as in 2030-01-31T23:59:59.123Z`,
+    `${PLACE}.lastAttempt.dispatchTime is 5. Expected: a time as in 2030-01-31T23:59:59.123Z.`,
   ],
   [
     queue({ rememberedTaskNames: [{ name: 'x', until: TIME }] }),
@@ -90,11 +87,11 @@ const REFUSED: readonly (readonly [saved: unknown, says: string | RegExp])[] = [
   ],
   [
     { ...queue({}), rememberedQueueNames: [{ name: QUEUE, until: TIME }] },
-    `tasks.rememberedQueueNames[0].name is "${QUEUE}"; accepted: a name that nothing has now`,
+    `tasks.rememberedQueueNames[0].name is "${QUEUE}". Expected: a name that nothing has now.`,
   ],
   [
     { rememberedQueueNames: [{ name: QUEUE }] },
-    'tasks.rememberedQueueNames[0].until is missing; accepted: a time as in 2030-01-31T23:59:59.123Z',
+    'tasks.rememberedQueueNames[0].until is missing. Expected: a time as in 2030-01-31T23:59:59.123Z.',
   ],
 ];
 

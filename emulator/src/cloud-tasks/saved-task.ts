@@ -146,7 +146,7 @@ export function taskOf(
 ): Task {
   const { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime, createTime } = saved;
   if (httpRequest !== null && appEngineHttpRequest !== null) {
-    throw new SavedError(`${place} has httpRequest and appEngineHttpRequest; accepted: one of them`);
+    throw new SavedError(`${place} has httpRequest and appEngineHttpRequest. Expected: only one of them.`);
   }
   // The time of a retry may be later than a request can ask for, and is set below.
   const message = { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime: null };

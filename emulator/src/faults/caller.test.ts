@@ -46,7 +46,7 @@ for (const [when, isCreated] of [
 test('refuses to kill while no caller is attached, and refuses a second caller', (t) => {
   assert.throws(() => stack.faults.set(killing('before')), /rules\[0\].*no caller is attached/);
   t.after(stack.faults.attachCaller({ kill: async () => {} }));
-  assert.throws(() => stack.faults.attachCaller({ kill: async () => {} }), /attached already/);
+  assert.throws(() => stack.faults.attachCaller({ kill: async () => {} }), /already attached/);
 });
 
 function client(t: TestContext): Firestore {

@@ -1,22 +1,22 @@
 /**
- * The process that calls the stack in a test. Only code in the stack's own process can attach one: a plan names no
- * process ID, so a request to the control address cannot kill a process of its choice.
+ * Lets a test attach the process that calls the stack. Only code in the stack's own process can do this. A fault plan
+ * cannot name a process ID, so a control API request cannot kill an arbitrary process.
  */
 import type { Action, Service } from './plan.ts';
 
-/** An RPC with a single request, before the server has worked on it. */
+/** An RPC with a single request, before the server handles it. */
 export type IncomingCall = Readonly<{ service: Service; method: string; resource: string; request: unknown }>;
 
 export type CallVerdict = Readonly<{
-  /** What happens to the call. Default: what the rules of the plan say. */
+  /** The fault to inject into the call. Default: the plan's rules decide. */
   action?: Action | undefined;
-  /** Called when the server has worked on a unary call, with its status (`OK`, `NOT_FOUND`), even if the reply is lost. */
+  /** Called with the status (such as `OK` or `NOT_FOUND`) after a unary call is handled, even if its reply is lost. */
   applied?(status: string): void;
 }>;
 
 export type Caller = Readonly<{
-  /** Carries out the action `kill-caller`. Resolves when the process is gone. */
+  /** Kills the process for the `kill-caller` action. It must resolve after the process has exited. */
   kill(): Promise<unknown>;
-  /** Sees each unary and server-streaming gRPC call of any client. The call waits until the promise settles. */
+  /** Called for each unary and server-streaming gRPC call from any client. The call waits until the promise settles. */
   onCall?(call: IncomingCall): Promise<CallVerdict>;
 }>;

@@ -1,4 +1,4 @@
-/** Checks of JSON that a person wrote. Each throws an error of one line that names the place and what is accepted. */
+/** Validators for fault plans. Each throws a one-line error that names the field and the expected value. */
 
 export type Json = Readonly<Record<string, unknown>>;
 
@@ -17,7 +17,7 @@ const shown = (value: unknown): string => {
 };
 
 export const refused = (place: string, value: unknown, accepted: string): PlanError =>
-  new PlanError(`${place} is ${shown(value)}; accepted: ${accepted}`);
+  new PlanError(`${place} is ${shown(value)}. Expected: ${accepted}.`);
 
 export function object(place: string, value: unknown): Json {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Json;
@@ -29,20 +29,20 @@ export function onlyKnown(place: string, value: Json, known: readonly string[]):
   for (const field of Object.keys(value)) {
     if (known.includes(field)) continue;
     const where = place === '' ? field : `${place}.${field}`;
-    throw new PlanError(`${where} is not known; accepted: ${known.join(', ') || 'no fields'}`);
+    throw new PlanError(`${where} is an unknown field. Expected: ${known.join(', ') || 'no fields'}.`);
   }
 }
 
 export function list(place: string, value: unknown, most: number): readonly unknown[] {
   if (Array.isArray(value) && value.length <= most) return value;
   throw Array.isArray(value)
-    ? new PlanError(`${place} has ${value.length} entries; accepted: at most ${most}`)
-    : refused(place, value, 'a list');
+    ? new PlanError(`${place} has ${value.length} entries. Expected: at most ${most}.`)
+    : refused(place, value, 'an array');
 }
 
 export function text(place: string, value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
-  throw refused(place, value, 'a text');
+  throw refused(place, value, 'a string');
 }
 
 export function oneOf<Name extends string>(place: string, value: unknown, names: readonly Name[]): Name {
@@ -53,5 +53,5 @@ export function oneOf<Name extends string>(place: string, value: unknown, names:
 
 export function whole(place: string, value: unknown, from: number, to: number): number {
   if (typeof value === 'number' && Number.isInteger(value) && value >= from && value <= to) return value;
-  throw refused(place, value, `a whole number from ${from} to ${to}`);
+  throw refused(place, value, `an integer from ${from} to ${to}`);
 }

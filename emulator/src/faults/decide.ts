@@ -1,6 +1,6 @@
 /**
- * Which calls a rule hits. Pure: the answer depends on the seed, the rule and the number of the call alone, so that a
- * schedule is the same however many processes talk to the stack and whichever of them comes first.
+ * Decides which calls a rule affects. The result depends only on the seed, the rule and the call's identity, so the
+ * interleaving of processes does not change it.
  */
 import { createHash } from 'node:crypto';
 import type { Rule, Service } from './plan.ts';
@@ -18,8 +18,8 @@ export function fires(seed: number, index: number, rule: Rule, call: Call): bool
 }
 
 /**
- * The text as a pattern: each `*` stands for any characters, none included. No regular expression: one with many stars
- * would look for longer than any test waits.
+ * Matches a pattern in which `*` stands for any characters. A regular expression with many stars would backtrack for
+ * too long.
  */
 export function wildcard(pattern: string): (resource: string) => boolean {
   const [first = '', ...inner] = pattern.split('*');

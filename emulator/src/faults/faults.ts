@@ -1,7 +1,6 @@
 /**
- * Faults on request: the servers ask here, call by call, what is to go wrong, and everything that went wrong can be read
- * back. Calls are counted for each method and resource from the moment a plan is set, those alone that a rule is about:
- * without rules a server asks and hears at once that nothing is to go wrong.
+ * Fault injection. The servers ask this module whether each call should fail, and it records every injected fault. It
+ * counts calls per method and resource from the time a plan is set, but only for methods that have a rule.
  */
 import type { Clock } from '../clock.ts';
 import type { Caller } from './caller.ts';
@@ -19,29 +18,31 @@ import {
 } from './plan.ts';
 import { createRecords, type FaultRecord } from './record.ts';
 
-/** What is to happen to one call. Without `rule` and `n`, the caller's `onCall` has decided it. */
+/** The fault for one call. `rule` and `n` are absent if the attached caller's `onCall` chose it. */
 export type Fault = Readonly<{ action: Action; rule?: number; n?: number }>;
 
-/** What a server lets faults do to it. */
+/** The operations that a server provides for fault injection. */
 export type FaultTarget = Readonly<{
   clock: Clock;
-  /** Resolves when the service is down and has changed its state, with `downMs: 0` when it is up again. */
+  /** Resolves when the service is down and its state has changed. With `downMs: 0`, resolves when it is up again. */
   restart(spec: RestartSpec): Promise<void>;
-  /** Resolves when the service listens: before its time, if it is down. */
+  /** Ends an outage early, and resolves when the service is listening. */
   up(): Promise<void>;
 }>;
 
 type DecideOptions = Readonly<{
-  /** Rules with other actions are passed over, as the call cannot take them. */
+  /** The actions that this call supports. Rules with other actions are ignored. */
   only?: ActionType;
-  /** Why the service does not do this to the call, if so: recorded, and nothing is done. */
+  /**
+   * Returns a reason if the real service never does this to such a call. The fault is then recorded but not injected.
+   */
   skip?: (action: Action) => string | undefined;
 }>;
 
 export type Faults = Readonly<{
   /**
-   * Sets seed and rules and counts anew; what was recorded is gone. Throws an error of one line that names the place,
-   * and then nothing has changed.
+   * Replaces the plan, and clears the call counts and the fault log. If the plan is invalid, it throws an error that
+   * names the field and changes nothing.
    */
   set(plan: unknown): void;
   /** Removes rules, counts and records. */
@@ -49,25 +50,28 @@ export type Faults = Readonly<{
   plan(): Plan;
   /** How often each rule has fired, in the order of the plan. */
   fired(): readonly number[];
-  /** What was injected, the oldest first: at most 100,000, see `dropped`. */
+  /** Returns the injected faults, oldest first. Only the latest 100,000 are kept. */
   log(): readonly FaultRecord[];
-  /** How many records are gone because there were too many. */
+  /** The number of old records that were dropped from the log. */
   dropped(): number;
-  /** At once, without a rule. Rejects when the stack does not run the service, or it is down. */
+  /** Restarts a service immediately. Rejects if the stack does not run the service, or if it is already down. */
   restart(service: Service, spec: RestartSpec): Promise<void>;
-  /** Brings up what restarts have taken down, before its time. Rejects when a port is taken. */
+  /** Ends all outages early. Rejects if a service's port is in use. */
   up(): Promise<void>;
-  /** Names the process that `kill-caller` kills; the result detaches it. Throws while another one is attached. */
+  /**
+   * Registers the process that `kill-caller` kills, and returns a function that detaches it. Throws if one is already
+   * attached.
+   */
   attachCaller(caller: Caller): () => void;
   /** For the servers. */
   caller(): Caller | undefined;
-  /** For the servers: whether any rule is about the method, and about the resource if one is named. */
+  /** For the servers. Returns whether any rule matches the method and, if given, the resource. */
   concern(service: Service, method: string, resource?: string): boolean;
-  /** For the servers: counts the call, and says what is to happen to it. The first rule that fires decides. */
+  /** For the servers. Counts the call and returns its fault. The first rule that fires wins. */
   decide(service: Service, method: string, resource: string, options?: DecideOptions): Fault | undefined;
-  /** For the servers: carries out a restart that was decided, and is recorded. Never rejects. */
+  /** For the servers. Performs a restart that was already decided and recorded. It never rejects. */
   restartDecided(service: Service, spec: RestartSpec): Promise<void>;
-  /** For the servers: one of each service. The result takes it back. */
+  /** For the servers. Registers a service's server, and returns a function that unregisters it. */
   attach(service: Service, target: FaultTarget): () => void;
 }>;
 
@@ -90,7 +94,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
     const killing = next.rules.findIndex(({ action }) => action.type === 'kill-caller');
     if (killing >= 0 && caller === undefined) {
       const at = `rules[${killing}].action.type is "kill-caller"`;
-      throw new PlanError(`${at}, but no caller is attached; call faults.attachCaller({ kill }) first`);
+      throw new PlanError(`${at}, but no caller is attached. Call faults.attachCaller({ kill }) first.`);
     }
     plan = next;
     fired = next.rules.map(() => 0);
@@ -112,7 +116,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
   function record(fault: Omit<FaultRecord, 'sequence' | 'timeMs'>): void {
     records.add({ timeMs: targets.get(fault.service)?.clock.now() ?? Date.now(), ...fault });
     const { service, method, resource, n, action, skipped } = fault;
-    const why = skipped === undefined ? '' : `, not done: ${skipped}`;
+    const why = skipped === undefined ? '' : `, skipped: ${skipped}`;
     log(`fault: ${action} at ${service} ${method} ${resource} (${n})${why}`);
   }
 
@@ -125,7 +129,8 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
     dropped: records.dropped,
     async restart(service, spec) {
       const target = targets.get(service);
-      if (target === undefined) throw new PlanError(`service is "${service}", which does not run here`);
+      if (target === undefined)
+        throw new PlanError(`service is "${service}", which this stack does not run.`);
       record({ service, method: 'restart', resource: '', n: 0, rule: null, action: 'restart' });
       await target.restart(spec);
     },
@@ -138,7 +143,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
       }
     },
     attachCaller(attached) {
-      if (caller !== undefined) throw new PlanError('a caller is attached already; accepted: one at a time');
+      if (caller !== undefined) throw new PlanError('A caller is already attached. Detach it first.');
       caller = attached;
       return () => {
         if (caller === attached) caller = undefined;

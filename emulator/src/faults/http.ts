@@ -1,11 +1,10 @@
 /**
- * The HTTP endpoint of the faults, to be mounted on a control server:
+ * The control API's fault routes:
  *
- * - `GET /faults`: the plan, how often each rule fired, how many records there are. `POST /faults` sets a plan,
- *   `DELETE /faults` removes it.
- * - `POST /faults/restart` with `{ service, state, downMs }`: answered when the service is up again, or with `downMs`
- *   above 0 when it is down.
- * - `GET /log`, with `service`, `method`, `after` (a sequence) and `limit` (default 1,000): what was injected.
+ * - `GET /faults` returns the plan and its counts. `POST /faults` sets a plan, and `DELETE /faults` removes it.
+ * - `POST /faults/restart` takes `{ service, state, downMs }`. It responds when the service is up again or, if `downMs`
+ *   is above 0, when it is down.
+ * - `GET /log` returns the injected faults. It accepts `service`, `method`, `after` and `limit` (default 1,000).
  */
 import type { RestAnswer } from '../edge/rest-error.ts';
 import { decodeText, parseJsonDocument } from '../input/index.js';
@@ -105,5 +104,5 @@ export function parsePlanBody(body: Buffer): unknown {
 
 const notAllowed = (method: string, path: string, accepted: string): RestAnswer => ({
   status: 405,
-  body: { error: `method ${method} on ${path}; accepted: ${accepted}` },
+  body: { error: `${path} does not support ${method}. Expected: ${accepted}.` },
 });

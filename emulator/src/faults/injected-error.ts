@@ -1,4 +1,4 @@
-/** The errors that a fault answers with. Each says that it was asked for, and by which rule. */
+/** The errors that injected faults return. Each one names its origin, so that it is not mistaken for a real failure. */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import type { Fault } from './faults.ts';

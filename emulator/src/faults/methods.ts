@@ -1,9 +1,9 @@
 /**
- * The methods that a rule can name, what each is about, and which actions fit it.
+ * The methods that a fault rule can name, with each method's resource and supported actions.
  *
- * The RPCs come from the descriptors, so a new one needs no entry here. `about` lists where the resource of a request is:
- * the first path that holds a text counts, by default the one in the method's REST path. Beside the RPCs stand what
- * the servers do by themselves: `deliver` and `push` (about a subscription), `dispatch` (about a queue) and `trigger` (about a collection).
+ * RPCs come from the descriptors, so a new RPC needs no entry here. `about` lists the request fields that may name the
+ * resource, and the first string wins. The default is the field in the REST path. A rule can also name a server's own
+ * work: `deliver` and `push` for a subscription, `dispatch` for a queue, and `trigger` for a collection.
  */
 import { definitionOf, type Rpc } from '../edge/protos.ts';
 import { variablesOf } from '../edge/rest-routes.ts';

@@ -1,8 +1,8 @@
 /**
- * Faults of the HTTP requests that a server sends by itself: pushes, dispatches of tasks, events of triggers.
+ * Injects faults into the HTTP requests that the servers send: pushes, task dispatches and trigger events.
  *
- * A request that is delayed waits on the clock and is not in flight meanwhile, because a clock that is moved waits for
- * what is in flight. A second copy is in flight until it is answered, and its answer changes nothing.
+ * A delayed request does not count as in flight, because a clock move waits for requests in flight and would never
+ * reach its time. A duplicate is in flight until it gets a response, which is ignored.
  */
 import type { Clock } from '../clock.ts';
 import type { Faults } from './faults.ts';

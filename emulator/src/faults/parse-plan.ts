@@ -1,6 +1,6 @@
 /**
- * Reads a plan from JSON. What is not understood is refused with its place, before anything has changed: a rule that
- * silently never fires would let a test pass for no reason.
+ * Parses a fault plan. Anything unknown is rejected, because a rule that silently never fires would let a test pass for
+ * the wrong reason.
  */
 import { status } from '@grpc/grpc-js';
 import { type Json, list, object, oneOf, onlyKnown, PlanError, refused, text, whole } from './checked.ts';
@@ -39,7 +39,7 @@ const CODES = Object.keys(status).filter((name) => /^[A-Z_]+$/.test(name) && nam
 
 /** Throws a PlanError of one line. */
 export function parsePlan(value: unknown): Plan {
-  const plan = object('the plan', value);
+  const plan = object('The plan', value);
   onlyKnown('', plan, ['seed', 'rules']);
   const { seed = 0, rules = [] } = plan;
   return {
@@ -50,7 +50,7 @@ export function parsePlan(value: unknown): Plan {
 
 /** The body of `POST /faults/restart`. Throws a PlanError of one line. */
 export function parseRestart(value: unknown): RestartSpec & Readonly<{ service: Service }> {
-  const given = object('the restart', value);
+  const given = object('The restart request', value);
   onlyKnown('', given, ['service', 'state', 'downMs']);
   return {
     service: oneOf('service', given['service'], SERVICES),
@@ -64,7 +64,9 @@ function parseRule(place: string, value: unknown): Rule {
   onlyKnown(place, rule, ['service', 'method', 'resource', 'nth', 'share', 'times', 'action']);
   const { nth, share, times } = rule;
   if (nth !== undefined && share !== undefined) {
-    throw new PlanError(`${place} has both nth and share; accepted: one of them, or none for every call`);
+    throw new PlanError(
+      `${place} has both nth and share. Expected: only one of them, or neither to match every call.`,
+    );
   }
   const service = oneOf(`${place}.service`, rule['service'], SERVICES);
   const method = parseMethod(`${place}.method`, service, rule['method'] ?? '*');
@@ -85,7 +87,7 @@ function parseMethod(place: string, service: Service, value: unknown): string {
 
 function parseNumbers(place: string, value: unknown): readonly number[] {
   if (!Array.isArray(value)) return [whole(place, value, 1, MAX_COUNT)];
-  if (value.length === 0) throw refused(place, value, 'a number or a list of numbers');
+  if (value.length === 0) throw refused(place, value, 'a number or a non-empty array of numbers');
   return list(place, value, MAX_NUMBERS).map((n, index) => whole(`${place}[${index}]`, n, 1, MAX_COUNT));
 }
 
@@ -108,7 +110,7 @@ function assertFits(place: string, service: Service, method: string, type: Actio
   const known = about && fieldsOf(about, type);
   if (about === undefined || known === undefined) {
     const accepted = about === undefined ? [] : actionsOf(about);
-    throw refused(`${place}.type`, type, `with ${method} of ${service}: ${accepted.join(', ')}`);
+    throw refused(`${place}.type`, type, `one of ${accepted.join(', ')} for ${service} ${method}`);
   }
   onlyKnown(place, fields, known);
 }
@@ -121,13 +123,13 @@ function assertFitsAny(place: string, service: Service, type: ActionType, fields
   const rpcs = taking.filter(([, method]) => isRpc(method));
   if (rpcs.length > 0) {
     onlyKnown(place, fields, [...new Set(rpcs.flatMap(([, method]) => fieldsOf(method, type) ?? []))]);
-    throw new PlanError(`${place} has fields that no method takes together; name the method`);
+    throw new PlanError(`${place} has fields that no single method supports. Name a method instead of "*".`);
   }
   const names = taking.map(([name]) => name).join(', ');
   throw refused(
     `${place}.type`,
     type,
-    names === '' ? `not with ${service}` : `with the method ${names} only`,
+    names === '' ? `an action that ${service} supports` : `another action, unless the method is ${names}`,
   );
 }
 

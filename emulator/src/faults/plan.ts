@@ -1,51 +1,52 @@
-/**
- * A plan of faults: a seed and rules. All of it is plain data, so that the same plan can be sent again.
- */
+/** The types of a fault plan. A plan is plain data, so it can be saved and sent again. */
 
 export const SERVICES = ['pubsub', 'firestore', 'tasks'] as const;
 export type Service = (typeof SERVICES)[number];
 
-/** Times on the wire (`delay` of an RPC) are real time, because a client's own deadline is; all others are the clock's. */
+/**
+ * A fault to inject. An RPC's `delay` is in real time, like the client's deadline. Other durations use the stack's
+ * clock.
+ */
 export type Action =
-  /** RPC: `code` is answered and nothing is done. Push, dispatch: not sent; answered `status`, or the connection broke. */
+  /** Fails without doing the work. An RPC returns `code`. A push or dispatch gets `status`, or a broken connection. */
   | Readonly<{ type: 'fail'; code?: string; message?: string; status?: number }>
-  /** The work is done and its answer is lost: an RPC ends with `code`, for a push or a dispatch the connection broke. */
+  /** Does the work but loses the reply. An RPC returns `code`. A push or dispatch gets a broken connection. */
   | Readonly<{ type: 'lose-reply'; code?: string }>
   | Readonly<{ type: 'delay'; ms: number }>
-  /** Destroys the connection. A call: before or after the work; a stream: when so many responses have been sent. */
+  /** Destroys the connection before or after the work. For a stream, it does so after `afterMessages` responses. */
   | Readonly<{ type: 'cut'; when?: 'before' | 'after'; afterMessages?: number }>
   /** Kills the attached caller before or after the work, and then destroys the connection. */
   | Readonly<{ type: 'kill-caller'; when?: 'before' | 'after' }>
   | Readonly<{ type: 'drop-ack' }>
   | Readonly<{ type: 'duplicate' }>
-  /** Never sent, and not tried again. */
+  /** Drops a trigger event without a retry. */
   | Readonly<{ type: 'lose' }>
-  /** Held back until `window` later messages were handed over, at most `atMostMs` of the clock. */
+  /** Holds a message until `window` later messages are delivered, for at most `atMostMs` on the stack's clock. */
   | Readonly<{ type: 'reorder'; window: number; atMostMs?: number }>
   | Readonly<{ type: 'restart'; state: RestartState; downMs?: number }>;
 
 export type ActionType = Action['type'];
 type RestartState = 'kept' | 'lost';
 
-/** What a restart is: `downMs` of the clock without a listening port, then with the state that it had or without any. */
+/** A restart closes the service's port for `downMs` on the stack's clock. The service then keeps or loses its state. */
 export type RestartSpec = Readonly<{ state: RestartState; downMs: number }>;
 
 export type Rule = Readonly<{
   service: Service;
-  /** An RPC by its name, `deliver`, `push`, `dispatch`, `trigger`, or `*`: every RPC of the service that the action fits. */
+  /** An RPC name, `deliver`, `push`, `dispatch` or `trigger`. Use `*` for every RPC that supports the action. */
   method: string;
-  /** What the call is about; each `*` stands for any characters. */
+  /** The resource name to match. `*` matches any characters. */
   resource: string;
-  /** Numbers of the calls, counted from 1 for each method and resource. Without `nth` and `share`: every call. */
+  /** The calls to affect, counted from 1 per method and resource. Without `nth` or `share`, every call is affected. */
   nth?: readonly number[];
-  /** Of the calls, above 0 to 1. */
+  /** The fraction of calls to affect, above 0 and at most 1. */
   share?: number;
-  /** At most so often for each method and resource. */
+  /** The maximum number of times that the rule fires per method and resource. */
   times?: number;
   action: Action;
 }>;
 
 export type Plan = Readonly<{ seed: number; rules: readonly Rule[] }>;
 
-/** Milliseconds: a reordered message waits no longer than this for others, unless its rule says otherwise. */
+/** The default limit, in milliseconds, on how long a reordered message waits for later messages. */
 export const REORDER_AT_MOST_MS = 1_000;

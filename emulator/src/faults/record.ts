@@ -1,20 +1,20 @@
-/** What was injected, in the order in which it was decided. The oldest goes first when there is too much of it. */
+/** The log of injected faults, in decision order. When it is full, the oldest record is dropped. */
 import type { ActionType, Service } from './plan.ts';
 
 export type FaultRecord = Readonly<{
-  /** Counts up from 1 since the plan was set; gaps never occur. */
+  /** The record's number, counted from 1 since the plan was set. */
   sequence: number;
-  /** By the clock of the stack, in milliseconds since the epoch. */
+  /** The time on the stack's clock, in milliseconds since the epoch. */
   timeMs: number;
   service: Service;
   method: string;
   resource: string;
   /** The number of the call, counted from 1 for this method and resource. */
   n: number;
-  /** Which rule of the plan; null for a restart that was asked for directly. */
+  /** The index of the rule in the plan, or null for a restart that was requested directly. */
   rule: number | null;
   action: ActionType;
-  /** Why the service does not do this to that message or call; then nothing was injected. */
+  /** If set, the fault was not injected, and this string gives the reason. */
   skipped?: string;
 }>;
 

@@ -141,7 +141,10 @@ test('a server that is closed while it is down stays closed', async (t) => {
   await server.close();
   clock.advance(1_000);
   assert.equal(await listens(server.port), false);
-  await assert.rejects(faults.restart('pubsub', { state: 'kept', downMs: 0 }), /does not run here/);
+  await assert.rejects(
+    faults.restart('pubsub', { state: 'kept', downMs: 0 }),
+    /which this stack does not run/,
+  );
 });
 
 test('Firestore restarts: its documents are there or gone, its real client and listener go on', async (t) => {

@@ -1,10 +1,9 @@
 /**
- * A restart of one service: its connections are destroyed, its port is closed for a while of the clock, and it comes back
- * with the state that it had at that moment, or with none. What was in flight ends as with the death of a process: pushes
- * and dispatches get no answer.
+ * Simulates a service restart. It destroys the connections, closes the port for a while and then restores or discards
+ * the state. Pushes and dispatches in flight get no response.
  *
- * While it is down it does nothing by itself. What is saved then is what it will come back with; what is loaded takes
- * the place of that.
+ * A service that is down does no work. A save during the outage returns the state that it will restart with, and a load
+ * replaces that state.
  */
 import type { Cancel, Clock } from '../clock.ts';
 import type { GrpcServer } from '../edge/grpc-server.ts';

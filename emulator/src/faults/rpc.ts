@@ -1,8 +1,8 @@
 /**
- * Faults of RPCs: sits around each handler of a gRPC server. Without a rule about the method a call goes straight through.
+ * Wraps each gRPC handler to inject faults. Calls to a method without a rule pass straight through.
  *
- * A delay is real time, and the request is carried out after it even when its client has ended it meanwhile, as one that
- * was late on the network. A connection is destroyed with all the calls on it.
+ * A delay is in real time. The request then runs even if its client has given up, like a request that is late on the
+ * network. Destroying a connection ends all calls on it.
  */
 import type {
   sendUnaryData,

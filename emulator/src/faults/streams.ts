@@ -1,7 +1,4 @@
-/**
- * What faults do to the streams of @grpc/grpc-js: the call that a handler sees keeps its form, and its answers go another
- * way.
- */
+/** Injects faults into @grpc/grpc-js streams. The handler sees a normal call, but its responses are intercepted. */
 import { Metadata, type ServerDuplexStream, type ServerWritableStream } from '@grpc/grpc-js';
 
 type Stream = ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>;

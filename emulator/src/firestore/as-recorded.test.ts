@@ -1,4 +1,4 @@
-/** What no page of the documentation says, and Google's system tests or its emulator show (decision 0102). */
+/** What no page of the documentation says, and Google's system tests or its emulator show. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { AggregateField, Timestamp } from '@google-cloud/firestore';

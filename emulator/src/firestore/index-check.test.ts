@@ -220,11 +220,11 @@ test('by default a query without its index runs, and is logged once', async () =
 test('options that do not fit are refused with their place', async () => {
   const index = { collectionGroup: 'c', queryScope: 'COLLECTION', fields: [field('a'), field('b')] };
   const refused: [unknown, string][] = [
-    [{ mode: 'error' }, 'indexes.mode is "error"; accepted: warn, enforce, off'],
+    [{ mode: 'error' }, 'indexes.mode is "error". Expected: warn, enforce, off.'],
     [{ definitions: [] }, 'indexes.definitions is not an object'],
     [
       { definitions: { index: [] } },
-      'indexes.definitions.index is not known; accepted: indexes, fieldOverrides',
+      'indexes.definitions.index is an unknown field. Expected: indexes, fieldOverrides.',
     ],
     [{ definitions: { indexes: {} } }, 'indexes.definitions.indexes is not a list'],
     [
@@ -233,15 +233,15 @@ test('options that do not fit are refused with their place', async () => {
           indexes: [{ ...index, fields: Array.from({ length: 101 }, (_, i) => field(`f${i}`)) }],
         },
       },
-      'indexes.definitions.indexes[0].fields has 101 fields; accepted: at most 100',
+      'indexes.definitions.indexes[0].fields has 101 fields. Expected: at most 100.',
     ],
     [
       { definitions: { indexes: [index, { ...index, queryScope: 'ALL' }] } },
-      'indexes.definitions.indexes[1].queryScope is "ALL"; accepted: COLLECTION, COLLECTION_GROUP',
+      'indexes.definitions.indexes[1].queryScope is "ALL". Expected: COLLECTION, COLLECTION_GROUP.',
     ],
     [
       { definitions: { indexes: [{ ...index, fields: [field('a', 'UP')] }] } },
-      'indexes.definitions.indexes[0].fields[0].order is "UP"; accepted: ASCENDING, DESCENDING',
+      'indexes.definitions.indexes[0].fields[0].order is "UP". Expected: ASCENDING, DESCENDING.',
     ],
     [
       { definitions: { indexes: [{ ...index, fields: [{ fieldPath: 'a' }] }] } },
@@ -253,7 +253,7 @@ test('options that do not fit are refused with their place', async () => {
           indexes: [{ ...index, fields: [{ fieldPath: 'v', vectorConfig: { dimension: 0, flat: {} } }] }],
         },
       },
-      'indexes.definitions.indexes[0].fields[0].vectorConfig.dimension is 0; accepted: 1 to 2048',
+      'indexes.definitions.indexes[0].fields[0].vectorConfig.dimension is 0. Expected: 1 to 2048.',
     ],
     [
       {
@@ -277,7 +277,7 @@ test('options that do not fit are refused with their place', async () => {
           ],
         },
       },
-      'indexes.definitions.indexes[0].fields has two fields with arrayConfig; accepted: at most one',
+      'indexes.definitions.indexes[0].fields has two fields with arrayConfig. Expected: at most one.',
     ],
     [
       { definitions: { indexes: [{ ...index, fields: [field('a..b')] }] } },
@@ -289,7 +289,7 @@ test('options that do not fit are refused with their place', async () => {
           fieldOverrides: [{ collectionGroup: 'c', fieldPath: 'a', indexes: [{ arrayConfig: 'ALL' }] }],
         },
       },
-      'indexes.definitions.fieldOverrides[0].indexes[0].arrayConfig is "ALL"; accepted: CONTAINS',
+      'indexes.definitions.fieldOverrides[0].indexes[0].arrayConfig is "ALL". Expected: CONTAINS.',
     ],
     [
       {

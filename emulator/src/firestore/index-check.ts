@@ -47,7 +47,7 @@ export function indexChecks(
   log: (line: string) => void,
 ): IndexChecks {
   if (!['warn', 'enforce', 'off'].includes(mode)) {
-    throw new Error(`indexes.mode is ${JSON.stringify(mode)}; accepted: warn, enforce, off`);
+    throw new Error(`indexes.mode is ${JSON.stringify(mode)}. Expected: warn, enforce, off.`);
   }
   const logged = new Set<string>();
   const warnOf = (definition: string): void => {

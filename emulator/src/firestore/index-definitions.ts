@@ -97,11 +97,11 @@ function parseComposite(value: unknown, at: string): Readonly<{ key: string; ind
   );
   if (fields.length === 0) throw new Error(`${at}.fields is empty`);
   if (fields.length > MAX_FIELDS) {
-    throw new Error(`${at}.fields has ${fields.length} fields; accepted: at most ${MAX_FIELDS}`);
+    throw new Error(`${at}.fields has ${fields.length} fields. Expected: at most ${MAX_FIELDS}.`);
   }
   const known = fields.flatMap((field) => ('dimension' in field ? [] : [field]));
   if (known.filter(({ kind }) => kind === 'CONTAINS').length > 1) {
-    throw new Error(`${at}.fields has two fields with arrayConfig; accepted: at most one`);
+    throw new Error(`${at}.fields has two fields with arrayConfig. Expected: at most one.`);
   }
   if (known.length < fields.length) return { key, index: vectorIndex(fields, at) };
   const named = known.findIndex(({ path }) => path === NAME);
@@ -135,7 +135,7 @@ function parseField(value: unknown, at: string): IndexField | VectorField {
   const dimension = Number(config['dimension']);
   if (!Number.isInteger(dimension) || dimension < 1 || dimension > MAX_VECTOR_DIMENSIONS) {
     const shown = JSON.stringify(config['dimension']) ?? '(not set)';
-    throw new Error(`${at}.vectorConfig.dimension is ${shown}; accepted: 1 to ${MAX_VECTOR_DIMENSIONS}`);
+    throw new Error(`${at}.vectorConfig.dimension is ${shown}. Expected: 1 to ${MAX_VECTOR_DIMENSIONS}.`);
   }
   return { path, dimension };
 }
@@ -176,7 +176,8 @@ function objectOf(value: unknown, at: string, names: readonly string[]): Readonl
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new Error(`${at} is not an object`);
   const unknown = Object.keys(value).find((name) => !names.includes(name));
-  if (unknown !== undefined) throw new Error(`${at}.${unknown} is not known; accepted: ${names.join(', ')}`);
+  if (unknown !== undefined)
+    throw new Error(`${at}.${unknown} is an unknown field. Expected: ${names.join(', ')}.`);
   return value as Readonly<Record<string, unknown>>;
 }
 
@@ -205,6 +206,6 @@ function pathOf(value: unknown, at: string): FieldPath {
 function oneOf<T>(value: unknown, accepted: readonly T[], at: string): T {
   const found = accepted.find((each) => each === value);
   if (found === undefined)
-    throw new Error(`${at} is ${JSON.stringify(value) ?? '(not set)'}; accepted: ${accepted.join(', ')}`);
+    throw new Error(`${at} is ${JSON.stringify(value) ?? '(not set)'}. Expected: ${accepted.join(', ')}.`);
   return found;
 }

@@ -90,15 +90,15 @@ const value = (json: unknown) => document({ fields: { a: json } });
 const PLACE = 'firestore.databases[0].documents[0]';
 
 const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
-  [null, 'firestore is null; accepted: an object'],
-  [{ documents: [] }, 'firestore.documents is not known; accepted: databases'],
+  [null, 'firestore is null. Expected: an object.'],
+  [{ documents: [] }, 'firestore.documents is an unknown field. Expected: databases.'],
   [
     { databases: [{ name: 'p' }] },
     'firestore.databases[0].name is refused: "p" is not a database: want projects/PROJECT/databases/DATABASE',
   ],
   [
     { databases: [{ name: DATABASE }, { name: DATABASE }] },
-    `firestore.databases[1].name is "${DATABASE}"; accepted: each one once`,
+    `firestore.databases[1].name is "${DATABASE}". Expected: each one once.`,
   ],
   [
     document({ name: 'projects/p/databases/d/documents/a/b' }),
@@ -106,11 +106,11 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
   ],
   [
     document({ updateTime: undefined }),
-    `${PLACE}.updateTime is missing; accepted: a time as in 2030-01-31T23:59:59.123Z`,
+    `${PLACE}.updateTime is missing. Expected: a time as in 2030-01-31T23:59:59.123Z.`,
   ],
   [
     document({ createTime: '2030-01-01T00:00:00.000003Z' }),
-    `${PLACE}.createTime is "2030-01-01T00:00:00.000003Z"; accepted: a time not after updateTime`,
+    `${PLACE}.createTime is "2030-01-01T00:00:00.000003Z". Expected: a time not after updateTime.`,
   ],
   [
     document({ updateTime: '2030-01-01T00:00:00.000000001Z' }),
@@ -118,28 +118,28 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
   ],
   [
     document({ updateTime: '2300-01-01T00:00:00Z' }),
-    `${PLACE}.updateTime is "2300-01-01T00:00:00Z"; accepted: a time from 1970 to the year 2255`,
+    `${PLACE}.updateTime is "2300-01-01T00:00:00Z". Expected: a time from 1970 to the year 2255.`,
   ],
-  [document({ fields: [] }), `${PLACE}.fields is []; accepted: an object`],
+  [document({ fields: [] }), `${PLACE}.fields is []. Expected: an object.`],
   [
     document({ fields: { __x__: { nullValue: null } } }),
     `${PLACE}.fields is refused: fields: the field name "__x__" matches the reserved pattern __.*__`,
   ],
   [
     value({ integerValue: 7 }),
-    `${PLACE}.fields.a.integerValue is 7; accepted: a string with a whole number of 64 bits`,
+    `${PLACE}.fields.a.integerValue is 7. Expected: a string with a whole number of 64 bits.`,
   ],
   [
     value({ integerValue: '9223372036854775808' }),
-    `${PLACE}.fields.a.integerValue is "9223372036854775808"; accepted: a string with a whole number of 64 bits`,
+    `${PLACE}.fields.a.integerValue is "9223372036854775808". Expected: a string with a whole number of 64 bits.`,
   ],
   [
     value({ doubleValue: '1.5' }),
-    `${PLACE}.fields.a.doubleValue is "1.5"; accepted: a number, "NaN", "Infinity", "-Infinity", "-0"`,
+    `${PLACE}.fields.a.doubleValue is "1.5". Expected: a number, "NaN", "Infinity", "-Infinity", "-0".`,
   ],
   [
     value({ timestampValue: '2030-02-30T00:00:00Z' }),
-    `${PLACE}.fields.a.timestampValue is "2030-02-30T00:00:00Z"; accepted: a time as in 2030-01-31T23:59:59.123Z`,
+    `${PLACE}.fields.a.timestampValue is "2030-02-30T00:00:00Z". Expected: a time as in 2030-01-31T23:59:59.123Z.`,
   ],
   [
     value({ geoPointValue: { latitude: 91, longitude: 0 } }),
@@ -147,15 +147,15 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
   ],
   [
     value({ arrayValue: { values: [{ arrayValue: { values: [] } }] } }),
-    `${PLACE}.fields.a.arrayValue.values[0] is an array; accepted: any value but an array`,
+    `${PLACE}.fields.a.arrayValue.values[0] is an array. Expected: any value but an array.`,
   ],
   [
     value({ nullValue: null, booleanValue: true }),
-    `${PLACE}.fields.a is {"nullValue":null,"booleanValue":true}; accepted: an object with one of nullValue, booleanValue, integerValue, doubleValue, timestampValue, stringValue, bytesValue, referenceValue, geoPointValue, arrayValue, mapValue`,
+    `${PLACE}.fields.a is {"nullValue":null,"booleanValue":true}. Expected: an object with one of nullValue, booleanValue, integerValue, doubleValue, timestampValue, stringValue, bytesValue, referenceValue, geoPointValue, arrayValue, mapValue.`,
   ],
   [
     value({ mapValue: { fields: { 'b c': { stringValue: 1 } } } }),
-    `${PLACE}.fields.a.mapValue.fields["b c"].stringValue is 1; accepted: a string`,
+    `${PLACE}.fields.a.mapValue.fields["b c"].stringValue is 1. Expected: a string.`,
   ],
 ];
 

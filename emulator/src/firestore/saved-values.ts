@@ -126,7 +126,7 @@ const READERS: Readonly<Record<string, (value: unknown, place: string, depth: nu
       ARRAY(value, place).values.map((each, index) => {
         const element = readValue(each, `${place}.values[${index}]`, depth + 1);
         if (element.valueType !== 'arrayValue') return element;
-        throw new SavedError(`${place}.values[${index}] is an array; accepted: any value but an array`);
+        throw new SavedError(`${place}.values[${index}] is an array. Expected: any value but an array.`);
       }),
     ),
   mapValue: (value, place, depth) => ({

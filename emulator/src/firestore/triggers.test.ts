@@ -288,16 +288,22 @@ test('faults lose an event, send it twice, or lose its answer; all are recorded'
   );
   assert.ok(faults.log().every((record) => record.resource === resource));
   const rpc = { service: 'firestore', method: 'Commit', action: { type: 'lose' } };
-  assert.throws(() => faults.set({ rules: [rpc] }), /type is "lose"; accepted: with Commit of firestore/);
+  assert.throws(
+    () => faults.set({ rules: [rpc] }),
+    /type is "lose"\. Expected: one of .* for firestore Commit/,
+  );
 });
 
 test('a trigger that cannot be is refused with what is accepted', () => {
   const url = 'http://127.0.0.1:3000/';
   const wrong: readonly (readonly [Trigger, RegExp])[] = [
-    [{ collection: 'orders/o1', url }, /^triggers: "orders\/o1" is a document; accepted: the path of a coll/],
+    [
+      { collection: 'orders/o1', url },
+      /^triggers: "orders\/o1" is a document\. Expected: the path of a coll/,
+    ],
     [{ collection: '', url }, /empty segment/],
-    [{ collection: 'orders', url: 'here' }, /^triggers: "here" of orders is no URL; accepted: http/],
-    [{ collection: 'orders', url: 'ftp://127.0.0.1/' }, /is no URL/],
+    [{ collection: 'orders', url: 'here' }, /^triggers: "here" of orders is not a URL\. Expected: http/],
+    [{ collection: 'orders', url: 'ftp://127.0.0.1/' }, /is not a URL/],
   ];
   for (const [trigger, message] of wrong) assert.throws(() => checkTriggers([trigger]), { message });
 });

@@ -64,14 +64,14 @@ export function checkTriggers(triggers: readonly Trigger[]): void {
     const segments = collection.split('/');
     if (segments.length % 2 === 0) {
       throw new Error(
-        `triggers: ${JSON.stringify(collection)} is a document; accepted: the path of a collection`,
+        `triggers: ${JSON.stringify(collection)} is a document. Expected: the path of a collection.`,
       );
     }
     for (const segment of segments) checkCollectionId(segment);
     const protocol = URL.canParse(url) ? new URL(url).protocol : '';
     if (protocol !== 'http:' && protocol !== 'https:') {
       throw new Error(
-        `triggers: ${JSON.stringify(url)} of ${collection} is no URL; accepted: http:// or https://`,
+        `triggers: ${JSON.stringify(url)} of ${collection} is not a URL. Expected: http:// or https://.`,
       );
     }
   }

@@ -69,7 +69,7 @@ test('asks gcloud where it is a wrapper, and takes CLOUDSDK_ROOT_DIR before it',
   const here = machine(t, '21');
   const jars = { pubsub: here.put(SDK_JARS.pubsub), firestore: here.put(SDK_JARS.firestore) };
   here.put('bin/gcloud', `[ "$1" = info ] && echo ${join(here.root, 'sdk')}`);
-  const versions = 'Pub/Sub 0.8.20 and Firestore (of an unknown version) on Java 21';
+  const versions = 'Pub/Sub 0.8.20 and Firestore (unknown version) on Java 21';
   const expected = { ok: true, java: 'java', javaVersion: 21, jars, versions };
   assert.deepEqual(findOfficial({ env: here.env }), expected);
   here.put('bin/gcloud', 'exit 1');
@@ -115,7 +115,7 @@ test('does not pass over a variable that leads nowhere', (t) => {
   const here = machine(t, '17');
   withSdk(here);
   const env = { ...here.env, PUBSUB_EMULATOR_BINARY_PATH: '/nowhere/x' };
-  assert.equal(missing(env), 'PUBSUB_EMULATOR_BINARY_PATH leads to no jar of the emulator: /nowhere/x');
+  assert.equal(missing(env), "PUBSUB_EMULATOR_BINARY_PATH does not point to the emulator's jar: /nowhere/x");
   assert.equal(missing({ ...here.env, JAVA_HOME: '/nowhere' }), 'JAVA_HOME has no bin/java: /nowhere');
 });
 
@@ -124,7 +124,7 @@ test('says in one line what is missing and what to install', (t) => {
   assert.equal(
     missing(nothing.env),
     "Google's Pub/Sub and Firestore emulators are not installed: install the Google Cloud CLI, then gcloud components " +
-      'install pubsub-emulator cloud-firestore-emulator; no java on the PATH: install Java 11 or newer',
+      'install pubsub-emulator cloud-firestore-emulator; Java is not on the PATH. Install Java 11 or later.',
   );
   const half = machine(t, '17');
   withSdk(half);
@@ -143,7 +143,7 @@ test('says that a Java is too old, the old way of counting included', (t) => {
   ] as const) {
     const here = machine(t, version);
     withSdk(here);
-    assert.equal(missing(here.env), `java is Java ${counted}, and the emulators need Java 11 or newer`);
+    assert.equal(missing(here.env), `java is Java ${counted}, but Google's emulators need Java 11 or later.`);
   }
 });
 

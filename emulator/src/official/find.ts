@@ -1,6 +1,6 @@
 /**
- * Looks for what Google's own emulators need: their jars and a java that can run them. Nothing is started but
- * `java -version`, and nothing is downloaded; what is missing is said in one line, with what to install.
+ * Finds the jars of Google's emulators and a Java that can run them. It runs only `java -version` and downloads
+ * nothing. If something is missing, the result says what to install.
  */
 import { sdkRoot } from './gcloud.ts';
 import { jarVersion } from './jar-version.ts';
@@ -18,7 +18,7 @@ export type FoundOfficial<S extends OfficialService = OfficialService> = Readonl
   versions: string;
 }>;
 
-/** `missing` is one line: what is not there, and how to get it. */
+/** `missing` is a one-line message that says what is missing and how to install it. */
 export type MissingOfficial = Readonly<{ ok: false; missing: string }>;
 
 export type FindOptions<S extends OfficialService> = Readonly<{
@@ -57,8 +57,7 @@ export function findOfficial<S extends OfficialService = OfficialService>({
   if (problems.length > 0 || typeof java === 'string') return { ok: false, missing: problems.join('; ') };
   const jars = searched.map(({ service, jar }) => [service, 'path' in jar ? (jar.path ?? '') : ''] as const);
   const versions = jars.map(
-    ([service, path]) =>
-      `${TITLES[service]} ${jarVersion(path, COMPONENTS[service]) ?? '(of an unknown version)'}`,
+    ([service, path]) => `${TITLES[service]} ${jarVersion(path, COMPONENTS[service]) ?? '(unknown version)'}`,
   );
   return {
     ok: true,

@@ -1,6 +1,6 @@
 /**
- * gcloud's SDK folder. Following the `gcloud` on the PATH to where it lies takes no time; asking it takes a second or
- * more and is done only where the way leads elsewhere (a wrapper script).
+ * Finds gcloud's SDK folder. It follows the `gcloud` on the PATH first. Running gcloud takes over a second, so that is
+ * only the fallback for wrapper scripts.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';

@@ -1,9 +1,9 @@
 /**
- * Ends a process when this one has ended, in whatever way. A program like java does not end with its parent, so a
- * small shell stands beside it: it reads a pipe that only this process holds, and the kernel closes that pipe even
- * after SIGKILL. The shell is in a session of its own, so that a signal to our process group does not reach it.
+ * Kills a child process when this process ends for any reason. A small shell reads a pipe that only this process has
+ * open, and the kernel closes the pipe even after SIGKILL. The shell has its own session, so signals to our process
+ * group do not reach it.
  *
- * On Windows there is nothing to do: Node's children there belong to a job that ends with their parent.
+ * Windows needs no guard, because Node's children belong to a job that ends with their parent.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 

@@ -1,4 +1,4 @@
-/** Google's own emulators, where they are installed: found, started, and never left behind. */
+/** Finds, starts and stops Google's own emulators, if they are installed. */
 export {
   type FindOptions,
   type FoundOfficial,

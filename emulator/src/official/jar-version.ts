@@ -1,4 +1,4 @@
-/** The version of an emulator: in its jar's name, or in what gcloud keeps about the components that it installed. */
+/** Reads an emulator's version from its jar's name or from gcloud's component metadata. */
 import { readFileSync } from 'node:fs';
 import { basename, join, sep } from 'node:path';
 

@@ -1,6 +1,6 @@
 /**
- * Where the jars of Google's emulators lie: at the path that firebase-tools' variables name, in firebase-tools' cache,
- * or in gcloud's SDK folder, in this order. A variable that leads nowhere is an error and not passed over.
+ * Finds the jars of Google's emulators. It checks firebase-tools' environment variables, firebase-tools' cache and
+ * gcloud's SDK folder, in that order. A variable with an invalid path is an error.
  */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -42,7 +42,9 @@ export function findJar(
   const named = env[variable];
   if (named !== undefined && named !== '') {
     const path = jarOfNamed(named, name);
-    return path === undefined ? { wrong: `${variable} leads to no jar of the emulator: ${named}` } : { path };
+    return path === undefined
+      ? { wrong: `${variable} does not point to the emulator's jar: ${named}` }
+      : { path };
   }
   const cached = inFirebaseCache(env, name);
   if (cached !== undefined) return { path: cached };

@@ -1,6 +1,6 @@
 /**
- * The `java` that runs Google's emulators: the one of JAVA_HOME, otherwise the one on the PATH. It is asked for its
- * version before anything is started with it, because an older one ends with a page of class file numbers.
+ * Finds `java` in JAVA_HOME or on the PATH. It checks the version first, because an old Java fails with an obscure
+ * class file error.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -25,14 +25,14 @@ export function findJava(env: NodeJS.ProcessEnv): Java | string {
   });
   if (error !== undefined) {
     return own === undefined
-      ? `no java on the PATH: install Java ${LEAST_VERSION} or newer`
+      ? `Java is not on the PATH. Install Java ${LEAST_VERSION} or later.`
       : `${command} cannot be run: ${error.message}`;
   }
   // "17.0.15", and "1.8.0_402" up to Java 8.
   const version = Number(/ version "(?:1\.)?(\d+)/.exec(stderr)?.[1]);
-  if (Number.isNaN(version)) return `${command} -version does not say its version: ${firstLine(stderr)}`;
+  if (Number.isNaN(version)) return `${command} -version did not print a version: ${firstLine(stderr)}`;
   if (version < LEAST_VERSION) {
-    return `${command} is Java ${version}, and the emulators need Java ${LEAST_VERSION} or newer`;
+    return `${command} is Java ${version}, but Google's emulators need Java ${LEAST_VERSION} or later.`;
   }
   return { command, version };
 }
@@ -42,4 +42,4 @@ function executable(name: string): string {
   return process.platform === 'win32' ? `${name}.exe` : name;
 }
 
-const firstLine = (text: string): string => text.trim().split('\n')[0] || 'it wrote nothing';
+const firstLine = (text: string): string => text.trim().split('\n')[0] || 'no output';

@@ -55,7 +55,7 @@ test('does not take the answer of another process for its own', async () => {
     );
     const options = { ...standIn(port, 'setInterval(() => undefined, 1_000);'), limitMs: 400 };
     const silent = await failure(options);
-    assert.equal(silent.message, 'the stand-in was not ready within 0.4 s: it wrote nothing');
+    assert.equal(silent.message, 'the stand-in was not ready within 0.4 s: no output');
   } finally {
     other.close();
   }
@@ -65,7 +65,7 @@ test('says the last lines of one that ends early', async () => {
   const error = await failure(
     standIn(await freePort(), `console.error('no main\\nmanifest'); process.exit(1);`),
   );
-  assert.equal(error.message, 'the stand-in ended before it was ready (exit code 1): no main | manifest');
+  assert.equal(error.message, 'the stand-in exited before it was ready (exit code 1): no main | manifest');
 });
 
 test('says that a jar needs a newer Java', async () => {
@@ -94,7 +94,7 @@ test('rejects when no server answers although the emulator said that it listens'
 test('says when it ends between its ready line and the first answer', async () => {
   const options = standIn(await freePort(), `${LISTENS} setTimeout(() => process.exit(3), 200);`);
   const error = await failure({ ...options, answers: () => Promise.resolve(false) });
-  assert.match(error.message, /^the stand-in ended before it was ready \(exit code 3\): listening on/);
+  assert.match(error.message, /^the stand-in exited before it was ready \(exit code 3\): listening on/);
 });
 
 test('says that the command is not there', async () => {
@@ -121,6 +121,6 @@ test('logs that it ended by itself', async () => {
   };
   const { pid = 0, close } = await launch({ ...standIn(port, LISTENS), log });
   process.kill(pid, 'SIGKILL');
-  assert.equal(await logged.promise, 'the stand-in ended by itself (SIGKILL)');
+  assert.equal(await logged.promise, 'the stand-in exited unexpectedly (SIGKILL)');
   await close();
 });

@@ -1,9 +1,9 @@
 /**
- * Starts one of Google's emulators and knows when it is ready: it has said so itself, and a call over its port was
- * answered. The answer alone proves nothing, because Pub/Sub's emulator goes on running without its port when another
- * process has it, and that process answers. Its output is read to the end, or it would stop at a full pipe.
+ * Starts one of Google's emulators and waits until it logs that it is ready and responds to a call. A response alone
+ * proves nothing: if the port is taken, the Pub/Sub emulator keeps running and the other process responds.
  *
- * Nothing is left after a start that failed, nor after this process (see tied.ts).
+ * Its output is always drained, because a full pipe would block it. No process remains after a failed start (see
+ * tied.ts).
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -65,7 +65,7 @@ export async function launch(options: LaunchOptions): Promise<Launched> {
   let lines: readonly string[] = [];
   let state: 'starting' | 'running' | 'ended' = 'starting';
   const fail = (what: string): void =>
-    failure.reject(new Error(`${title} ${what}: ${lines.slice(-6).join(' | ') || 'it wrote nothing'}`));
+    failure.reject(new Error(`${title} ${what}: ${lines.slice(-6).join(' | ') || 'no output'}`));
 
   const read = (line: string): void => {
     if (line.trim() === '') return;
@@ -86,8 +86,8 @@ export async function launch(options: LaunchOptions): Promise<Launched> {
     // Not `exit`: what it wrote last is read before `close`.
     child.once('close', (code, signal) => {
       const how = signal ?? `exit code ${code}`;
-      fail(`ended before it was ready (${how})`);
-      if (state === 'running') log(`${title} ended by itself (${how})`);
+      fail(`exited before it was ready (${how})`);
+      if (state === 'running') log(`${title} exited unexpectedly (${how})`);
       state = 'ended';
       resolve();
     });

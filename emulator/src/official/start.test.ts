@@ -55,6 +55,6 @@ test("Google's emulators start side by side, answer, reset and end", {
 });
 
 test('what is missing is said in one line', async () => {
-  const nothing = { ok: false, missing: 'no java on the PATH: install Java 11 or newer' } as const;
+  const nothing = { ok: false, missing: 'Java is not on the PATH. Install Java 11 or later.' } as const;
   await assert.rejects(startOfficialPubsub({ found: nothing }), { message: nothing.missing });
 });

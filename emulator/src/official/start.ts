@@ -1,6 +1,6 @@
 /**
- * Google's own Pub/Sub and Firestore emulators, each a `java` of its own on the loopback interface. They hold
- * everything in memory: what ends one ends its topics, messages and documents.
+ * Starts Google's Pub/Sub and Firestore emulators as `java` processes on the loopback interface. They keep their data
+ * in memory. gcloud is not used to start them, because it leaves its Java child running when it is killed.
  */
 import { freePorts } from '../free-ports.ts';
 import { caller } from '../edge/grpc-call.ts';
@@ -39,7 +39,7 @@ const FIRESTORE_MAIN = 'com.google.cloud.datastore.emulator.firestore.CloudFires
 /** A port that was free may be taken before java has it; only for ports that we chose. */
 const ATTEMPTS = 3;
 
-/** Rejects with one line: what is missing, a port in use, or the last lines of a start that failed (60 s at most). */
+/** Rejects if a requirement is missing, the port is in use, or the emulator fails to start within 60 s. */
 export async function startOfficialPubsub(options: OfficialOptions<'pubsub'> = {}): Promise<OfficialPubsub> {
   const { java, jars } = present(options.found ?? findOfficial({ services: ['pubsub'] }));
   const running = await onPort(options.port, ([port = 0]) =>
@@ -56,7 +56,7 @@ export async function startOfficialPubsub(options: OfficialOptions<'pubsub'> = {
   return { ...running, reset: () => ask('POST', `http://${running.address}/reset`) };
 }
 
-/** As `startOfficialPubsub`. It always opens a second port, for the web console that does not exist here. */
+/** Works like `startOfficialPubsub`. The emulator always opens a second port for its web console. */
 export async function startOfficialFirestore(
   options: OfficialOptions<'firestore'> = {},
 ): Promise<OfficialFirestore> {
@@ -149,5 +149,5 @@ const UNAVAILABLE = 14;
 async function ask(method: 'POST' | 'DELETE', url: string): Promise<void> {
   const reply = await fetch(url, { method });
   const text = await reply.text();
-  if (!reply.ok) throw new Error(`${method} ${url} was answered ${reply.status}: ${text.trim()}`);
+  if (!reply.ok) throw new Error(`${method} ${url} returned ${reply.status}: ${text.trim()}`);
 }

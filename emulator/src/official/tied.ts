@@ -1,9 +1,8 @@
 /**
- * Starts a program that ends with this process, however that ends, and with its guard. Where Linux can do it
- * (`setpriv` of util-linux), the kernel itself ends the program when its parent is gone, which also covers the one
- * case that a guard cannot: parent and guard killed in the same moment.
+ * Starts a program that exits with this process. On Linux, `setpriv` makes the kernel kill the program when its parent
+ * dies. That covers the case in which the parent and the guard are killed together.
  *
- * The kernel counts the thread that started the program as its parent: started in a worker, it ends with the worker.
+ * The kernel treats the starting thread as the parent, so a program started in a worker ends with that worker.
  */
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import type { Readable } from 'node:stream';

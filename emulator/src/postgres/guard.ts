@@ -1,6 +1,6 @@
 /**
- * A process that outlives the stack for a moment: when that is gone, in whatever way, it ends the Postgres that the stack
- * had started, which would not notice, and removes what it wrote. Started by jobs-database.ts.
+ * A guard process that jobs-database.ts starts. When the stack exits for any reason, it stops the stack's Postgres and
+ * deletes its files.
  */
 import { rmSync } from 'node:fs';
 

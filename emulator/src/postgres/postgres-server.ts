@@ -1,6 +1,6 @@
 /**
- * A real Postgres server of the machine, for tests, examples and benchmarks: on a free port of the loopback interface, in a
- * folder of its own, ended by its own process ID. What it held is gone with it.
+ * Starts a real, temporary Postgres server for tests, examples and benchmarks. It uses a free loopback port and its own
+ * folder, which is deleted afterward.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,13 +17,13 @@ export type PostgresBinaries = Readonly<{ name: string; folder: string }>;
 
 export type RunningPostgres = Readonly<{
   port: number;
-  /** What a client or a pool of `pg` is made with, as the owner of the server. */
+  /** The configuration for a `pg` client or pool that connects as the server's owner. */
   config: PostgresAddress;
   /** Of the first start: it has no other as long as it is not killed. */
   pid: number;
-  /** All that it writes is in here. */
+  /** The folder that contains all of the server's files. */
   directory: string;
-  /** SIGKILL to the server and all of its processes, as when a machine loses its power. */
+  /** Sends SIGKILL to the server and all of its processes. */
   kill(): Promise<void>;
   /** Starts the server again, on the same data and port. */
   restart(): Promise<void>;
@@ -131,7 +131,7 @@ export async function startPostgres(
     closeSync(log);
     await answering(child, config).catch((cause: unknown) => {
       const said = readFileSync(logFile, 'utf8').trim().split('\n').at(-1);
-      throw new Error(`postgres ended at its start on port ${port}: ${said}`, { cause });
+      throw new Error(`Postgres exited during startup on port ${port}: ${said}`, { cause });
     });
     return child;
   };
@@ -173,7 +173,7 @@ export async function startPostgres(
 export async function answering(server: ChildProcess, address: PostgresAddress): Promise<void> {
   while (!(await takesQueries(address))) {
     if (server.exitCode !== null || server.signalCode !== null)
-      throw new Error(`${server.spawnfile} ended at its start`);
+      throw new Error(`${server.spawnfile} exited during startup.`);
     await pause(50);
   }
 }

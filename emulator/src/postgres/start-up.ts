@@ -1,6 +1,6 @@
 /**
- * Whether a Postgres server takes queries, asked with the first message of its protocol
- * (https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP), so that no client library is needed.
+ * Checks whether a Postgres server accepts queries. It sends the protocol's startup message itself, so it needs no
+ * client library: https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP
  */
 import { connect } from 'node:net';
 

@@ -90,8 +90,8 @@ test('runs the functions of a config file', async (t) => {
     await publish('orders', 'first', { dedupId: 'order-1' });
     for (const name of ['unique', 'audited']) assert.deepEqual(await receive(name, 1), ['first']);
     await publish('orders', 'first', { dedupId: 'order-1' });
-    await logged(/Z {2}orders-once-2 a duplicate/);
-    await logged(/Z {2}audit +a duplicate/);
+    await logged(/Z {2}orders-once-2 duplicate: /);
+    await logged(/Z {2}audit +duplicate: /);
     for (const name of ['unique', 'audited']) assert.deepEqual(await pull(name), []);
     assert.doesNotMatch(dev.out(), /reason=handled/);
   });
@@ -108,7 +108,7 @@ test('runs the functions of a config file', async (t) => {
   await t.test('orders a shuffled stream', async () => {
     const send = (sequence: string) => publish('ledger', sequence, { sequenceKey: 'account-7', sequence });
     for (const sequence of ['4', '2', '5']) await send(sequence);
-    await logged(/ledger +ahead of its turn/);
+    await logged(/ledger +held: /);
     for (const sequence of ['1', '3']) await send(sequence);
     assert.deepEqual(await receive('ordered', 5), ['1', '2', '3', '4', '5']);
   });

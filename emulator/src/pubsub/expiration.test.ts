@@ -240,7 +240,7 @@ test('what is saved knows for how long it was not used; the time in a file does 
     const subscriptions = [{ ...saved.subscriptions[0], idle }];
     assert.throws(
       () => second.server.load({ ...saved, subscriptions }),
-      /^SavedError: pubsub\.subscriptions\[0\]\.idle is "[^"]+"; accepted: a duration/,
+      /^SavedError: pubsub\.subscriptions\[0\]\.idle is "[^"]+"\. Expected: a duration/,
       idle,
     );
   }

@@ -73,16 +73,16 @@ const messages = [{ messageId: '7', publishTime: '2030-01-01T00:00:00Z', data: '
 const shot = { name: SNAPSHOT, topic: TOPIC, expireTime: '2030-01-02T00:00:00Z' };
 
 const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
-  [undefined, 'pubsub is missing; accepted: an object'],
-  [[], 'pubsub is []; accepted: an object'],
+  [undefined, 'pubsub is missing. Expected: an object.'],
+  [[], 'pubsub is []. Expected: an object.'],
   [
     { topic: [] },
-    'pubsub.topic is not known; accepted: topics, subscriptions, schemas, snapshots, messages, nextMessageId',
+    'pubsub.topic is an unknown field. Expected: topics, subscriptions, schemas, snapshots, messages, nextMessageId.',
   ],
-  [{ topics: {} }, 'pubsub.topics is {}; accepted: a list'],
-  [{ topics: [{}] }, 'pubsub.topics[0].name is missing; accepted: a string'],
-  [{ topics: [null] }, 'pubsub.topics[0] is null; accepted: an object'],
-  [{ topics: [...topics, ...topics] }, `pubsub.topics[1].name is "${TOPIC}"; accepted: each one once`],
+  [{ topics: {} }, 'pubsub.topics is {}. Expected: a list.'],
+  [{ topics: [{}] }, 'pubsub.topics[0].name is missing. Expected: a string.'],
+  [{ topics: [null] }, 'pubsub.topics[0] is null. Expected: an object.'],
+  [{ topics: [...topics, ...topics] }, `pubsub.topics[1].name is "${TOPIC}". Expected: each one once.`],
   [
     { topics: [{ name: 'orders\nx' }] },
     'pubsub.topics[0] is refused: Invalid resource name given (name=orders x). Refer to https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names for more information.',
@@ -103,18 +103,18 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
     { topics: [{ name: TOPIC, ingestionDataSourceSettings: { awsMsk: { topic: 'a' } } }] },
     'pubsub.topics[0] is refused: Missing required fields for AwsMsk ingestion settings: cluster_arn, aws_role_arn, gcp_service_account',
   ],
-  [{ topics: [{ name: TOPIC, labels: { a: 1 } }] }, 'pubsub.topics[0].labels.a is 1; accepted: a string'],
+  [{ topics: [{ name: TOPIC, labels: { a: 1 } }] }, 'pubsub.topics[0].labels.a is 1. Expected: a string.'],
   [
     { topics: [{ name: TOPIC, retained: ['7'] }] },
-    'pubsub.topics[0].retained[0] is "7"; accepted: the ID of one of pubsub.messages',
+    'pubsub.topics[0].retained[0] is "7". Expected: the ID of one of pubsub.messages.',
   ],
   [
     { topics: [{ name: TOPIC, retained: ['7', '7'] }], messages },
-    'pubsub.topics[0].retained[1] is "7"; accepted: each one once',
+    'pubsub.topics[0].retained[1] is "7". Expected: each one once.',
   ],
   [
     sub({ ackDeadlineSeconds: 'x' }),
-    'pubsub.subscriptions[0].ackDeadlineSeconds is "x"; accepted: a whole number from 0 to 2147483647',
+    'pubsub.subscriptions[0].ackDeadlineSeconds is "x". Expected: an integer from 0 to 2147483647.',
   ],
   [
     sub({ ackDeadlineSeconds: 5 }),
@@ -126,12 +126,12 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
   ],
   [
     sub({ retryPolicy: { minimumBackoff: '1m' } }),
-    'pubsub.subscriptions[0].retryPolicy.minimumBackoff is "1m"; accepted: a duration in seconds as in 10s or 0.5s',
+    'pubsub.subscriptions[0].retryPolicy.minimumBackoff is "1m". Expected: a duration in seconds as in 10s or 0.5s.',
   ],
-  [sub({ detached: 'yes' }), 'pubsub.subscriptions[0].detached is "yes"; accepted: true, false'],
+  [sub({ detached: 'yes' }), 'pubsub.subscriptions[0].detached is "yes". Expected: true, false.'],
   [
     sub({ topic: 'projects/p/topics/other' }),
-    `pubsub.subscriptions[0].topic is "projects/p/topics/other"; accepted: the name of one of pubsub.topics, _deleted-topic_`,
+    `pubsub.subscriptions[0].topic is "projects/p/topics/other". Expected: the name of one of pubsub.topics, _deleted-topic_.`,
   ],
   [
     sub({ pushConfig: { pushEndpoint: 'http://x', oidcToken: { serviceAccountEmail: 'a@b' } } }),
@@ -139,31 +139,31 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
   ],
   [
     sub({ pushConfig: { pushEndpoint: 'http://x', pubsubWrapper: {}, noWrapper: {} } }),
-    'pubsub.subscriptions[0].pushConfig has pubsubWrapper and noWrapper; accepted: one of them',
+    'pubsub.subscriptions[0].pushConfig has pubsubWrapper and noWrapper. Expected: only one of them.',
   ],
   [
     sub({ unacknowledged: [{ messageId: '7', failures: -1 }] }),
-    'pubsub.subscriptions[0].unacknowledged[0].failures is -1; accepted: a whole number from 0 to 9007199254740991',
+    'pubsub.subscriptions[0].unacknowledged[0].failures is -1. Expected: an integer from 0 to 9007199254740991.',
   ],
   [
     sub({ unacknowledged: [{ messageId: '8' }] }),
-    'pubsub.subscriptions[0].unacknowledged[0].messageId is "8"; accepted: the ID of one of pubsub.messages',
+    'pubsub.subscriptions[0].unacknowledged[0].messageId is "8". Expected: the ID of one of pubsub.messages.',
   ],
   [
     { topics, messages, snapshots: [{ ...shot, messages: ['7'], expireTime: 'soon' }] },
-    'pubsub.snapshots[0].expireTime is "soon"; accepted: a time as in 2030-01-31T23:59:59.123Z',
+    'pubsub.snapshots[0].expireTime is "soon". Expected: a time as in 2030-01-31T23:59:59.123Z.',
   ],
-  [{ messages: [{ ...messages[0], data: 'é' }] }, 'pubsub.messages[0].data is "é"; accepted: base64'],
+  [{ messages: [{ ...messages[0], data: 'é' }] }, 'pubsub.messages[0].data is "é". Expected: base64.'],
   [
     { messages: [{ ...messages[0], messageId: '07' }] },
-    'pubsub.messages[0].messageId is "07"; accepted: a string of 1 to 19 digits',
+    'pubsub.messages[0].messageId is "07". Expected: a string of 1 to 19 digits.',
   ],
-  [{ messages: [...messages, ...messages] }, 'pubsub.messages[1].messageId is "7"; accepted: each one once'],
+  [{ messages: [...messages, ...messages] }, 'pubsub.messages[1].messageId is "7". Expected: each one once.'],
   [
     { messages: [{ ...messages[0], attributes: { 'a b': {} } }] },
-    'pubsub.messages[0].attributes["a b"] is {}; accepted: a string',
+    'pubsub.messages[0].attributes["a b"] is {}. Expected: a string.',
   ],
-  [{ nextMessageId: 5 }, 'pubsub.nextMessageId is 5; accepted: a string of 1 to 19 digits'],
+  [{ nextMessageId: 5 }, 'pubsub.nextMessageId is 5. Expected: a string of 1 to 19 digits.'],
 ];
 
 for (const [saved, says] of REFUSED) {

@@ -123,7 +123,7 @@ export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub
 
 function subscriptionOf(given: Subscription, place: string, signs: boolean): Subscription {
   if (given.pushConfig?.pubsubWrapper && given.pushConfig.noWrapper) {
-    throw new SavedError(`${place}.pushConfig has pubsubWrapper and noWrapper; accepted: one of them`);
+    throw new SavedError(`${place}.pushConfig has pubsubWrapper and noWrapper. Expected: only one of them.`);
   }
   const { topic, detached } = given;
   const legal = topic === DELETED_TOPIC ? SOME_TOPIC : topic;

@@ -1,6 +1,6 @@
 /**
- * Makes the calls of a seed, as a client would. What a server refuses is an error of one line with its message and the
- * place in the seed.
+ * Applies a seed by making the same calls as a client. If a server rejects a call, the error includes the location in
+ * the seed.
  */
 import type { ServiceError } from '@grpc/grpc-js';
 import { definitionOf } from '../edge/protos.ts';
@@ -19,7 +19,10 @@ export async function applySeed(
     if (first === undefined) continue;
     const address = addresses[first.service];
     if (address === undefined) {
-      throw new SeedError(first.at, `${TITLE[first.service]} is not among the services that are started`);
+      throw new SeedError(
+        first.at,
+        `${TITLE[first.service]} is not running. Add it to the stack's services.`,
+      );
     }
     const client = caller(address, definitionOf(first.service));
     try {

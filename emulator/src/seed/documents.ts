@@ -1,4 +1,4 @@
-/** A document of a seed as the write that creates or replaces it. */
+/** Converts a seed's document to the Firestore write that creates or replaces it. */
 import { readTimestamp } from '../edge/json-times.ts';
 import { type Named, SeedError } from './named.ts';
 
@@ -34,7 +34,7 @@ function valueOf(value: unknown, at: string): object {
   if (Array.isArray(value)) {
     return { arrayValue: { values: value.map((item, index) => valueOf(item, `${at}.${index}`)) } };
   }
-  if (typeof value !== 'object') throw new SeedError(at, `a ${typeof value} is no value`);
+  if (typeof value !== 'object') throw new SeedError(at, `Firestore cannot store a ${typeof value}.`);
   const [only, ...more] = Object.entries(value);
   if (only !== undefined && more.length === 0 && TYPED.includes(only[0])) return typed(only[0], only[1], at);
   return { mapValue: { fields: fieldsOf(value, at) } };
@@ -43,7 +43,7 @@ function valueOf(value: unknown, at: string): object {
 function typed(type: string, value: unknown, at: string): object {
   const made = typedValue(type, value);
   if (made !== undefined) return { [type]: made };
-  throw new SeedError(at, `${JSON.stringify(value)} is no ${type}`);
+  throw new SeedError(at, `${JSON.stringify(value)} is not a valid ${type}.`);
 }
 
 function typedValue(type: string, value: unknown): unknown {

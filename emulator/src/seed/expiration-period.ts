@@ -1,7 +1,6 @@
 /**
- * `expirationPeriod` of a subscription in a seed: `never`, or how long it may lie unused, as in gcloud's
- * `--expiration-period` (https://cloud.google.com/sdk/gcloud/reference/pubsub/subscriptions/create). It becomes Google's
- * `expirationPolicy`; how short it may be is the server's business.
+ * Converts a seed's `expirationPeriod` to Google's `expirationPolicy`. The value is `never` or a duration, as in
+ * gcloud's `--expiration-period`. The server checks the minimum.
  */
 import { type Options, type Path, type PlaceOf, SeedError } from './named.ts';
 
@@ -19,18 +18,18 @@ export function withExpirationPolicy(
   if (options['expirationPolicy'] !== undefined && options['expirationPolicy'] !== null) {
     throw new SeedError(
       placeOf(path),
-      'expirationPeriod and expirationPolicy are both set; accepted: one of them',
+      'expirationPeriod and expirationPolicy are both set. Expected: only one of them.',
     );
   }
   if (expirationPeriod === 'never') return { ...options, expirationPolicy: {} };
   const text = typeof expirationPeriod === 'string' ? expirationPeriod : '';
   const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
   if (count === undefined) {
-    const accepted = 'never, or a whole number and a unit of s, m, h or d, for example 45d';
+    const accepted = 'never, or a duration such as 45d (an integer followed by s, m, h or d)';
     const shown = JSON.stringify(expirationPeriod);
     throw new SeedError(
       placeOf([...path, 'expirationPeriod']),
-      `${shown} is no period; accepted: ${accepted}`,
+      `${shown} is not a valid period. Expected: ${accepted}.`,
     );
   }
   return { ...options, expirationPolicy: { ttl: `${Number(count) * UNIT_SECONDS[unit as Unit]}s` } };

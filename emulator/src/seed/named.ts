@@ -1,10 +1,10 @@
-/** Reading a description part by part, with the place of each for errors. */
+/** Reads the parts of a seed and tracks their locations for error messages. */
 
 export type Path = readonly (string | number)[];
-/** The place as a user finds it: file, line, path. */
+/** Returns a location for the user: the file, line and path. */
 export type PlaceOf = (path: Path) => string;
 
-/** One line, with the place in front. */
+/** An invalid seed. The message starts with the location of the mistake. */
 export class SeedError extends Error {
   constructor(place: string, text: string) {
     super(`${place}: ${text.replaceAll('\n', ' ')}`);
@@ -22,10 +22,10 @@ export type Named = Readonly<{ name: string; options: Options; path: Path }>;
 
 /** Throws SeedError for what is no object, or has a key that is not among `known`. */
 export function objectAt(value: unknown, path: Path, placeOf: PlaceOf, known?: readonly string[]): Options {
-  if (!isObject(value)) throw new SeedError(placeOf(path), `${shown(value)} is no object`);
+  if (!isObject(value)) throw new SeedError(placeOf(path), `${shown(value)} is not an object.`);
   const unknown = known && Object.keys(value).find((key) => !known.includes(key));
   if (unknown !== undefined) {
-    throw new SeedError(placeOf([...path, unknown]), `unknown; accepted: ${known?.join(', ')}`);
+    throw new SeedError(placeOf([...path, unknown]), `unknown. Expected: ${known?.join(', ')}.`);
   }
   return value;
 }
@@ -33,7 +33,7 @@ export function objectAt(value: unknown, path: Path, placeOf: PlaceOf, known?: r
 export function optionalText(value: unknown, path: Path, placeOf: PlaceOf): string | undefined {
   if (value === undefined || value === null) return undefined;
   if (typeof value === 'string' && value !== '') return value;
-  throw new SeedError(placeOf(path), `${shown(value)} is no text`);
+  throw new SeedError(placeOf(path), `${shown(value)} is not a string.`);
 }
 
 /**
@@ -43,7 +43,10 @@ export function named(value: unknown, path: Path, placeOf: PlaceOf): readonly Na
   if (value === undefined || value === null) return [];
   if (Array.isArray(value)) return value.map((item, index) => listed(item, [...path, index], placeOf));
   if (!isObject(value)) {
-    throw new SeedError(placeOf(path), `${shown(value)} is neither a list nor an object; accepted: names`);
+    throw new SeedError(
+      placeOf(path),
+      `${shown(value)} is not valid here. Expected: a list of names, or an object with names as keys.`,
+    );
   }
   return Object.entries(value).map(([name, options]) => ({
     name,
@@ -62,7 +65,10 @@ function listed(item: unknown, path: Path, placeOf: PlaceOf): Named {
       return { name: only[0], options: objectAt(only[1] ?? {}, path, placeOf), path: [...path, only[0]] };
     }
   }
-  throw new SeedError(placeOf(path), `${shown(item)} has no name; accepted: a name, or an object with one`);
+  throw new SeedError(
+    placeOf(path),
+    `${shown(item)} has no name. Expected: a name, or an object with a name field.`,
+  );
 }
 
 const isObject = (value: unknown): value is Options =>

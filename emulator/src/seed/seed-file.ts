@@ -3,7 +3,7 @@ import { parseYamlOrJson } from '../input/index.js';
 import type { Path } from './named.ts';
 import { type Seed, seedFrom, type SeedDescription } from './seed.ts';
 
-/** Throws an error of one line that names the file, the line and the place. */
+/** Parses a seed from YAML or JSON text. Throws an error that names the file, line and path of a mistake. */
 export function parseSeed(text: string, file: string): Seed {
   const { value, lineOf } = parseYamlOrJson(text, file);
   const placeOf = (path: Path): string =>

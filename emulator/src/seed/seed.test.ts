@@ -138,16 +138,16 @@ test('documents are there, and expire by the policies of the seed', async (t) =>
 const REFUSED: readonly (readonly [text: string, says: RegExp])[] = [
   ['topics: [a\nqueues: [b]', /^seed\.yaml:\d: /],
   ['topics: [a]\ntopics: [b]', /^seed\.yaml:2: duplicate key "topics" \(first on line 1\)/],
-  ['- a', /^seed\.yaml: \["a"\] is no object$/],
-  ['topics: [a]\nbogus: 1', /^seed\.yaml:2: bogus: unknown; accepted: project, location, topics, /],
+  ['- a', /^seed\.yaml: \["a"\] is not an object\.$/],
+  ['topics: [a]\nbogus: 1', /^seed\.yaml:2: bogus: unknown\. Expected: project, location, topics, /],
   [
     'firestore:\n  triggers: { users/alice: http://127.0.0.1:1/ }',
     /^seed\.yaml:2: firestore\.triggers\.users\/alice: triggers: "users\/alice" is a document/,
   ],
-  ['firestore:\n  triggers: { users: 5 }', /^seed\.yaml:2: firestore\.triggers\.users: 5 is no text$/],
-  ['topics: 5', /^seed\.yaml:1: topics: 5 is neither a list nor an object/],
+  ['firestore:\n  triggers: { users: 5 }', /^seed\.yaml:2: firestore\.triggers\.users: 5 is not a string\.$/],
+  ['topics: 5', /^seed\.yaml:1: topics: 5 is not valid here\. Expected: a list of names/],
   ['topics:\n  - 5', /^seed\.yaml:2: topics\.0: 5 has no name/],
-  ['topics:\n  a: 5', /^seed\.yaml:2: topics\.a: 5 is no object$/],
+  ['topics:\n  a: 5', /^seed\.yaml:2: topics\.a: 5 is not an object\.$/],
   [
     'topics:\n  a: { bogus: 1 }',
     /^seed\.yaml:2: topics\.a: Invalid JSON payload received\. Unknown name "bogus"/,
@@ -157,30 +157,33 @@ const REFUSED: readonly (readonly [text: string, says: RegExp])[] = [
     /^seed\.yaml:4: topics\.a\.subscriptions\.b: Invalid value at 'ack_deadline_seconds', "soon"$/,
   ],
   ['subscriptions: [b]', /^seed\.yaml:1: subscriptions\.0: topic is missing/],
-  ['topics:\n  a:\n    subscriptions:\n      - { name: b, topic: c }', /^seed\.yaml:4: .*: topic is set in/],
+  [
+    'topics:\n  a:\n    subscriptions:\n      - { name: b, topic: c }',
+    /^seed\.yaml:4: .*: A subscription that is nested in a topic cannot set topic/,
+  ],
   [
     'subscriptions:\n  - { name: b, topic: c, expirationPeriod: soon }',
-    /^seed\.yaml:2: subscriptions\.0\.expirationPeriod: "soon" is no period; accepted: never, or a whole number/,
+    /^seed\.yaml:2: subscriptions\.0\.expirationPeriod: "soon" is not a valid period\. Expected: never, or a duration/,
   ],
   [
     'subscriptions:\n  - { name: b, topic: c, expirationPeriod: 5 }',
-    /^seed\.yaml:2: .*expirationPeriod: 5 is no period/,
+    /^seed\.yaml:2: .*expirationPeriod: 5 is not a valid period/,
   ],
   [
     'subscriptions:\n  - { name: b, topic: c, expirationPeriod: 2d, expirationPolicy: {} }',
     /^seed\.yaml:2: subscriptions\.0: expirationPeriod and expirationPolicy are both set/,
   ],
-  ['project: [a]', /^seed\.yaml:1: project: \["a"\] is no text$/],
+  ['project: [a]', /^seed\.yaml:1: project: \["a"\] is not a string\.$/],
   [
     'firestore: { docs: {} }',
-    /^seed\.yaml:1: firestore\.docs: unknown; accepted: documents, ttl, triggers, indexes, fieldOverrides$/,
+    /^seed\.yaml:1: firestore\.docs: unknown\. Expected: documents, ttl, triggers, indexes, fieldOverrides\.$/,
   ],
   [
     'firestore: { documents: { a/b: { t: { timestampValue: soon } } } }',
-    /^seed\.yaml:1: firestore\.documents\.a\/b\.t: "soon" is no timestampValue$/,
+    /^seed\.yaml:1: firestore\.documents\.a\/b\.t: "soon" is not a valid timestampValue\.$/,
   ],
   ['firestore:\n  indexes: [{ fields: 5 }]', /^seed\.yaml:2: firestore\.indexes: firestore\.indexes\[0\]/],
-  ['firestore: { ttl: { a: 5 } }', /^seed\.yaml:1: firestore\.ttl\.a: 5 is no text$/],
+  ['firestore: { ttl: { a: 5 } }', /^seed\.yaml:1: firestore\.ttl\.a: 5 is not a string\.$/],
 ];
 
 for (const [text, says] of REFUSED) {
@@ -224,5 +227,5 @@ for (const [text, says] of REFUSED_BY_SERVER) {
 
 test('a seed for a service that is not started is refused', async () => {
   const started = startStack({ services: ['pubsub'], seed: seedFrom({ queues: ['a'] }) });
-  await assert.rejects(started, /^SeedError: seed: queues\.0: Cloud Tasks is not among the services/);
+  await assert.rejects(started, /^SeedError: seed: queues\.0: Cloud Tasks is not running/);
 });

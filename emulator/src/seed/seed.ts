@@ -1,8 +1,9 @@
 /**
- * What a stack begins with: topics, subscriptions, queues, documents, from one description. Each becomes the call that
- * a client would make, so what is legal is the server's business; what the description itself has wrong is an error of
- * one line that names the place. Options have Google's JSON names (https://cloud.google.com/pubsub/docs/reference/rest,
- * https://cloud.google.com/tasks/docs/reference/rest), and a subscription may have `expirationPeriod` instead of
+ * A seed describes the topics, subscriptions, queues and documents that a stack starts with. Each item becomes the call
+ * that a client would make, so the servers validate it.
+ *
+ * Options use Google's JSON names (https://cloud.google.com/pubsub/docs/reference/rest,
+ * https://cloud.google.com/tasks/docs/reference/rest). A subscription may also have `expirationPeriod` instead of
  * `expirationPolicy`.
  */
 import type protobuf from 'protobufjs';
@@ -27,7 +28,7 @@ import {
 } from './named.ts';
 
 type SeedStep = Readonly<{
-  /** Where it is described, for errors. */
+  /** The location in the seed, for error messages. */
   at: string;
   service: Service;
   rpc: 'CreateTopic' | 'CreateSubscription' | 'CreateQueue' | 'Commit';
@@ -38,33 +39,33 @@ export type Seed = Readonly<{
   project: string;
   ttl: readonly TtlPolicy[];
   triggers: readonly Trigger[];
-  /** As `startFirestore` takes them; undefined: none are defined. */
+  /** The index definitions, as `startFirestore` takes them, or undefined if there are none. */
   indexes: object | undefined;
-  /** In an order in which each finds what it refers to; those of one `rpc` do not need each other. */
+  /** The calls, in dependency order. Calls with the same `rpc` are independent of each other. */
   steps: readonly SeedStep[];
-  /** The same in another project, as far as its names are not complete. */
+  /** Returns the same seed with its short names resolved in another project. */
   in(project: string): Seed;
 }>;
 
-/** A list of names and of objects with a `name`, or an object by names. */
+/** An array of names and of objects with a `name`, or an object with names as keys. */
 type NamedParts = readonly unknown[] | Readonly<Record<string, unknown>>;
 
 export type SeedDescription = Readonly<{
-  /** Of every name that is not complete. Default: `demo-project`. */
+  /** The project for short names. Default: `demo-project`. */
   project?: string;
-  /** Of every queue that is not complete. Default: `us-central1`. */
+  /** The location for short queue names. Default: `us-central1`. */
   location?: string;
-  /** With Google's options, and `subscriptions` of its own in each. */
+  /** The topics, with Google's options. Each topic can list its own `subscriptions`. */
   topics?: NamedParts;
-  /** Each with its `topic`. */
+  /** Further subscriptions. Each must name its `topic`. */
   subscriptions?: NamedParts;
   queues?: NamedParts;
   firestore?: Readonly<{
-    /** By path: plain JSON, or Google's typed form (`{ timestampValue: … }`) for what JSON has not. */
+    /** Documents by path. Use Google's typed form, such as `{ timestampValue: … }`, for types that JSON lacks. */
     documents?: Readonly<Record<string, object>>;
-    /** The field that holds the time, by collection group. */
+    /** The TTL field of each collection group. */
     ttl?: Readonly<Record<string, string>>;
-    /** Where an event goes for each document that is created, by the path of its collection. */
+    /** Maps a collection path to the URL that receives an event for each new document. */
     triggers?: Readonly<Record<string, string>>;
     /** As in a firestore.indexes.json. */
     indexes?: readonly object[];
@@ -76,7 +77,7 @@ const KEYS = ['project', 'location', 'topics', 'subscriptions', 'queues', 'fires
 const DOCUMENTS = ['firestore', 'documents'];
 const FIRESTORE_KEYS = ['documents', 'ttl', 'triggers', 'indexes', 'fieldOverrides'];
 
-/** Throws an error of one line that names the place. */
+/** Creates a seed from a plain object. Throws an error that names the path of a mistake. */
 export function seedFrom(description: SeedDescription, placeOf: PlaceOf = placeIn('seed')): Seed {
   const root = objectAt(description, [], placeOf, KEYS);
   const project = projectIn(root, placeOf);
@@ -95,11 +96,11 @@ export function seedFrom(description: SeedDescription, placeOf: PlaceOf = placeI
   const subscription = ({ name, options, path }: Named, ownTopic?: string): SeedStep => {
     const { topic, deadLetterPolicy, ...rest } = withExpirationPolicy(options, path, placeOf);
     if (ownTopic !== undefined && topic !== undefined) {
-      throw new SeedError(placeOf(path), 'topic is set in a subscription that is below its topic');
+      throw new SeedError(placeOf(path), 'A subscription that is nested in a topic cannot set topic.');
     }
     const of = ownTopic ?? optionalText(topic, [...path, 'topic'], placeOf);
     if (of === undefined)
-      throw new SeedError(placeOf(path), 'topic is missing; accepted: the name of a topic');
+      throw new SeedError(placeOf(path), 'topic is missing. Expected: the name of a topic.');
     const json = {
       ...rest,
       name: full('subscriptions', name),
@@ -193,7 +194,7 @@ function ttlOf(value: unknown, placeOf: PlaceOf): readonly TtlPolicy[] {
       const path = ['firestore', 'ttl', collectionGroup];
       const text = optionalText(field, path, placeOf);
       if (text === undefined)
-        throw new SeedError(placeOf(path), 'there is no field; accepted: the name of a field');
+        throw new SeedError(placeOf(path), 'The TTL field is missing. Expected: a field name.');
       return { collectionGroup, field: text };
     },
   );

@@ -1,14 +1,14 @@
 /**
- * A command that runs beside the stack, with its variables, on the terminal that both were started from. When it ends the
- * stack does; when the stack is stopped first, the command is. When the stack is killed (SIGKILL), the command goes on.
+ * Runs the user's command with the stack's environment variables, in the same terminal. If either one stops, so does
+ * the other. After a SIGKILL of the stack, the command keeps running.
  */
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 
 export type Beside = Readonly<{
   /**
-   * SIGTERM, unless it `knows` that it is to end, and SIGKILL after half a minute: what it does in its end is the user's,
-   * and takes its time on a busy machine. Resolves when it is gone, with its exit code.
+   * Sends SIGTERM, unless `knows` says that the command already got a signal, and SIGKILL after 30 s. Resolves to the
+   * command's exit code.
    */
   end(knows: boolean): Promise<number>;
 }>;

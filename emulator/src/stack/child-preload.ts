@@ -1,11 +1,10 @@
 /**
- * Loaded first in every process that the toolkit starts, for what a deployed instance has and a laptop needs: it
- * listens on the loopback interface only (functions-framework has no option for the address), it ends when the stack
- * has ended, however that happened, and no web page reaches it. Its wall clock is the stack's, read before each request
- * is handled. It reports how many requests are not answered yet: a reset of the stack must know of those whose sender
- * has gone, too. It never closes an idle connection, because a delivery that the stack sends at this moment would fail
- * although the program is well, and its repetition would wait on a clock that may stand still. And what it compiles is
- * kept for the next start, which takes half as long.
+ * Preloaded in every process that the toolkit starts, to adapt deployed code to a laptop. The process listens only on
+ * loopback, rejects requests from web pages and exits with the stack. It reads the stack's time before each request,
+ * and uses Node's compile cache.
+ *
+ * It reports its unfinished requests, because a reset must wait even for those whose sender has gone. It never closes
+ * an idle connection, because that could fail a delivery whose retry would wait on a frozen clock.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, Server as HttpServer, type ServerResponse } from 'node:http';
@@ -81,7 +80,7 @@ async function atStackTime(
   try {
     await clock?.sync();
   } catch (error) {
-    process.stderr.write(`the time of the local stack is not known: ${String(error)}\n`);
+    process.stderr.write(`Could not read the local stack's clock: ${String(error)}\n`);
     response.writeHead(503, { 'content-type': 'application/json' });
     response.end(JSON.stringify({ error: 'try again' }));
     return;

@@ -130,8 +130,8 @@ test('says how a program ended that ends while it starts', async (t) => {
       `console.error('no such topic'); process.exitCode = 3;`,
       'slow did not start (exit code 3): no such topic',
     ],
-    [`process.kill(process.pid, 'SIGKILL');`, 'slow did not start (ended by SIGKILL): it wrote nothing'],
-    [`process.kill(process.pid, 'SIGINT');`, 'slow did not start (ended by SIGINT): it wrote nothing'],
+    [`process.kill(process.pid, 'SIGKILL');`, 'slow did not start (ended by SIGKILL): no output'],
+    [`process.kill(process.pid, 'SIGINT');`, 'slow did not start (ended by SIGINT): no output'],
   ] as const;
   for (const [source, message] of cases) {
     const { started } = await program(t, () => source, limits);

@@ -1,5 +1,5 @@
 /**
- * A process of the stack: started, known to be ready, restarted when it dies by itself, ended when asked.
+ * Supervises a child process of the stack: starts it, waits until it is ready, restarts it after a crash and stops it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { connect } from 'node:net';
@@ -28,8 +28,8 @@ export type ChildOptions = Readonly<{
 
 export type Child = Readonly<{
   /**
-   * Resolves when it listens, and waits as long as it makes progress: a busy machine takes minutes for what takes a
-   * second otherwise. Rejects with the last lines it wrote if it ends before, or makes no progress.
+   * Resolves when the process is listening. It keeps waiting while the process makes progress, because a busy machine
+   * can take minutes. If the process exits or stalls, it rejects with the last lines of output.
    */
   start(): Promise<void>;
   /** SIGKILL, as a crash would be. Resolves when it is gone; it is not restarted. */
@@ -45,8 +45,8 @@ export const PROGRAM_PRELOAD = fileURLToPath(
   new URL(`./child-preload${extname(fileURLToPath(import.meta.url))}`, import.meta.url),
 );
 /**
- * V8 sizes the young generation by the machine's memory. On a laptop it would grow far beyond that of a deployed
- * instance, and each collection of it would hold the deliveries up for some 20 ms where 16 MB take 5.
+ * V8 sizes the young generation by the machine's memory. A limit of 16 MB keeps garbage collection pauses as short as
+ * on a deployed instance.
  */
 const FLAGS = [...PROGRAM_FLAGS, '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
 const LIMITS: Required<ChildOptions>['limits'] = { silenceMs: 60_000, totalMs: 600_000 };
@@ -63,10 +63,7 @@ const RELAUNCHES = 3;
 const LAST_WORDS_MS = 5_000;
 /** A process that does not answer within this is taken to be busy. */
 const ANSWER_MS = 1_000;
-/**
- * What of the user's environment a child sees: nothing that could point it at a real project. What is compiled already
- * it need not compile again: a quarter of the time of its start.
- */
+/** The environment variables that a child inherits. None of them can point it at a real project. */
 const INHERITED = ['PATH', 'HOME', 'TZ', 'LANG', 'TMPDIR', 'NODE_COMPILE_CACHE'];
 
 export function child({ name, args, env, port, log, limits = LIMITS, clock = CLOCK }: ChildOptions): Child {
@@ -102,7 +99,7 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
     started.once('exit', (code, signal) => {
       if (running === started) running = undefined;
       if (!wanted) return;
-      log(`[${name}] ended by itself (${signal ?? `exit code ${code}`}); starting it again`);
+      log(`[${name}] exited unexpectedly (${signal ?? `exit code ${code}`}) and is restarting`);
       setTimeout(() => {
         if (wanted && running === undefined) running = launch();
       }, RESTART_MS);
@@ -183,7 +180,7 @@ function inFlight(asked: ChildProcess): Promise<number> {
   });
 }
 
-const lastWords = (lines: readonly string[]): string => lines.slice(-6).join(' | ') || 'it wrote nothing';
+const lastWords = (lines: readonly string[]): string => lines.slice(-6).join(' | ') || 'no output';
 
 function readLines(stream: NodeJS.ReadableStream | null, onLine: (line: string) => void): void {
   let rest = '';

@@ -11,22 +11,25 @@ import { allFree, CLI, folder, freeBase, portsIn, ready, run } from './cli-fixtu
 import type { ToolkitAddresses } from './toolkit.ts';
 
 const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
-  [['--port-base', 'x'], /^error: --port-base is "x"; accepted: a whole number from 1024 to \d+, or 0\n$/],
+  [['--port-base', 'x'], /^error: --port-base is "x"\. Expected: an integer from 1024 to \d+, or 0\.\n$/],
   [['--port-base', '80'], /^error: --port-base is "80"/],
   [['--port-base', '65535'], /^error: --port-base is "65535"/],
-  [['--store', 'mysql'], /^error: --store is "mysql"; accepted: firestore, redis, postgres\n$/],
+  [['--store', 'mysql'], /^error: --store is "mysql"\. Expected: one of firestore, redis, postgres\.\n$/],
   [['--store', 'redis'], /^error: --store redis needs --redis-url/],
   [['--store', 'redis', '--redis-url', 'nonsense'], /^error: --redis-url is "nonsense"/],
-  [['--store', 'redis', '--redis-url', 'redis://127.0.0.1:1'], /^error: no Redis answers on 127.0.0.1:1/],
+  [
+    ['--store', 'redis', '--redis-url', 'redis://127.0.0.1:1'],
+    /^error: Could not connect to Redis at 127.0.0.1:1/,
+  ],
   [
     ['--store', 'postgres', '--postgres-url', 'secret@nowhere'],
-    /^error: --postgres-url is no URL of Postgres; accepted: postgresql:[^\n]*\n$/,
+    /^error: --postgres-url is not a Postgres URL\. Expected: postgresql:[^\n]*\.\n$/,
   ],
   [
     ['--store', 'postgres', '--postgres-url', 'postgresql://u:secret@127.0.0.1:1/d'],
-    /^error: the tables of claims were not made: Postgres: (?!.*secret)[^\n]*\n$/,
+    /^error: Could not create the claims tables: Postgres: (?!.*secret)[^\n]*\n$/,
   ],
-  [['--redis-url', 'redis://127.0.0.1:1'], /^error: --redis-url is only for --store redis\n$/],
+  [['--redis-url', 'redis://127.0.0.1:1'], /^error: --redis-url requires --store redis\.\n$/],
   [['--nonsense'], /^error: Unknown option '--nonsense'/],
   [['more'], /^error: Unexpected argument 'more'/],
 ];
@@ -43,7 +46,7 @@ for (const [args, says] of REFUSED) {
 
 test('prints the address of the desk, whose first page is the overview', async (t) => {
   const stack = run(t, ['--toolkit', '--port-base', String(await freeBase())]);
-  const printed = () => /the desk, for your browser: (\S+)/.exec(stack.out())?.[1];
+  const printed = () => /Desk \(open in a browser\): (\S+)/.exec(stack.out())?.[1];
   await until(() => printed() !== undefined, 'the address is printed');
   const page = await (await fetch(printed()!)).text();
   for (const part of ['<h1>Overview</h1>', 'href="/desk/publish"', 'action="/desk/clock/advance"'])
@@ -59,7 +62,7 @@ test('names a port that is taken', async (t) => {
   assert.notEqual(await stack.ended, 0);
   assert.equal(
     stack.err(),
-    `error: port ${base + 3} on 127.0.0.1 is taken by another process; end it, or choose other ports with --port-base\n`,
+    `error: port ${base + 3} on 127.0.0.1 is taken by another process. Stop that process, or choose other ports with --port-base.\n`,
   );
 });
 

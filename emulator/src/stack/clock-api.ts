@@ -1,13 +1,4 @@
-/**
- * The stack's clock over HTTP, for tests in any language, and for programs that must know what time it is here.
- *
- *   GET  /clock                                    {"nowMs":…,"now":"…","frozen":false}
- *   POST /clock/advance         {"by":"45d"}       moves forward, firing what falls due on the way
- *   POST /clock/run-until-idle  {"limit":"1h"}     moves from timer to timer until none is left
- *   POST /clock/freeze, /clock/resume
- *
- * Every answer has the time as it is afterwards. Lengths are a whole number and a unit of ms, s, m, h or d.
- */
+/** The control API's clock routes, which the package's README lists. Every response contains the resulting time. */
 import { parseJsonBody } from '../edge/json-body.ts';
 import type { RestAnswer } from '../edge/rest-error.ts';
 import { UnsupportedError } from './services.ts';
@@ -29,7 +20,7 @@ export async function answerClock(
   if (action === null) return undefined;
   const [, name] = action;
   const wanted = name === undefined ? 'GET' : 'POST';
-  if (method !== wanted) return refusal(405, `method ${method} on ${path}; accepted: ${wanted}`);
+  if (method !== wanted) return refusal(405, `${path} does not support ${method}. Expected: ${wanted}.`);
   try {
     switch (name) {
       case undefined:
@@ -49,7 +40,10 @@ export async function answerClock(
         return time(clock, { fired });
       }
       default:
-        return refusal(404, `no path ${path}; accepted: /clock/advance, /run-until-idle, /freeze, /resume`);
+        return refusal(
+          404,
+          `Unknown path ${path}. Expected: /clock/advance, /run-until-idle, /freeze, /resume.`,
+        );
     }
   } catch (error) {
     if (error instanceof LengthError || error instanceof RangeError) return refusal(400, error.message);
@@ -65,8 +59,8 @@ function parseLength(text: unknown, name: string): number {
   const match = typeof text === 'string' ? /^(\d{1,12})(ms|s|m|h|d)$/.exec(text) : null;
   const milliseconds = match === null ? NaN : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];
   if (milliseconds <= LONGEST_MS) return milliseconds;
-  const accepted = 'a whole number and a unit of ms, s, m, h or d, at most eleven years, for example "10m"';
-  throw new LengthError(`${name} is ${JSON.stringify(text)}; accepted: ${accepted}`);
+  const accepted = 'a duration such as "10m" (an integer followed by ms, s, m, h or d), up to 11 years';
+  throw new LengthError(`${name} is ${JSON.stringify(text)}. Expected: ${accepted}.`);
 }
 
 function length(body: Buffer, name: string, standard?: string): number {
@@ -77,10 +71,10 @@ function length(body: Buffer, name: string, standard?: string): number {
     throw new LengthError((error as Error).message);
   }
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
-    throw new LengthError(`the body is ${JSON.stringify(fields)}; accepted: an object with ${name}`);
+    throw new LengthError(`The body is ${JSON.stringify(fields)}. Expected: an object with ${name}.`);
   }
   const unknown = Object.keys(fields).find((key) => key !== name);
-  if (unknown !== undefined) throw new LengthError(`${unknown} is not known; accepted: ${name}`);
+  if (unknown !== undefined) throw new LengthError(`${unknown} is an unknown field. Expected: ${name}.`);
   return parseLength((Reflect.get(fields, name) as unknown) ?? standard, name);
 }
 

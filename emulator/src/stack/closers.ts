@@ -1,6 +1,6 @@
 /**
- * What was started, to be closed in the reverse order, so that nothing is called that is already gone. Closing may be
- * asked for at any time and more than once; a part that fails to close does not keep the others open.
+ * Closes started resources in reverse order. `close` may be called at any time and more than once. If one resource
+ * fails to close, the others are still closed.
  */
 type Closable = Readonly<{ close(): Promise<void> }>;
 

@@ -1,4 +1,4 @@
-/** The command line: what it asks for, or an error of one line that names the option or the place in a file. */
+/** Parses the command line. Each error names the option, or the location in a file. */
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { HELP, TOOLKIT_HELP } from './help.ts';
@@ -43,8 +43,9 @@ export function readCommandLine(args: readonly string[], environment: Environmen
   const end = args.indexOf('--');
   const values = parse(end < 0 ? args : args.slice(0, end));
   const command = end < 0 ? [] : args.slice(end + 1);
-  if (end >= 0 && command.length === 0) throw new OptionError('there is no command behind --');
-  if (end >= 0 && values['print-env']) throw new OptionError('--print-env starts nothing, and so no command');
+  if (end >= 0 && command.length === 0) throw new OptionError('A command must follow "--".');
+  if (end >= 0 && values['print-env'])
+    throw new OptionError('--print-env cannot be combined with a command.');
   const common = {
     help: values.toolkit ? TOOLKIT_HELP : HELP,
     json: values.json,
@@ -118,15 +119,17 @@ function parse(args: readonly string[]) {
     return values;
   } catch (error) {
     const [line = ''] = (error instanceof Error ? error.message : String(error)).split(/\.(?:\s|$)|\n/);
-    throw new OptionError(`${line}; --help lists what is accepted (with npm start: npm start -- --help)`);
+    throw new OptionError(
+      `${line.replace(/\.$/, '')}. Use --help (or npm start -- --help) to list the options.`,
+    );
   }
 }
 
 function stackOptions(values: Values, environment: Environment): StackOptions {
-  refuse(values, ['store', 'redis-url', 'postgres-url', 'sagas'], 'is for the toolkit: npm start');
+  refuse(values, ['store', 'redis-url', 'postgres-url', 'sagas'], 'works only with npm start');
   const flag = (['outbox-trigger', 'jobs', 'isolate'] as const).find((name) => values[name]);
-  if (flag !== undefined) throw new OptionError(`--${flag} is for the toolkit: npm start`);
-  if (values.seed !== undefined) refuse(values, ['load'], 'is not possible together with --seed');
+  if (flag !== undefined) throw new OptionError(`--${flag} works only with npm start.`);
+  if (values.seed !== undefined) refuse(values, ['load'], 'cannot be combined with --seed');
   const { services: list, project } = values;
   const services = list === undefined ? undefined : servicesOf(list);
   return {
@@ -142,16 +145,18 @@ function toolkitOptions(values: Values, environment: Environment): ToolkitOption
   refuse(
     values,
     ['services', 'project', 'seed', 'caller'],
-    'is not for the toolkit, which has a topology of its own',
+    'does not work with npm start, which has its own topology',
   );
   const { store = 'firestore', 'redis-url': redisUrl, 'postgres-url': postgresUrl } = values;
   if (store !== 'firestore' && store !== 'redis' && store !== 'postgres') {
-    throw new OptionError(`--store is ${JSON.stringify(store)}; accepted: firestore, redis, postgres`);
+    throw new OptionError(
+      `--store is ${JSON.stringify(store)}. Expected: one of firestore, redis, postgres.`,
+    );
   }
-  if (store !== 'firestore') refuse(values, ['load', 'save'], `is not possible with --store ${store}`);
-  if (store !== 'redis') refuse(values, ['redis-url'], 'is only for --store redis');
-  if (store !== 'postgres') refuse(values, ['postgres-url'], 'is only for --store postgres');
-  if (values.jobs) refuse(values, ['load', 'save'], 'is not possible with --jobs');
+  if (store !== 'firestore') refuse(values, ['load', 'save'], `cannot be combined with --store ${store}`);
+  if (store !== 'redis') refuse(values, ['redis-url'], 'requires --store redis');
+  if (store !== 'postgres') refuse(values, ['postgres-url'], 'requires --store postgres');
+  if (values.jobs) refuse(values, ['load', 'save'], 'cannot be combined with --jobs');
   return {
     ...shared(values, environment, TOOLKIT_PORT_COUNT),
     store,
@@ -169,25 +174,29 @@ function toolkitOptions(values: Values, environment: Environment): ToolkitOption
 /** It is loaded by the function `saga`, whose end would say less than this. */
 function sagasIn(path: string): string {
   if (existsSync(path)) return path;
-  throw new OptionError(`--sagas is ${JSON.stringify(path)}, which is not there; accepted: a file`);
+  throw new OptionError(
+    `--sagas is ${JSON.stringify(path)}, which does not exist. Expected: the path of a file.`,
+  );
 }
 
 function shared(values: Values, environment: Environment, count: number) {
   const { official, external, indexes } = values;
-  if (official && external) throw new OptionError('--external is not possible together with --official');
+  if (official && external) throw new OptionError('--external cannot be combined with --official.');
   if (official || external) {
     refuse(
       values,
       ['load', 'save', 'caller'],
-      `is not possible with ${official ? '--official' : '--external'}`,
+      `cannot be combined with ${official ? '--official' : '--external'}`,
     );
   }
   if (values['outbox-trigger'] && (official || external)) {
-    throw new OptionError(`--outbox-trigger is not possible with ${official ? '--official' : '--external'}`);
+    throw new OptionError(
+      `--outbox-trigger cannot be combined with ${official ? '--official' : '--external'}.`,
+    );
   }
   const mode = INDEX_MODES.find((known) => known === indexes);
   if (indexes !== undefined && mode === undefined) {
-    throw new OptionError(`--indexes is ${JSON.stringify(indexes)}; accepted: ${INDEX_MODES.join(', ')}`);
+    throw new OptionError(`--indexes is ${JSON.stringify(indexes)}. Expected: ${INDEX_MODES.join(', ')}.`);
   }
   const definitions = values['index-file'] === undefined ? undefined : readIndexes(values['index-file']);
   const base = portOf('port-base', values['port-base'], 65_536 - count) ?? DEFAULT_PORT_BASE;
@@ -222,7 +231,9 @@ const INDEX_MODES = ['warn', 'enforce', 'off'] as const;
 function externalOf(environment: Environment): NonNullable<StackOptions['external']> {
   const { PUBSUB_EMULATOR_HOST: pubsub, FIRESTORE_EMULATOR_HOST: firestore } = environment;
   if (!pubsub && !firestore) {
-    throw new OptionError('--external needs PUBSUB_EMULATOR_HOST or FIRESTORE_EMULATOR_HOST; neither is set');
+    throw new OptionError(
+      '--external needs PUBSUB_EMULATOR_HOST or FIRESTORE_EMULATOR_HOST, but neither is set.',
+    );
   }
   return { ...(pubsub && { pubsub }), ...(firestore && { firestore }) };
 }
@@ -232,7 +243,7 @@ function servicesOf(list: string): readonly Service[] {
     const service = SERVICES.find((known) => known === name);
     if (service !== undefined) return service;
     throw new OptionError(
-      `--services is ${JSON.stringify(list)}; accepted: ${SERVICES.join(',')} or some of them`,
+      `--services is ${JSON.stringify(list)}. Expected: ${SERVICES.join(',')} or some of them.`,
     );
   });
 }
@@ -242,11 +253,11 @@ function portOf(name: string, text: string | undefined, highest: number): number
   const port = Number(text);
   if (/^\d{1,5}$/.test(text) && (port === 0 || port >= 1_024) && port <= highest) return port;
   throw new OptionError(
-    `--${name} is ${JSON.stringify(text)}; accepted: a whole number from 1024 to ${highest}, or 0`,
+    `--${name} is ${JSON.stringify(text)}. Expected: an integer from 1024 to ${highest}, or 0.`,
   );
 }
 
 function refuse(values: Values, names: readonly (keyof Values)[], reason: string): void {
   const used = names.find((name) => values[name] !== undefined);
-  if (used !== undefined) throw new OptionError(`--${used} ${reason}`);
+  if (used !== undefined) throw new OptionError(`--${used} ${reason}.`);
 }

@@ -17,7 +17,7 @@ test('answers a state that is refused with one line that names its file, and exi
   writeFileSync(file, '{"version":7}');
   const refused = run(t, ['--quiet', '--port-base', '0', '--load', file]);
   assert.equal(await refused.ended, 2, refused.err());
-  assert.equal(refused.err(), `error: ${file}: version is 7; accepted: 1\n`);
+  assert.equal(refused.err(), `error: ${file}: version is 7. Expected: 1.\n`);
 });
 
 test('answers faults of a service that does not run with one line that names their file, and exit code 2', async (t) => {
@@ -25,7 +25,10 @@ test('answers faults of a service that does not run with one line that names the
   writeFileSync(file, '{"rules":[{"service":"pubsub","action":{"type":"fail"}}]}');
   const refused = run(t, ['--quiet', '--port-base', '0', '--services', 'tasks', '--faults', file]);
   assert.equal(await refused.ended, 2, refused.err());
-  assert.equal(refused.err(), `error: ${file}: rules[0].service is "pubsub", which does not run here\n`);
+  assert.equal(
+    refused.err(),
+    `error: ${file}: rules[0].service is "pubsub", which this stack does not run.\n`,
+  );
 });
 
 test('the servers alone leave no port after SIGKILL', async (t) => {
@@ -46,7 +49,7 @@ test('a start that fails half-way leaves nothing, and names the port that is tak
   assert.equal(await stack.ended, 1);
   assert.equal(
     stack.err(),
-    `error: port ${base + 3} on 127.0.0.1 is taken by another process; end it, or choose other ports with --port-base\n`,
+    `error: port ${base + 3} on 127.0.0.1 is taken by another process. Stop that process, or choose other ports with --port-base.\n`,
   );
   await allFree([base, base + 1, base + 2]);
 });

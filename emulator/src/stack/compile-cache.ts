@@ -1,4 +1,4 @@
-/** For `node --import`: Node keeps what it compiles from here on, so that the next start takes half as long. */
+/** Enables Node's compile cache when loaded with `node --import`, which speeds up later starts. */
 import { enableCompileCache } from 'node:module';
 
 enableCompileCache();

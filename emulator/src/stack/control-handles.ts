@@ -1,4 +1,4 @@
-/** What the control API of a stack answers, path by path. */
+/** The routes of the control API. */
 import { parsePlanBody } from '../faults/http.ts';
 import { answerFaults, type Faults } from '../faults/index.ts';
 import { definitionOf } from '../edge/protos.ts';

@@ -1,6 +1,6 @@
 /**
- * The stack's own small HTTP API: state (state-api.ts), clock (clock-api.ts), faults, and the REST form of the
- * services; and the pages of the desk, where there are any. Every request passes the guard against web pages first.
+ * The control API's HTTP server. It serves the state, clock and fault routes, the services' REST APIs and Desk. It
+ * checks first that a request does not come from a foreign web page.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -36,14 +36,14 @@ export async function startControl(
     const [path = '/', query = ''] = (request.url ?? '/').split(/\?(.*)/, 2);
     const limit = path === '/load' ? MAX_STATE_BYTES : MAX_BODY_BYTES;
     const body = await readBody(request, limit);
-    if (body === undefined) return refusal(413, `the body has more than ${limit} bytes`);
+    if (body === undefined) return refusal(413, `The body is larger than ${limit} bytes.`);
     for (const handle of handles) {
       const answered = await handle(method, path, query, body);
       if (answered !== undefined) return answered;
     }
     const readIt = Object.hasOwn(readable, path) ? readable[path] : undefined;
-    if (readIt === undefined) return refusal(404, `no path ${path}; accepted: ${ACCEPTED}`);
-    if (method !== 'GET') return refusal(405, `method ${method} on ${path}; accepted: GET`);
+    if (readIt === undefined) return refusal(404, `Unknown path ${path}. Expected: ${ACCEPTED}.`);
+    if (method !== 'GET') return refusal(405, `${path} does not support ${method}. Expected: GET.`);
     return { status: 200, body: readIt() };
   };
   const server = createServer((request, response) => {
@@ -86,7 +86,7 @@ export async function startControl(
 async function answerPage(pages: Pages, request: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
     const body = await readBody(request, MAX_BODY_BYTES);
-    if (body === undefined) response.writeHead(413).end(`the body has more than ${MAX_BODY_BYTES} bytes\n`);
+    if (body === undefined) response.writeHead(413).end(`The body is larger than ${MAX_BODY_BYTES} bytes.\n`);
     else await pages.answer(request, body, response);
   } catch (error) {
     if (response.headersSent) return void response.destroy();
@@ -94,7 +94,7 @@ async function answerPage(pages: Pages, request: IncomingMessage, response: Serv
       'content-type': 'text/plain; charset=utf-8',
       'x-content-type-options': 'nosniff',
     });
-    response.end(`the desk failed: ${error instanceof Error ? error.message : String(error)}\n`);
+    response.end(`Desk failed: ${error instanceof Error ? error.message : String(error)}\n`);
   }
 }
 

@@ -1,9 +1,9 @@
 /**
- * The toolkit as the desk's doctor and traffic see a deployment: `GET /deployment/KIND?name=NAME` answers in the form of
- * Google's admin APIs. The answers come from looks, so they count in no plan of faults and keep no subscription alive.
+ * Presents the toolkit to Desk as a deployment. `GET /deployment/KIND?name=NAME` responds in the format of Google's
+ * admin APIs. These reads trigger no faults and do not keep a subscription alive.
  *
- * `POST /deployment/sweep:pause` and `/deployment/republisher:disable` do what an operator can do to Cloud Scheduler and
- * App Engine, so that these incidents can be rehearsed; `:resume` and `:enable` undo it.
+ * `POST /deployment/sweep:pause` and `/deployment/republisher:disable` simulate a paused Cloud Scheduler job and a
+ * disabled App Engine service, so that you can rehearse those incidents. `:resume` and `:enable` undo them.
  */
 import type { Duration, Subscription } from '../pubsub/wire.ts';
 import { type Child, listens } from './child.ts';
@@ -52,7 +52,7 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     if (kind === undefined) return undefined;
     if (method === 'POST') {
       if (!switches.has(kind))
-        return refusal(404, `no switch ${kind}; accepted: ${[...switches.keys()].join(', ')}`);
+        return refusal(404, `Unknown action ${kind}. Expected: ${[...switches.keys()].join(', ')}.`);
       await switches.get(kind)?.();
       return { status: 200, body: { done: kind } };
     }
@@ -115,7 +115,7 @@ function ofPrograms({ description, looks: { tasks }, sweeps, now }: DeploymentPo
       const env = Object.entries(found.environment).map(([variable, value]) => ({ name: variable, value }));
       const terminalCondition = (await listens(Number(new URL(found.url).port)))
         ? { state: 'CONDITION_SUCCEEDED' }
-        : { state: 'CONDITION_FAILED', message: 'its process does not listen.' };
+        : { state: 'CONDITION_FAILED', message: 'Its process is not listening.' };
       return { createTime, terminalCondition, template: { containers: [{ env }] } };
     },
   };

@@ -105,7 +105,7 @@ test('a desk that cannot be loaded is an answer in text, and is loaded again by 
   assert.deepEqual(failed, {
     status: 500,
     type: 'text/plain; charset=utf-8',
-    body: 'the desk failed: <b>no such file</b>\n',
+    body: 'Desk failed: <b>no such file</b>\n',
   });
   assert.equal((await ask(`${control.url}/desk/`, 'GET', {})).body, 'here');
 });
@@ -115,5 +115,5 @@ test('a stack without a desk answers as before', async (t) => {
   t.after(control.close);
   const { status, body } = await ask(`${control.url}/desk/`, 'GET', {});
   assert.equal(status, 404);
-  assert.match(body, /no path \/desk\//);
+  assert.match(body, /Unknown path \/desk\//);
 });

@@ -1,8 +1,6 @@
 /**
- * The desk at the control address: a page for the person who runs this stack. Its code is a package beside this one,
- * which is loaded when the first request for a page comes: a stack that has no viewer starts and runs as without it.
- *
- * What the page shows comes from looks, which change nothing; what it does goes through the same calls as the control API.
+ * Serves Desk on the control port. Desk's package is loaded on the first request, so it costs nothing until then. Its
+ * pages use read-only views, and its actions go through the control API.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RestAnswer } from '../edge/rest-error.ts';

@@ -1,4 +1,4 @@
-/** The variables that lead programs to a running stack, and the shell lines that set them. */
+/** The environment variables that point programs at a running stack, and the shell lines that export them. */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { shellWord } from '../input/index.js';
 
@@ -13,7 +13,7 @@ export type EnvironmentSource = Readonly<{
 }>;
 
 /**
- * The variables that lead Google's clients and gcloud to the services that run, and to no others.
+ * Returns the environment variables that point Google's clients and gcloud at the stack's running services.
  *
  * @example
  * ```ts
@@ -56,7 +56,7 @@ export function assertWritable(file: string): void {
   }
 }
 
-/** The file is there as a whole or as it was before, whatever happens. Throws an error that names it. */
+/** Writes a file atomically. Throws an error that names the file. */
 export function writeWhole(file: string, text: string | Iterable<string>): void {
   const temporary = temporaryOf(file);
   try {

@@ -78,5 +78,7 @@ async function attemptAll(steps: Started['shutdown']): Promise<readonly string[]
 export function explainBusyPort(error: unknown): unknown {
   if (!(error instanceof Error) || (error.cause as NodeJS.ErrnoException | undefined)?.code !== 'EADDRINUSE')
     return error;
-  return new Error(`${error.message}; end it, or choose other ports with --port-base`, { cause: error });
+  return new Error(`${error.message}. Stop that process, or choose other ports with --port-base.`, {
+    cause: error,
+  });
 }

@@ -88,7 +88,7 @@ for (const [what, headersOf] of Object.entries(FOREIGN)) {
       const headers = { 'content-type': 'text/plain', ...headersOf(portOf(url)) };
       const answer = await send(url, method, headers, body);
       assert.equal(answer.status, 403, `${method} ${url}: ${answer.status} ${answer.body}`);
-      assert.match(answer.body, /^\{"error":"the header (Host|Origin|Sec-Fetch-Site) is .*accepted: /);
+      assert.match(answer.body, /^\{"error":"The header (Host|Origin|Sec-Fetch-Site) is .*Expected: /);
       assert.equal(answer.headers['access-control-allow-origin'], undefined);
     }
   });

@@ -1,4 +1,4 @@
-/** The command's own description, and what it prints when everything is ready. */
+/** The help texts, and the summary that is printed when the stack is ready. */
 import { environmentOf, exportLines } from './environment.ts';
 import { DEFAULT_PORT_BASE } from './services.ts';
 import type { StackAddresses } from './stack-types.ts';
@@ -6,43 +6,43 @@ import type { ToolkitAddresses } from './toolkit.ts';
 import { DEAD_LETTERS } from './toolkit-topology.ts';
 
 const COMMON = `
-  --port-base N          first of the ports in a row (default ${DEFAULT_PORT_BASE}; 0: any that are free)
+  --port-base N          Use consecutive ports from N (default ${DEFAULT_PORT_BASE}), or free ports if N is 0.
   --pubsub-port N, --firestore-port N, --tasks-port N, --control-port N
-                         single ports, which win over --port-base
-  --load FILE            start from a saved state
-  --save FILE            write the state there when it is stopped
-  --faults FILE          a plan of faults, in YAML or JSON
-  --indexes MODE         composite indexes that Firestore would need: warn (default), enforce or off
-  --index-file FILE      a firestore.indexes.json: the indexes that are defined
-  --remote-targets       let pushes, tasks and triggers go to addresses that are not this machine's own
-  --push-backoff         pause a whole push subscription after a nack, as Pub/Sub does
-  --official             Google's own Pub/Sub and Firestore emulators, where they are installed
-  --external             those that PUBSUB_EMULATOR_HOST and FIRESTORE_EMULATOR_HOST name
-  --write-env FILE       write the variables there when ready; removed at the end
-  --print-env            print the variables and start nothing, for eval
-  --json                 one line of JSON when ready, everything else on standard error
-  --json-log             lines of the log as the programs write them, for machines
-  --quiet                nothing but what is printed when ready
+                         Set one port, overriding --port-base.
+  --load FILE            Start from a saved state.
+  --save FILE            Save the state to FILE at shutdown.
+  --faults FILE          Inject the faults in a YAML or JSON plan.
+  --indexes MODE         Handle missing composite indexes: warn (default), enforce or off.
+  --index-file FILE      Read the index definitions from a firestore.indexes.json.
+  --remote-targets       Allow pushes, tasks and triggers to reach other machines.
+  --push-backoff         Pause a whole push subscription after a nack, as Pub/Sub does.
+  --official             Run Google's Pub/Sub and Firestore emulators, which must be installed.
+  --external             Use the emulators at PUBSUB_EMULATOR_HOST and FIRESTORE_EMULATOR_HOST.
+  --write-env FILE       Write the environment variables to FILE when ready. It is deleted at shutdown.
+  --print-env            Print the environment variables for eval, and start nothing.
+  --json                 Print one line of JSON when ready, and everything else to standard error.
+  --json-log             Print log lines unformatted, as the programs write them.
+  --quiet                Print no log lines.
   --help, --version
 
-  -- COMMAND …           run the command with the variables set when ready, and end with it, with its exit code`;
+  -- COMMAND …           Run COMMAND against the stack, then stop and return its exit code.`;
 
 export const HELP = `pubsub-guarantees-emulator: Pub/Sub, Firestore and Cloud Tasks on 127.0.0.1, until Ctrl-C.
 
-  --services LIST        of pubsub, firestore, tasks (default: all three)
-  --project NAME         default: that of the seed, or demo-project
-  --caller MEMBER        enforce policies: all calls are user:EMAIL's or serviceAccount:EMAIL's
-  --seed FILE            topics, subscriptions, queues and documents to begin with, in YAML or JSON${COMMON}`;
+  --services LIST        Choose from pubsub, firestore and tasks (default: all three).
+  --project NAME         Set the project (default: the seed's project, or demo-project).
+  --caller MEMBER        Enforce IAM policies, treating all calls as user:EMAIL or serviceAccount:EMAIL.
+  --seed FILE            Create the topics, subscriptions, queues and documents in a YAML or JSON file.${COMMON}`;
 
 export const TOOLKIT_HELP = `Starts Pub/Sub, Firestore, Cloud Tasks, the five functions and the republisher on 127.0.0.1, until Ctrl-C.
 
-  --store NAME           where the claims of once are kept: firestore (default), redis or postgres
-  --redis-url URL        with --store redis: redis://host:port
-  --postgres-url URL     with --store postgres: postgresql://user@host:5432/database (default: one of this machine)
-  --sagas FILE           a file whose default export is the list of sagas to run (default: those of the example)
-  --outbox-trigger       fire a trigger for each row of the outbox, to the function saga
-  --isolate              a process for each function, on functions-framework (default: one for all)
-  --jobs                 also a Postgres with the tables of jobs, where one is installed${COMMON}`;
+  --store NAME           Store deduplication claims in firestore (default), redis or postgres.
+  --redis-url URL        Connect to redis://host:port. Required with --store redis.
+  --postgres-url URL     Create a schema in this database for --store postgres (default: a temporary server).
+  --sagas FILE           Run the array of sagas that FILE exports as default (default: the example sagas).
+  --outbox-trigger       Notify the saga function of each new outbox row.
+  --isolate              Run each function in its own Functions Framework process.
+  --jobs                 Also start a temporary Postgres with the job tables. Postgres must be installed.${COMMON}`;
 
 export function summary(addresses: StackAddresses | ToolkitAddresses): string {
   return [
@@ -52,7 +52,7 @@ export function summary(addresses: StackAddresses | ToolkitAddresses): string {
     '',
     ...('functions' in addresses ? programsOf(addresses) : []),
     'functions' in addresses
-      ? `  the desk, for your browser: ${addresses.control}/desk/`
+      ? `  Desk (open in a browser): ${addresses.control}/desk/`
       : `  control     ${addresses.control}/state`,
     '',
     'Ctrl-C stops everything.',
@@ -66,7 +66,7 @@ const programsOf = ({
   ...Object.entries(forwarding).map(
     ([name, url]) => `  ${name.padEnd(9)} ${name}-in → ${url} → ${name}-out (${name}-out-sub)`,
   ),
-  `  ${'saga'.padEnd(9)} saga → ${saga} → the topics of its steps`,
-  `  what can never be delivered: ${DEAD_LETTERS} (${DEAD_LETTERS}-sub)`,
+  `  ${'saga'.padEnd(9)} saga → ${saga} → the step topics`,
+  `  dead letters: ${DEAD_LETTERS} (${DEAD_LETTERS}-sub)`,
   `  republisher ${republisher}`,
 ];

@@ -1,6 +1,6 @@
 /**
- * Saving, loading and resetting a running stack. Programs of the stack that still work on what was dropped could write
- * into the new state: it is put in place only when they have ended.
+ * Saves, loads and resets a running stack. A new state is installed only after the stack's programs finish their
+ * requests, because they could otherwise write into it.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Faults } from '../faults/index.ts';
@@ -42,7 +42,7 @@ export function holding(ports: HoldingPorts): Holding {
   const entries = Object.entries(servers);
   const foreign = SERVICES.find((name) => servers[name] !== undefined && servers[name].own === undefined);
   const refusal =
-    foreign === undefined ? extension?.unsavable : `${TITLE[foreign]} is not a server of this package`;
+    foreign === undefined ? extension?.unsavable : `${TITLE[foreign]} runs on an external emulator`;
   const holders: Holders = Object.fromEntries(entries.map(([name, { own }]) => [name, own]));
   const capture = (): SavedStack => ({ ...captureAll(holders, movable.now()), ...extension?.saved });
   const saveHere = (): SavedStack => toPlain(capture());
@@ -51,7 +51,7 @@ export function holding(ports: HoldingPorts): Holding {
 
   const assertPossible = (what: string): SavedStack => {
     if (empty !== undefined) return empty;
-    throw new UnsupportedError(`${what} is not possible: ${refusal}`);
+    throw new UnsupportedError(`Cannot ${what} the state, because ${refusal}.`);
   };
 
   const isClean = async (): Promise<boolean> => (await isIdle()) && inFlight() === 0;
@@ -65,7 +65,7 @@ export function holding(ports: HoldingPorts): Holding {
       await wait(LOOK_EVERY_MS);
     } while (!(await isClean()) && performance.now() < end);
     if (!(await isIdle()))
-      log('a program of the stack still works on what it was sent before the state was replaced');
+      log('The state was replaced while a program was still handling an earlier request.');
   }
 
   let replacing: Promise<unknown> = Promise.resolve();
@@ -82,21 +82,21 @@ export function holding(ports: HoldingPorts): Holding {
 
   return {
     save() {
-      assertPossible('saving');
+      assertPossible('save');
       return saveHere();
     },
     saveAsText() {
-      assertPossible('saving');
+      assertPossible('save');
       return jsonPieces(capture());
     },
     async load(saved) {
-      const standard = assertPossible('loading');
+      const standard = assertPossible('load');
       const parsed = parseSaved(saved, holders);
       const fitting = extension?.adopt(parsed) ?? parsed;
       await replace(fitting, standard);
     },
     async reset() {
-      const standard = assertPossible('a reset');
+      const standard = assertPossible('reset');
       faults.clear();
       await replace(baseline ?? standard, standard);
       // With this state, not with the one before.

@@ -1,4 +1,4 @@
-/** The latest lines of the log, for the desk: at most 1,000, so that a stack that runs for days does not grow. */
+/** Keeps the latest 1,000 log lines for Desk. */
 import { type LogLine, readLogLine } from './log-line.ts';
 
 /** `timeMs`: by the stack's clock, milliseconds since the epoch. */

@@ -15,12 +15,15 @@ test('a duplicate, a held and a stale message are told in words, and a handled o
   assert.deepEqual(readLogLine(done('duplicate')), {
     source: 'dedup',
     severity: 'info',
-    text: 'a duplicate: acknowledged without a run, message 12  dedupId=order-1',
+    text: 'duplicate: acknowledged without running the handler, message 12  dedupId=order-1',
   });
-  assert.equal(readLogLine(done('held')).text, 'ahead of its turn: held, message 12  dedupId=order-1');
+  assert.equal(
+    readLogLine(done('held')).text,
+    'held: waiting for an earlier message, message 12  dedupId=order-1',
+  );
   assert.equal(
     readLogLine(done('stale')).text,
-    'stale: acknowledged without a run, message 12  dedupId=order-1',
+    'stale: acknowledged without running the handler, message 12  dedupId=order-1',
   );
 });
 

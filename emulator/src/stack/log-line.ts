@@ -1,10 +1,8 @@
 /**
- * A line of the log as a person reads it. Programs write one JSON object a line, in the form of Cloud Logging; what is
- * not of that form is shown as it came. Of what is logged for debugging only one thing is of interest here: a message
- * that needed no run (a duplicate, a stale one) or that waits for its turn.
+ * Formats log lines for people. Programs write Cloud Logging JSON, and other lines are shown unchanged. The only debug
+ * lines shown are those about duplicate, expired, stale and held messages.
  *
- * What a message carries may be in a line, so characters that move a terminal's cursor, change its colours or turn
- * the direction of writing are written out.
+ * A line can contain message content, so terminal control characters and bidirectional overrides are escaped.
  */
 import { decodeJson } from '../input/index.js';
 type Severity = 'info' | 'warning' | 'error';
@@ -19,10 +17,10 @@ export type LogLine = Readonly<{
 const PREFIX = /^\[([a-z][a-z0-9-]{0,19})\] ?/;
 const DEBUG = '{"severity":"DEBUG"';
 const OUTCOMES: Readonly<Record<string, string>> = {
-  duplicate: 'a duplicate: acknowledged without a run',
-  expired: 'expired: acknowledged without a run',
-  held: 'ahead of its turn: held',
-  stale: 'stale: acknowledged without a run',
+  duplicate: 'duplicate: acknowledged without running the handler',
+  expired: 'expired: acknowledged without running the handler',
+  held: 'held: waiting for an earlier message',
+  stale: 'stale: acknowledged without running the handler',
 };
 /** Beside the text: who wrote it, and what is for machines. */
 const LEFT_OUT = new Set(['severity', 'message', 'outcome', 'stack_trace', 'messageId']);

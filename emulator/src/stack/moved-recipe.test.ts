@@ -1,4 +1,4 @@
-/** The recipe of docs/local.md: a delay of 40 days, and a move of 45, beside a subscriber. */
+/** The clock move of docs/local.md: a 40-day delay and a 45-day move, with a running subscriber. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Message, PubSub } from '@google-cloud/pubsub';

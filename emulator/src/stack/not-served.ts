@@ -1,6 +1,6 @@
 /**
- * Paths of Google's REST APIs that this stack does not serve: those of a service that was not chosen, and APIs
- * beside the three services, such as Firestore's indexes. The latter are answered UNIMPLEMENTED and counted, as over gRPC.
+ * Handles Google REST paths that the stack does not serve. A service that is not running returns 404. Related APIs,
+ * such as Firestore's index administration, return UNIMPLEMENTED and are counted.
  */
 import { unimplemented } from '../edge/status.ts';
 import { type RestAnswer, restError } from '../edge/rest-error.ts';
@@ -36,11 +36,14 @@ export function notServed(): NotServed {
       const [service] = WHOSE.find(([, form]) => form.test(path)) ?? [];
       if (service === undefined) return undefined;
       if (servers[service] === undefined) {
-        return { status: 404, body: { error: `no path ${path}: this stack does not run ${TITLE[service]}` } };
+        return {
+          status: 404,
+          body: { error: `Unknown path ${path}. This stack does not run ${TITLE[service]}.` },
+        };
       }
       missing[service].count(`${method} ${withoutNames(path)}`);
       return restError(
-        unimplemented(`${method} ${path} is not served here over REST; accepted: ${SERVED[service]}`),
+        unimplemented(`${method} ${path} is not served here over REST. Expected: ${SERVED[service]}.`),
       );
     },
     counts: (service) => missing[service].counts(),

@@ -40,7 +40,7 @@ if (postgresBinaries().length === 0) {
     assert.deepEqual(arrived, ['a', 'b']);
     assert.equal(held().firestore.documents, before, 'no claim is in Firestore');
     assert.ok(
-      lines.some((line) => /^the claims of once are in Postgres, in the schema claims_\w{8};/.test(line)),
+      lines.some((line) => /^Deduplication claims are in the Postgres schema claims_\w{8}\./.test(line)),
       lines.join('\n'),
     );
     await assert.rejects(stack.reset(), /the claims are in Postgres/);

@@ -1,6 +1,6 @@
 /**
- * Puts a stack together: servers, clock, control API, and whatever an extension adds. Everything that goes wrong on the
- * way closes what had been started.
+ * Assembles a stack from the servers, the clock, the control API and an optional extension. If startup fails, it closes
+ * everything that has started.
  */
 import { createFaults } from '../faults/index.ts';
 import { checkTriggers } from '../firestore/triggers.ts';
@@ -93,7 +93,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       Object.values(servers).reduce((sum, { own }) => sum + (own?.inFlight() ?? 0), extended.inFlight());
     const foreign = Object.values(servers).some(({ own }) => own === undefined);
     const clock = foreign
-      ? realTimeOnly(movable, 'Google’s emulators have clocks of their own')
+      ? realTimeOnly(movable, 'Google’s emulators use real time')
       : stackClock(movable, () => extended.afterMove());
     const held = holding({
       servers,
@@ -130,7 +130,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
         const answered = await handle('POST', path, '', bytes);
         if (answered !== undefined) return answered;
       }
-      return { status: 404, body: { error: `no path ${path}` } };
+      return { status: 404, body: { error: `Unknown path ${path}.` } };
     };
     const looks = Object.assign({}, ...Object.values(servers).map(({ look }) => look)) as Looks;
     const pages =

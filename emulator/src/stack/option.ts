@@ -1,4 +1,4 @@
-/** The user asked for something that cannot be: one line, and exit code 2. */
+/** An invalid option. The command prints the message and exits with code 2. */
 export class OptionError extends Error {
   constructor(message: string) {
     super(message);
@@ -6,7 +6,7 @@ export class OptionError extends Error {
   }
 }
 
-/** What `check` throws is wrong with an option. */
+/** Runs `check` and rethrows its error as an OptionError. */
 export function asOption<Value>(check: () => Value): Value {
   try {
     return check();
@@ -15,7 +15,7 @@ export function asOption<Value>(check: () => Value): Value {
   }
 }
 
-/** The field, or none where there is no value. */
+/** Returns `{ [name]: value }`, or an empty object if the value is undefined. */
 export function given<Name extends string, Value>(
   name: Name,
   value: Value | undefined,

@@ -1,6 +1,6 @@
 /**
- * npm runs a script in a shell, and passes a signal on to the shell alone: it dies, and the program goes on with
- * no process to stop it. So a program that npm started looks whether its parent is still the one that it began with.
+ * npm runs a script in a shell and forwards signals only to that shell, which leaves the program running. A program
+ * that npm started therefore watches for a change of its parent process.
  */
 
 const EVERY_MS = 250;

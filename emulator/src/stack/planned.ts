@@ -1,4 +1,4 @@
-/** Where a stack would listen, without starting it. */
+/** Computes a stack's addresses without starting it. */
 import type { CommandLine } from './command-line.ts';
 import type { EnvironmentSource } from './environment.ts';
 import { OptionError } from './option.ts';
@@ -15,11 +15,11 @@ export function planned({ start }: CommandLine): EnvironmentSource {
   const needing = options.jobs === true ? '--jobs' : needsPostgres ? '--store postgres' : undefined;
   if (needing !== undefined)
     throw new OptionError(
-      `--print-env is not possible with ${needing}: the port of Postgres is any that is free`,
+      `--print-env cannot be combined with ${needing}, because Postgres gets a random port.`,
     );
   const addressOf = (name: keyof typeof ports): string => {
     if (ports[name] !== 0) return `127.0.0.1:${ports[name]}`;
-    throw new OptionError(`--print-env needs fixed ports: that of ${name} is any that is free`);
+    throw new OptionError(`--print-env needs fixed ports, but the ${name} port is 0.`);
   };
   const serviceOf = (name: (typeof SERVICES)[number]): string | undefined =>
     chosen.includes(name) ? addressOf(name) : undefined;

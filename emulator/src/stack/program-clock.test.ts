@@ -78,7 +78,7 @@ test('asks the control API, and an answer that is none is an error that names it
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   assert.deepEqual(await readStackTime(url), { nowMs: 1234, frozen: true });
   answer = '{"nowMs":"soon"}';
-  await assert.rejects(readStackTime(url), { message: `the stack's clock at ${url} does not answer` });
+  await assert.rejects(readStackTime(url), { message: `Could not read the stack's clock at ${url}.` });
 });
 
 test('a Date that is asked for the present has the stack’s, and any other is as it was', () => {

@@ -1,11 +1,8 @@
 /**
- * The wall clock of a program that runs on the local stack: it is the stack's, which can be frozen and moved. A deployed
- * program knows nothing of this; child-preload.ts puts it in the place of `Date`.
+ * Gives a local program the stack's wall clock, which can be frozen and moved. child-preload.ts installs it as `Date`.
  *
- * The stack moves its clock only while nothing is in flight, so the time that was read when a request arrived holds
- * until it is answered: `sync()` is called once for each request. Requests that arrive together share a reading, so that
- * many of them cost no more than few. What is measured within a request (leases, deadlines, pauses) stays on the
- * process's own monotonic clock.
+ * The stack moves its clock only while no request is in flight, so one `sync()` per request is enough. Concurrent
+ * requests share a reading. Durations within a request, such as leases, use the process's monotonic clock.
  */
 export type ProgramClock = Readonly<{
   /** Milliseconds since the epoch, whole; undefined before the first reading. */
@@ -65,7 +62,7 @@ export async function readStackTime(
     }
     return { nowMs: body.nowMs, frozen: body.frozen };
   } catch (cause) {
-    throw new Error(`the stack's clock at ${controlUrl} does not answer`, { cause });
+    throw new Error(`Could not read the stack's clock at ${controlUrl}.`, { cause });
   }
 }
 

@@ -12,11 +12,11 @@ import { startSampling } from './traffic-samples.ts';
 
 export type FunctionControl<Name extends string = string> = Readonly<{
   /**
-   * SIGKILL to these, or to all of them, as if their instances had crashed. Resolves when they are gone. Without
-   * `isolate` they share a process, so they die and start together.
+   * Sends SIGKILL to the named functions, or to all of them, and resolves when they have exited. Without `isolate`, the
+   * functions share a process, so they stop and start together.
    */
   kill(...names: readonly Name[]): Promise<void>;
-  /** Starts these, or all of them, again where they were. Resolves when they are ready. */
+  /** Restarts the named functions, or all of them, on the same ports. Resolves when they are ready. */
   start(...names: readonly Name[]): Promise<void>;
 }>;
 

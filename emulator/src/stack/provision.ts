@@ -1,6 +1,6 @@
 /**
- * Creates the topics, subscriptions and queues of a topology, through the servers' own gRPC methods. What is there
- * already stays: a loaded state has it all, and so has an emulator that was running before.
+ * Creates a topology's topics, subscriptions and queues through gRPC. Existing resources are kept, because they can
+ * come from a loaded state or an external emulator.
  */
 import { type ServiceError, status, type ServiceDefinition } from '@grpc/grpc-js';
 import { cloudTasksDefinition, pubsubServiceDefinitions } from '../edge/protos.ts';

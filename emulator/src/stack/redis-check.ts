@@ -1,18 +1,19 @@
-/**
- * A Redis that is not there would show itself much later, as messages that are retried for ever.
- */
+/** Checks at startup that Redis is reachable. Otherwise the problem would appear later as endless retries. */
 import { listens } from './child.ts';
 
 /** Throws an error that names the URL and what is wrong with it, within two seconds. */
 export async function assertRedis(redisUrl: string | undefined): Promise<void> {
-  if (redisUrl === undefined) throw new Error('--store redis needs --redis-url; accepted: redis://host:port');
+  if (redisUrl === undefined)
+    throw new Error('--store redis needs --redis-url. Expected: redis://host:port.');
   const url = URL.canParse(redisUrl) ? new URL(redisUrl) : undefined;
   if (url === undefined || !/^rediss?:$/.test(url.protocol) || url.hostname === '') {
     throw new Error(
-      `--redis-url is ${JSON.stringify(redisUrl)}; accepted: redis://host:port or rediss://host:port`,
+      `--redis-url is ${JSON.stringify(redisUrl)}. Expected: redis://host:port or rediss://host:port.`,
     );
   }
   const port = Number(url.port || 6379);
   if (!(await listens(port, url.hostname)))
-    throw new Error(`no Redis answers on ${url.hostname}:${port} (--redis-url)`);
+    throw new Error(
+      `Could not connect to Redis at ${url.hostname}:${port}. Start it, or correct --redis-url.`,
+    );
 }

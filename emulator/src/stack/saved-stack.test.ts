@@ -12,7 +12,7 @@ function holder(name: string): Holder & { held: object; changes: number } {
     *prepare(saved: unknown) {
       yield;
       if (typeof saved === 'object' && saved !== null && 'bad' in saved)
-        throw new Error('bad is true; accepted: false');
+        throw new Error('bad is true. Expected: false.');
       return () => {
         own.changes += 1;
         own.held = saved as object;
@@ -52,7 +52,10 @@ test('when one service refuses its part, nothing has changed', async () => {
     pubsub: { is: 'other' },
     firestore: { bad: true },
   } as const;
-  await assert.rejects(prepareAll(holders, clock, saved), /^Error: firestore: bad is true; accepted: false$/);
+  await assert.rejects(
+    prepareAll(holders, clock, saved),
+    /^Error: firestore: bad is true\. Expected: false\.$/,
+  );
   assert.deepEqual(captureAll(holders, 0), before);
   assert.equal(pubsub.changes, 0, 'not even for a moment');
   assert.ok(clock.now() < saved.now);
@@ -60,23 +63,26 @@ test('when one service refuses its part, nothing has changed', async () => {
 });
 
 const REFUSED: readonly (readonly [saved: unknown, says: RegExp])[] = [
-  [undefined, /^the saved state is undefined; accepted: an object/],
-  [[], /^the saved state is \[\]; accepted: an object/],
-  [{ version: 2, now: 0 }, /^version is 2; accepted: 1$/],
-  [{ version: 1 }, /^now is undefined; accepted: milliseconds/],
-  [{ version: 1, now: '2030' }, /^now is "2030"; accepted: milliseconds/],
-  [{ version: 1, now: 1e300 }, /^now is 1e\+300; accepted: milliseconds/],
+  [undefined, /^The saved state is undefined\. Expected: an object/],
+  [[], /^The saved state is \[\]\. Expected: an object/],
+  [{ version: 2, now: 0 }, /^version is 2\. Expected: 1\.$/],
+  [{ version: 1 }, /^now is undefined\. Expected: milliseconds/],
+  [{ version: 1, now: '2030' }, /^now is "2030"\. Expected: milliseconds/],
+  [{ version: 1, now: 1e300 }, /^now is 1e\+300\. Expected: milliseconds/],
   [
     { version: 1, now: 8.64e15 },
-    /^now is 8640000000000000; accepted: milliseconds .*, before the year 9999$/,
+    /^now is 8640000000000000\. Expected: milliseconds .*, before the year 9999\.$/,
   ],
-  [{ version: 1, now: 0, functions: { dedup: 5 } }, /^functions\.dedup is 5; accepted: a text$/],
+  [{ version: 1, now: 0, functions: { dedup: 5 } }, /^functions\.dedup is 5\. Expected: a string\.$/],
   [
     { version: 1, now: 0, bogus: {} },
-    /^bogus is not known; accepted: version, now, pubsub, firestore, tasks/,
+    /^bogus is an unknown field\. Expected: version, now, pubsub, firestore, tasks/,
   ],
-  [{ version: 1, now: 0, pubsub: 5 }, /^pubsub is 5; accepted: an object$/],
-  [{ version: 1, now: 0, tasks: {} }, /^tasks is state of Cloud Tasks, which this stack does not run$/],
+  [{ version: 1, now: 0, pubsub: 5 }, /^pubsub is 5\. Expected: an object\.$/],
+  [
+    { version: 1, now: 0, tasks: {} },
+    /^tasks contains Cloud Tasks data, but this stack does not run that service\.$/,
+  ],
 ];
 
 for (const [saved, says] of REFUSED) {

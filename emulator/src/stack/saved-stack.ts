@@ -1,7 +1,4 @@
-/**
- * The state of a whole stack as plain JSON data: what each server holds, and the time. Loading replaces all of it or,
- * when something in it is not understood, nothing.
- */
+/** The saved state of a stack as plain JSON: each server's data and the time. A load is all or nothing. */
 import type { State } from '../faults/restart.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { mapSteps, runInTurns } from '../steps.ts';
@@ -18,7 +15,7 @@ export type SavedStack = Readonly<{
   functions?: Readonly<Record<string, string>>;
 }>;
 
-/** The state that a stack was to start from is refused. */
+/** The stack's initial state is invalid. */
 export class StateError extends Error {
   constructor(message: string, options?: ErrorOptions) {
     super(message, options);
@@ -48,27 +45,29 @@ export function captureAll(holders: Holders, now: number): SavedStack {
 /** Throws an error of one line that names the place. */
 export function parseSaved(saved: unknown, holders: Holders): SavedStack {
   if (typeof saved !== 'object' || saved === null || Array.isArray(saved)) {
-    throw new Error(`the saved state is ${shown(saved)}; accepted: an object as save() gives it`);
+    throw new Error(`The saved state is ${shown(saved)}. Expected: an object returned by save().`);
   }
   const { version, now, ...parts } = saved as Readonly<Record<string, unknown>>;
-  if (version !== 1) throw new Error(`version is ${shown(version)}; accepted: 1`);
+  if (version !== 1) throw new Error(`version is ${shown(version)}. Expected: 1.`);
   if (typeof now !== 'number' || !(now >= 0 && now <= LATEST_MS)) {
-    throw new Error(`now is ${shown(now)}; accepted: milliseconds since the epoch, before the year 9999`);
+    throw new Error(`now is ${shown(now)}. Expected: milliseconds since the epoch, before the year 9999.`);
   }
   for (const [name, part] of Object.entries(parts)) {
     if (typeof part !== 'object' || part === null)
-      throw new Error(`${name} is ${shown(part)}; accepted: an object`);
+      throw new Error(`${name} is ${shown(part)}. Expected: an object.`);
     if (name === 'functions') {
       const [bad, url] = Object.entries(part).find(([, value]) => typeof value !== 'string') ?? [];
-      if (bad !== undefined) throw new Error(`functions.${bad} is ${shown(url)}; accepted: a text`);
+      if (bad !== undefined) throw new Error(`functions.${bad} is ${shown(url)}. Expected: a string.`);
       continue;
     }
     const service = SERVICES.find((known) => known === name);
     if (service === undefined) {
-      throw new Error(`${name} is not known; accepted: version, now, ${SERVICES.join(', ')}, functions`);
+      throw new Error(
+        `${name} is an unknown field. Expected: version, now, ${SERVICES.join(', ')}, functions.`,
+      );
     }
     if (holders[service] === undefined) {
-      throw new Error(`${name} is state of ${TITLE[service]}, which this stack does not run`);
+      throw new Error(`${name} contains ${TITLE[service]} data, but this stack does not run that service.`);
     }
   }
   return saved as SavedStack;

@@ -1,6 +1,6 @@
 /**
- * Starts the services that were chosen: this package's own servers, Google's emulators, or none where one is running
- * already. The caller that starts them closes them.
+ * Starts the chosen services, using this package's servers, Google's emulators or external emulators. The caller must
+ * close them.
  */
 import { startCloudTasks } from '../cloud-tasks/index.ts';
 import type { Faults } from '../faults/index.ts';
@@ -157,11 +157,11 @@ async function official(
 async function external(service: Replaceable, address: string): Promise<Served> {
   const url = URL.canParse(`http://${address}`) ? new URL(`http://${address}`) : undefined;
   if (url === undefined || url.port === '' || url.host !== address.toLowerCase()) {
-    throw new Error(`the address of ${TITLE[service]} is ${JSON.stringify(address)}; accepted: host:port`);
+    throw new Error(`The address of ${TITLE[service]} is ${JSON.stringify(address)}. Expected: host:port.`);
   }
   // A literal address of version 6 is in brackets in a URL, and without them for a socket.
   if (!(await listens(Number(url.port), url.hostname.replace(/^\[|\]$/g, '')))) {
-    throw new Error(`no ${TITLE[service]} emulator answers on ${address}`);
+    throw new Error(`Could not connect to the ${TITLE[service]} emulator at ${address}.`);
   }
   return { address };
 }

@@ -1,6 +1,4 @@
-/**
- * The three services, what they are called, and where they and the control API listen.
- */
+/** The names and ports of the three services and the control API. */
 export const SERVICES = ['pubsub', 'firestore', 'tasks'] as const;
 export type Service = (typeof SERVICES)[number];
 
@@ -14,7 +12,9 @@ export const DEFAULT_PROJECT = 'demo-project';
  */
 export function projectOf(name: string, place: string): string {
   if (/^[a-z0-9][a-z0-9.:-]*$/i.test(name)) return name;
-  throw new Error(`${place} is ${JSON.stringify(name)}; accepted: letters, digits, hyphens, dots and colons`);
+  throw new Error(
+    `${place} is ${JSON.stringify(name)}. Expected: letters, digits, hyphens, dots and colons.`,
+  );
 }
 
 /** In this order from the base, whether all are started or not, so that each has a port of its own for good. */
@@ -33,18 +33,18 @@ export function portsOf(given: PortOptions = {}, base?: number): Ports {
   const entries = LISTENERS.map((name, index) => {
     const port = given[name] ?? (base === undefined ? 0 : base + index);
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
-      throw new Error(`the port of ${name} is ${port}; accepted: a whole number from 0 (any) to 65535`);
+      throw new Error(`The ${name} port is ${port}. Expected: an integer from 0 (any free port) to 65535.`);
     }
     const other = used.get(port);
     if (port !== 0 && other !== undefined)
-      throw new Error(`port ${port} is given to ${other} and to ${name}`);
+      throw new Error(`Port ${port} is assigned to both ${other} and ${name}.`);
     used.set(port, name);
     return [name, port];
   });
   return Object.fromEntries(entries) as Ports;
 }
 
-/** A request that the stack as it was started cannot carry out: with Google's own emulators, say. */
+/** The stack cannot do this in its current configuration, for example with Google's emulators. */
 export class UnsupportedError extends Error {
   readonly code = 'UNSUPPORTED';
   constructor(message: string) {

@@ -1,6 +1,4 @@
-/**
- * The stack's one clock, for tests: in real time until it is frozen or moved.
- */
+/** The clock that all of a stack's services share. It follows real time until you freeze or move it. */
 import type { MovableClock } from '../movable-clock.ts';
 import { LATEST_MS } from './saved-stack.ts';
 import { UnsupportedError } from './services.ts';
@@ -12,12 +10,13 @@ export type StackClock = Readonly<{
   freeze(): void;
   resume(): void;
   /**
-   * Moves forward by milliseconds, firing in order what falls due on the way (ack deadlines, backoffs, task
-   * schedules) and awaiting what follows from each before the next. Answers how many timers fired. Rejects when requests
-   * are in flight and none is answered for a minute of real time, and when another state is loaded meanwhile.
+   * Moves the clock forward by milliseconds. It fires due timers (ack deadlines, backoffs, task schedules) in order,
+   * and waits for each one's requests before the next. Resolves to the number of timers fired.
+   *
+   * Rejects if requests in flight get no response for a minute of real time, or if another state is loaded meanwhile.
    */
   advance(milliseconds: number): Promise<number>;
-  /** Moves from timer to timer until none is left, by at most `limitMs`. Answers how many fired. */
+  /** Advances from timer to timer until none is left, by at most `limitMs`. Resolves to the number of timers fired. */
   runUntilIdle(limitMs: number): Promise<number>;
 }>;
 
@@ -40,13 +39,13 @@ export function stackClock(clock: MovableClock, afterMove: () => Promise<void>):
 
 function withinYears(clock: MovableClock, milliseconds: number): number {
   if (clock.now() + milliseconds <= LATEST_MS) return milliseconds;
-  throw new RangeError('the clock would pass the beginning of the year 9999, and it never goes back');
+  throw new RangeError('The clock cannot move past the start of the year 9999.');
 }
 
 /** The clock of a stack one of whose servers has a clock of its own: real time, and nothing else. */
 export function realTimeOnly(clock: MovableClock, reason: string): StackClock {
   const refuse = (): never => {
-    throw new UnsupportedError(`the clock can neither be frozen nor moved: ${reason}`);
+    throw new UnsupportedError(`The clock cannot be frozen or moved, because ${reason}.`);
   };
   return {
     now: clock.now,

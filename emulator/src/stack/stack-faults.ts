@@ -1,4 +1,4 @@
-/** The faults of a stack: those of its own servers, and a refusal for those that could never happen. */
+/** Fault injection for a stack. It rejects rules that could never fire. */
 import type { Faults } from '../faults/index.ts';
 import { PlanError } from '../faults/checked.ts';
 import { parsePlan } from '../faults/parse-plan.ts';
@@ -10,7 +10,7 @@ export type StackFaults = Pick<
   'set' | 'clear' | 'plan' | 'fired' | 'log' | 'dropped' | 'restart' | 'attachCaller'
 >;
 
-/** `set` also throws for a rule about a service that the stack does not run, UnsupportedError for one not its own. */
+/** `set` also throws for a rule about a service that is not running, and UnsupportedError for an external emulator. */
 export function stackFaults(faults: Faults, servers: Servers): Faults {
   return {
     ...faults,
@@ -21,15 +21,15 @@ export function stackFaults(faults: Faults, servers: Servers): Faults {
   };
 }
 
-/** As above; nothing is set. */
+/** Validates a plan in the same way, without setting it. */
 export function assertFaultsOf(servers: Servers, plan: unknown): void {
   for (const [index, { service }] of parsePlan(plan).rules.entries()) {
     const served = servers[service];
     const at = `rules[${index}].service is "${service}"`;
-    if (served === undefined) throw new PlanError(`${at}, which does not run here`);
+    if (served === undefined) throw new PlanError(`${at}, which this stack does not run.`);
     if (served.own === undefined) {
       throw new UnsupportedError(
-        `${at}: ${TITLE[service]} is not a server of this package, faults are not possible`,
+        `${at}, but ${TITLE[service]} runs on an external emulator, which does not support faults.`,
       );
     }
   }

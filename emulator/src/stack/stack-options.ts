@@ -1,64 +1,58 @@
-/** What a stack can be started with. */
+/** The options of `startStack`. */
 import type { FirestoreOptions, Trigger } from '../firestore/index.ts';
 import type { Seed } from '../seed/seed.ts';
 import type { Replaceable } from './servers.ts';
 import { type PortOptions, projectOf, type Service, SERVICES } from './services.ts';
 
 export type StackOptions<S extends Service = Service> = Readonly<{
-  /** Default: all three. */
+  /** The services to start. Default: all three. */
   services?: readonly S[];
-  /** The first of four ports in a row: Pub/Sub, Firestore, Cloud Tasks, control. Default: any that are free. */
+  /** The first of four consecutive ports: Pub/Sub, Firestore, Cloud Tasks and the control API. Default: free ports. */
   portBase?: number;
-  /** Single ports, which win over `portBase`; 0 is any that is free. */
+  /** Individual ports, which override `portBase`. 0 picks a free port. */
   ports?: PortOptions;
-  /** Of what a seed names without a project, and of the addresses. Default: that of the seed, or `demo-project`. */
+  /** The project ID, also used for short names in the seed. Default: the seed's project, or `demo-project`. */
   project?: string;
-  /** What the servers say, a line at a time. Default: nothing. */
+  /** Receives each log line from the servers. Default: no logging. */
   log?: (line: string) => void;
-  /** Time-to-live policies of Firestore, beside those of the seed. */
+  /** Firestore TTL policies, in addition to the seed's. */
   ttl?: NonNullable<FirestoreOptions['ttl']>;
-  /** The indexes that queries would need in the service, and what becomes of a query that has none. */
+  /** The Firestore index definitions, and how to treat a query whose index is missing. */
   indexes?: NonNullable<FirestoreOptions['indexes']>;
-  /**
-   * Triggers of Firestore, beside those of the seed. They fire from when the stack is ready: not for what is seeded or
-   * loaded.
-   */
+  /** Firestore triggers, in addition to the seed's. They do not fire for seeded or loaded documents. */
   triggers?: readonly Trigger[];
-  /** Topics, subscriptions, queues and documents to begin with: see `parseSeed` and `seedFrom`. */
+  /** The initial topics, subscriptions, queues and documents. See `parseSeed` and `seedFrom`. */
   seed?: Seed;
-  /** A state to begin with, as `save()` gave it; not together with `seed`. */
+  /** An initial state from `save()`. It cannot be combined with `seed`. */
   state?: unknown;
-  /** A plan of faults, set when everything else is ready. */
+  /** A fault plan, which takes effect when the stack is ready. */
   faults?: unknown;
-  /** Largest task in bytes. Default: that of `startCloudTasks`. */
+  /** The maximum task size in bytes. The default is the same as for `startCloudTasks`. */
   maxTaskBytes?: number;
-  /** Base URL that tasks with an App Engine target go to. Without it they are refused. */
+  /** The base URL for tasks with an App Engine target. Without it, such tasks are rejected. */
   appEngine?: string;
   /**
-   * By whose rights Pub/Sub and Cloud Tasks judge all calls once the stack is ready, as a member of a policy:
-   * `serviceAccount:a@p.iam.gserviceaccount.com`. Without it policies are kept and not enforced.
+   * Enforces IAM policies in Pub/Sub and Cloud Tasks, treating all calls as coming from this member, for example
+   * `serviceAccount:a@p.iam.gserviceaccount.com`. By default, policies are stored but not enforced.
    */
   caller?: string;
-  /**
-   * Pushes, tasks and triggers also go to addresses that are not this machine's own, such as a container's. Default: false, so
-   * that nothing that reaches the stack can make it send requests elsewhere.
-   */
+  /** Allows pushes, tasks and triggers to reach other machines or containers. Default: false. */
   remoteTargets?: boolean;
   /** A nack of a push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
   pushBackoff?: boolean;
   /**
-   * Google's own Pub/Sub and Firestore emulators in place of this package's. Then the clock cannot be moved, faults are
-   * for Cloud Tasks alone, and nothing can be saved, loaded or reset. Default: false.
+   * Runs Google's Pub/Sub and Firestore emulators instead of this package's. You then cannot move the clock or save,
+   * load or reset the state, and only Cloud Tasks supports faults. Default: false.
    */
   official?: boolean;
-  /** `host:port` of emulators that run already, used in place of this package's. The same holds as for `official`. */
+  /** The `host:port` of running emulators to use instead of this package's. The limits of `official` apply. */
   external?: Readonly<Partial<Record<Replaceable, string>>>;
 }>;
 
 /** Throws an error that names the option. */
 export function assertCaller(caller: string): void {
   if (/^(?:user|serviceAccount):[^@\s]+@[^@\s]+$/.test(caller)) return;
-  throw new Error(`caller is ${JSON.stringify(caller)}; accepted: user:EMAIL or serviceAccount:EMAIL`);
+  throw new Error(`caller is ${JSON.stringify(caller)}. Expected: user:EMAIL or serviceAccount:EMAIL.`);
 }
 
 /** Throws an error that names the option. */
@@ -77,20 +71,22 @@ export function chosenServices({
   const unknown = services.find((name) => !known.includes(name));
   if (unknown !== undefined || services.length === 0) {
     throw new Error(
-      `services is ${JSON.stringify(services)}; accepted: one or more of ${SERVICES.join(', ')}`,
+      `services is ${JSON.stringify(services)}. Expected: one or more of ${SERVICES.join(', ')}.`,
     );
   }
   if (project !== undefined) projectOf(project, 'project');
   if (seed !== undefined && state !== undefined) {
-    throw new Error('seed and state cannot both be given: a saved state has its own topics and queues');
+    throw new Error(
+      'seed and state cannot be combined, because a saved state has its own topics and queues.',
+    );
   }
   if (caller !== undefined) assertCaller(caller);
   if (seed?.indexes !== undefined && indexes?.definitions !== undefined) {
-    throw new Error('indexes are defined twice: in the seed and beside it');
+    throw new Error('Indexes are defined in both the seed and the options. Remove one definition.');
   }
   const hasTriggers = triggers.length > 0 || (seed !== undefined && seed.triggers.length > 0);
   if (hasTriggers && (official === true || external?.firestore !== undefined)) {
-    throw new Error('triggers are fired by this package’s own Firestore alone');
+    throw new Error('Triggers need this package’s own Firestore emulator.');
   }
   return new Set(services);
 }

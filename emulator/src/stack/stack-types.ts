@@ -4,26 +4,26 @@ import type { Service } from './services.ts';
 import type { StackClock } from './stack-clock.ts';
 import type { StackFaults } from './stack-faults.ts';
 
-/** `host:port` for the services, as the emulator variables want it, and a URL for the control API. */
+/** The services' addresses as `host:port`, and the control API's URL. */
 export type StackAddresses<S extends Service = Service> = Readonly<Record<S, string>> &
   Readonly<{ control: string; project: string }>;
 
 export type StackState = Readonly<{
   addresses: object;
   clock: Readonly<{ nowMs: number; now: string; frozen: boolean; nextDueMs?: number }>;
-  /** Calls answered UNIMPLEMENTED since the start, by full method name, or method and path for REST: what a program missed. */
+  /** The number of calls that returned UNIMPLEMENTED, by gRPC method or by REST method and path. */
   unimplemented: Readonly<Partial<Record<Service, Readonly<Record<string, number>>>>>;
-  /** How many faults were injected; `faults.log()` says which. */
+  /** The number of injected faults. `faults.log()` lists them. */
   faults: number;
 }> &
-  /** What each service holds, in numbers; `{ external: true }` for one that is not this package's. */
+  /** Counts of each service's contents. An external emulator has `{ external: true }`. */
   Readonly<Partial<Record<Service, object>>>;
 
 export type Stack<S extends Service = Service> = Readonly<{
   addresses: StackAddresses<S>;
   clock: StackClock;
   faults: StackFaults;
-  /** What `GET /state` answers. */
+  /** Returns the same data as `GET /state`. */
   state(): StackState;
   /**
    * The fields of every document in the project's default Firestore database, by path (`orders/17`), as plain values.
@@ -31,13 +31,13 @@ export type Stack<S extends Service = Service> = Readonly<{
    */
   documents(): Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /**
-   * All that the services hold, and the time, as plain JSON data. Faults and connections are no part of it. Throws
-   * UnsupportedError when a service is not this package's.
+   * Returns the services' data and the time as plain JSON, without faults or connections. Throws UnsupportedError if a
+   * service runs on an external emulator.
    */
   save(): SavedStack;
   /**
-   * The same as JSON text in pieces, for a state too large for one string. It is the state at the time of this call,
-   * whenever the pieces are read; they can be read once.
+   * Returns the saved state as chunks of JSON text, for a state that is too large for one string. The chunks show the
+   * state at the time of this call, and can be read once.
    *
    * @example
    * ```ts
@@ -46,17 +46,17 @@ export type Stack<S extends Service = Service> = Readonly<{
    */
   saveAsText(): Iterable<string>;
   /**
-   * Replaces all of it. The clock goes to the saved time if that is later than now, without firing what falls due on
-   * the way; a service that is not in `saved` is empty then. Calls, pushes and dispatches in flight end as they would
-   * at a restart. Rejects with an error of one line that names the place, and then nothing has changed.
+   * Replaces the whole state. A service that is missing from `saved` becomes empty. If the saved time is in the future,
+   * the clock jumps to it without firing timers. Requests in flight end as they would in a restart.
+   *
+   * If the state is invalid, it rejects with the location of the mistake and changes nothing.
    */
   load(saved: unknown): Promise<void>;
   /**
-   * Everything as it was when the stack was ready: what was seeded or loaded at the start is in place, all else is
-   * gone, no faults are set, no service is down, and the clock runs in real time from where it stands, for it never goes
-   * back.
+   * Restores the data that the stack started with, removes all faults and ends all outages. The clock resumes from its
+   * current time, because it never goes back.
    */
   reset(): Promise<void>;
-  /** Ends everything that was started. May be called at any time and more than once. */
+  /** Stops the stack. You can call it at any time and more than once. */
   close(): Promise<void>;
 }>;

@@ -138,8 +138,8 @@ test('a state that is refused changes nothing, and is reported in one line', asy
   await publish('kept');
   const saved = stack.save();
   for (const [bad, says] of [
-    ['{', /^the body is not JSON: /],
-    [{ ...saved, version: 2 }, /^version is 2; accepted: 1$/],
+    ['{', /^The body is not valid JSON: /],
+    [{ ...saved, version: 2 }, /^version is 2\. Expected: 1\.$/],
     [{ ...saved, now: saved.now + HOUR_MS, tasks: { bogus: 1 } }, /^tasks/],
   ] as const) {
     const { status, body } = await ask('POST', '/load', bad);
@@ -266,7 +266,10 @@ test('only the services that were chosen are started, and typed', async (t) => {
   const plan = {
     rules: [{ service: 'pubsub', method: 'Publish', action: { type: 'fail', code: 'ABORTED' } }],
   };
-  assert.throws(() => only.faults.set(plan), /rules\[0\]\.service is "pubsub", which does not run here/);
+  assert.throws(
+    () => only.faults.set(plan),
+    /rules\[0\]\.service is "pubsub", which this stack does not run/,
+  );
 });
 
 test('a reset ends a move of the clock that is in progress', async () => {
@@ -289,22 +292,22 @@ test('options that cannot be are refused with one line', async () => {
   const services = ['redis'] as unknown as readonly ['pubsub'];
   await assert.rejects(
     startStack({ services }),
-    /^Error: services is \["redis"\]; accepted: one or more of pubsub/,
+    /^Error: services is \["redis"\]\. Expected: one or more of pubsub/,
   );
   await assert.rejects(
     startStack({ ports: { pubsub: 70_000 } }),
-    /^Error: the port of pubsub is 70000; accepted/,
+    /^Error: The pubsub port is 70000\. Expected/,
   );
-  await assert.rejects(startStack({ seed: SEED, state: {} }), /^Error: seed and state cannot both be given/);
-  await assert.rejects(startStack({ state: {} }), /^StateError: version is undefined; accepted: 1$/);
+  await assert.rejects(startStack({ seed: SEED, state: {} }), /^Error: seed and state cannot be combined/);
+  await assert.rejects(startStack({ state: {} }), /^StateError: version is undefined\. Expected: 1\.$/);
   await assert.rejects(startStack({ faults: { rules: 5 } }), /rules is 5/);
   await assert.rejects(
     startStack({ external: { pubsub: 'x' } }),
-    /^Error: the address of Pub\/Sub is "x"; accepted/,
+    /^Error: The address of Pub\/Sub is "x"\. Expected/,
   );
   await assert.rejects(
     startStack({ external: { pubsub: '127.0.0.1:1' } }),
-    /no Pub\/Sub emulator answers on 127/,
+    /Could not connect to the Pub\/Sub emulator at 127/,
   );
 });
 

@@ -26,7 +26,7 @@ export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEn
   }>;
 
 type OutsideStores = Readonly<{
-  /** Completes the sentence "saving is not possible: …". */
+  /** Completes the sentence "Cannot save the state, because …". */
   unsavable: string;
   addresses: Readonly<{ postgres?: string }>;
   /** Variables for Desk. They can hold passwords. */

@@ -1,11 +1,4 @@
-/**
- * The state of the stack over HTTP.
- *
- *   GET  /state    addresses, clock, what the servers hold in numbers, what they did not implement, faults injected
- *   POST /reset    everything as it was when the stack was ready
- *   GET  /save     all of the state, as JSON, streamed
- *   POST /load     the same back; answers 400 with the place when it is not understood, and then nothing has changed
- */
+/** The control API's state routes: `GET /state`, `POST /reset`, `GET /save` and `POST /load`. */
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RestAnswer } from '../edge/rest-error.ts';
@@ -45,7 +38,7 @@ async function answerState(
 ): Promise<RestAnswer | undefined> {
   const wanted = Object.hasOwn(METHODS, path) ? METHODS[path] : undefined;
   if (wanted === undefined) return undefined;
-  if (method !== wanted) return refusal(405, `method ${method} on ${path}; accepted: ${wanted}`);
+  if (method !== wanted) return refusal(405, `${path} does not support ${method}. Expected: ${wanted}.`);
   try {
     switch (path) {
       case '/state':
@@ -76,7 +69,7 @@ async function parsed(body: Buffer): Promise<unknown> {
   try {
     return await runInTurns(parseLargeJson(utf8));
   } catch (error) {
-    throw new Error(`the body is not JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(`The body is not valid JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 

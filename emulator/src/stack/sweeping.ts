@@ -1,6 +1,6 @@
 /**
- * Does what Cloud Scheduler does in production, only more often: calls the sweep of every function that has one.
- * One call of each at a time; a function that is down is tried again at the next turn.
+ * Calls each function's sweep, as Cloud Scheduler does in production but more often. Each function has at most one call
+ * in flight. A function that is down is called again in the next round.
  */
 
 export type Sweeping = Readonly<{
@@ -15,7 +15,7 @@ export type Sweeping = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** A round of sweeps asks some hundred queries: more often, an idle stack would keep a quarter of a processor busy. */
+/** A round runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
 export const SWEEP_EVERY_MS = 5_000;
 
 /** `functions`: the base URL of each function to sweep, by name. */
@@ -34,7 +34,7 @@ export function startSweeping(functions: ReadonlyMap<string, string>, log: (line
       });
       const body = await response.text();
       hasFailed = !response.ok;
-      if (hasFailed) log(`[sweep] ${name} answered ${response.status}: ${body.slice(0, 200)}`);
+      if (hasFailed) log(`[sweep] ${name} returned ${response.status}: ${body.slice(0, 200)}`);
     } catch (error) {
       if (!stop.signal.aborted) log(`[sweep] ${name} could not be reached: ${String(error)}`);
     } finally {
@@ -46,7 +46,7 @@ export function startSweeping(functions: ReadonlyMap<string, string>, log: (line
     if (isPaused) return;
     await Promise.all([...functions].filter(([name]) => !running.has(name)).map(sweep));
   };
-  // By real time: in a clock that is moved by a month a sweep every five seconds would be a million of them.
+  // Use real time, or moving the clock by a month would run half a million sweeps.
   const timer = setInterval(() => void once(), SWEEP_EVERY_MS);
   return {
     running: () => running.size,

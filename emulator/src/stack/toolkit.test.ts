@@ -176,7 +176,7 @@ test('an event of the outbox’s trigger is taken by the function saga', async (
   const url = `${stack.addresses.functions.saga}/outbox`;
   const refused = await fetch(url, { method: 'POST', body: '{}' });
   assert.equal(refused.status, 400);
-  assert.match(await refused.text(), /header ce-type is missing; accepted: google\.cloud\.firestore/);
+  assert.match(await refused.text(), /Header ce-type is missing\. Expected: google\.cloud\.firestore/);
 });
 
 test('a delayed message through the pipeline comes out once, however often it was published', async () => {
@@ -189,13 +189,13 @@ test('an invalid attribute goes to the dead letters with a reason', async () => 
   await send('delay-in', { attributes: { case: 'invalid', delay: 'soon' } });
   const [dead] = await outcome('dead-letters', 'invalid', 1);
   assert.equal(dead?.message.attributes['deadLetterReason'], 'INVALID_ATTRIBUTE');
-  assert.match(dead?.message.attributes['deadLetterError'] ?? '', /attribute delay is "soon"; accepted:/);
+  assert.match(dead?.message.attributes['deadLetterError'] ?? '', /Attribute delay is "soon"\. Expected:/);
 });
 
 test('a body that is no message is refused with one line', async () => {
   const response = await fetch(stack.addresses.functions.dedup, { method: 'POST', body: '{"x":1}' });
   assert.equal(response.status, 400);
-  assert.match(await response.text(), /expected|accepted/);
+  assert.match(await response.text(), /Expected: /);
 });
 
 test('messages published while the functions are down come out after they are back', async () => {

@@ -21,52 +21,55 @@ const OUTBOX_ROWS = 'pubsub-guarantees-outbox-rows';
 
 export type ToolkitOptions = Omit<StackOptions, 'services' | 'project' | 'appEngine' | 'seed'> &
   Readonly<{
-    /** Where the claims of `once` live. Default: firestore. */
+    /** The store for deduplication claims. Default: `firestore`. */
     store?: 'firestore' | 'redis' | 'postgres';
-    /** Required with `store: 'redis'`. Then nothing can be saved, loaded or reset: the claims are not the stack's. */
+    /** Required with `store: 'redis'`. With Redis, you cannot save, load or reset the state. */
     redisUrl?: string;
     /**
-     * For `store: 'postgres'`: a database, in which the stack makes a schema of its own that stays. Default: a Postgres of the
-     * machine that ends with the stack. Nothing can be saved, loaded or reset in either case.
+     * The database for `store: 'postgres'`. The stack creates its own schema there and does not delete it. Default: a
+     * temporary Postgres server. With Postgres, you cannot save, load or reset the state.
      */
     postgresUrl?: string;
-    /** A file whose default export is the list of the sagas that the function `saga` runs. Default: the example's. */
+    /** A file whose default export is the array of sagas for the `saga` function. Default: the example sagas. */
     sagas?: string;
-    /** Whether a trigger on the outbox's default collection tells the function `saga` of each row. Default: false. */
+    /** Notifies the `saga` function of each new row in the default outbox collection. Default: false. */
     outboxTrigger?: boolean;
-    /**
-     * Also one line for each message that a function acknowledges as a duplicate or as stale, or holds for its turn.
-     * Default: false.
-     */
+    /** Logs a line for each duplicate, stale or held message. Default: false. */
     outcomes?: boolean;
     /**
-     * Whether the desk stores dead letters, and each function has a return topic for them. The first dead letter then loads
-     * the desk into this process, whose calls count in a plan of faults. Default: false.
+     * Stores dead letters in Desk and gives each function a return topic for retries. The first dead letter loads Desk
+     * into this process, and fault plans count its calls. Default: false.
      */
     keepDeadLetters?: boolean;
-    /** Also a Postgres with the tables of jobs. Then nothing can be saved, loaded or reset. Default: false. */
+    /** Also starts a Postgres with the job tables. You then cannot save, load or reset the state. Default: false. */
     jobs?: boolean;
-    /** A process for each function, on functions-framework as it is deployed. Default: false, one process for all. */
+    /** Runs each function in its own Functions Framework process. By default, the functions share one process. */
     isolate?: boolean;
     /**
-     * The functions whose sweep the stack calls, every five seconds and after each move of the clock. A test that moves the
-     * clock often is faster when it names only those that it uses. Default: all that have a sweep.
+     * The functions to sweep every five seconds and after each clock move. Listing only the functions that a test uses
+     * makes clock moves faster. Default: all functions that have a sweep.
      */
     swept?: readonly Exclude<FunctionName, 'dedup'>[];
   }>;
 
-/** `postgres`: a URL for clients, of a Postgres that the stack has started. */
+/** The toolkit's addresses. `postgres` is the connection URL of the Postgres that the stack started, if any. */
 export type ToolkitAddresses = StackAddresses &
   Readonly<{ functions: Readonly<Record<FunctionName, string>>; republisher: string; postgres?: string }>;
 
-/** Ten ports in a row from `portBase`: those of the stack, the republisher, `dedup`, `delay`, `fifo`, `pipeline`, `saga`. */
+/**
+ * The running toolkit. With `portBase`, it uses ten consecutive ports: the stack's four, then the republisher, `dedup`,
+ * `delay`, `fifo`, `pipeline` and `saga`.
+ */
 export type Toolkit = Omit<Stack, 'addresses'> &
   Readonly<{
     addresses: ToolkitAddresses;
     functions: FunctionControl<FunctionName>;
   }>;
 
-/** Rejects as `startStack` does, and when a program does not start, or Redis or Postgres does not answer. */
+/**
+ * Starts the emulators, one function of each kind and the republisher. Rejects as `startStack` does, and also if a
+ * program fails to start or Redis or Postgres is unreachable.
+ */
 export async function startToolkit(options: ToolkitOptions = {}): Promise<Toolkit> {
   const { jobs = false, ...without } = options;
   const isForClaims = without.store === 'postgres' && without.postgresUrl === undefined;
@@ -113,7 +116,7 @@ async function started(options: Omit<ToolkitOptions, 'jobs'>, database?: JobsDat
       outboxTrigger ? [{ collection: OUTBOX_ROWS, url: `${urlOfFunction('saga', urls)}/outbox` }] : [],
     ...(outside !== undefined && {
       outside: {
-        unsavable: `${outside}, which is not the stack’s`,
+        unsavable: `${outside}`,
         addresses: database === undefined ? {} : { postgres: database.url },
         secrets: claims?.secrets ?? {},
       },
@@ -141,10 +144,10 @@ async function claimsInRedis(url: string | undefined): Promise<OutsideClaims> {
 async function claimsInPostgres(url: string | undefined, log: ToolkitOptions['log']): Promise<OutsideClaims> {
   // `claims migrate` checks the rest of the URL.
   if (url === undefined || !/^postgres(?:ql)?:\/\/\S/.test(url))
-    throw new Error('--postgres-url is no URL of Postgres; accepted: postgresql://user@host:5432/database');
+    throw new Error('--postgres-url is not a Postgres URL. Expected: postgresql://user@host:5432/database.');
   const schema = `claims_${randomUUID().slice(0, 8)}`;
   await migrated('claims', url, schema);
-  log?.(`the claims of once are in Postgres, in the schema ${schema}; everything else is in Firestore`);
+  log?.(`Deduplication claims are in the Postgres schema ${schema}. All other state is in Firestore.`);
   return {
     where: 'the claims are in Postgres',
     variables: { DEDUP_STORE: 'postgres', POSTGRES_SCHEMA: schema },

@@ -1,4 +1,4 @@
-/** What Cloud Monitoring would know of the functions' subscriptions: a sample every five seconds, the latest hour of them. */
+/** Simulates Cloud Monitoring's subscription metrics. It takes a sample every five seconds and keeps one hour. */
 import type { PubsubLook } from '../pubsub/look.ts';
 
 /** `oldest` is in seconds; the last two are rates per second of real time. */

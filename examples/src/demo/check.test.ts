@@ -167,7 +167,10 @@ test('a payload that changed on the way is lost, with a line that says so', () =
   const mangled = Buffer.from(binary.event.data.toString('utf8'));
   const report = judge([binary], [arrives(binary, { data: mangled })]);
   assert.deepEqual(kinds(report), ['corrupted', 'lost']);
-  assert.match(report.violations[0]!.text, /other data arrived than was published \(14 bytes, published 6\)/);
+  assert.match(
+    report.violations[0]!.text,
+    /the data differs from the published data \(14 bytes, published 6\)/,
+  );
 });
 
 test('attributes that changed, disappeared or appeared on the way are lost, with a line that says so', () => {
@@ -237,7 +240,7 @@ test('reports for people and for scripts say the same', () => {
   );
   const text = renderReport(report, facts);
   assert.match(text, /^in order +2 +2 +0 +│ +2 +0 +- +- +2 +0 +0$/m);
-  assert.match(text, /killed \(SIGKILL\) after 1 messages and served again 1\.5 s later/);
+  assert.match(text, /killed \(SIGKILL\) after 1 messages and were back 1\.5 s later/);
   assert.match(text, /^BROKEN: 2 violations .*2 out of order/m);
   assert.match(
     renderReport(

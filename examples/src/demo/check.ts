@@ -1,6 +1,6 @@
 /**
- * The judge: what was published and what arrived in, verdict out. Pure, and knows nothing of the toolkit's own code.
- * Every promise can be seen broken here: see the tests, which break each of them by hand.
+ * Compares the published messages with the deliveries and returns the violations. It is pure and does not use the
+ * toolkit's code. Its tests show that it detects each kind of violation.
  */
 import { outOfOrder } from './in-order-check.ts';
 import { LANES, type Lane } from './lanes.ts';

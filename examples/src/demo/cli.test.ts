@@ -40,11 +40,15 @@ async function write(name: string, lines: readonly unknown[]): Promise<string> {
 
 const refused: readonly (readonly [string, string[], RegExp])[] = [
   ['an unknown option', ['--quick'], /^demo: Unknown option '--quick'.*\n$/],
-  ['a missing file', ['--file', 'nowhere.ndjson'], /^demo: .*nowhere\.ndjson: no such file; accepted: .*\n$/],
+  [
+    'a missing file',
+    ['--file', 'nowhere.ndjson'],
+    /^demo: .*nowhere\.ndjson: no such file\. Expected: .*\.\n$/,
+  ],
   [
     'an unknown store',
     ['--store', 'memcached'],
-    /^demo: --store is "memcached"; accepted: firestore, redis, postgres\n$/,
+    /^demo: --store is "memcached"\. Expected: firestore, redis, postgres\.\n$/,
   ],
 ];
 for (const [name, args, message] of refused) {
@@ -67,7 +71,7 @@ test('a bad line is named with file, number, field and what is accepted', async 
   const { code, stdout, stderr } = await demo('--file', file);
   assert.equal(code, 2);
   assert.equal(stdout, '');
-  assert.match(stderr, /^demo: .*bad\.ndjson:2: field data is 5; accepted: a string .*\n$/);
+  assert.match(stderr, /^demo: .*bad\.ndjson:2: field data is 5\. Expected: a string .*\.\n$/);
 });
 
 test('--help prints how it is used', async () => {
@@ -113,5 +117,5 @@ test('a file of one’s own goes through the stack and a crash; what is invalid 
   });
   assert.equal(typeof seconds, 'number');
   assert.ok(maxLatenessMs >= 0);
-  assert.match(stdout, /delay-in line 12 .*: INVALID_ATTRIBUTE: attribute delay is "soon"; accepted/);
+  assert.match(stdout, /delay-in line 12 .*: INVALID_ATTRIBUTE: Attribute delay is "soon"\. Expected/);
 });

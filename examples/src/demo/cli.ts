@@ -1,7 +1,6 @@
 /**
- * `npm run demo`: shows the three guarantees hold for real messages while the functions are killed.
- * Exit code 0 only if every guarantee held; 1 if one did not or the run failed; 2 for wrong options or a bad file,
- * before anything is started.
+ * `npm run demo`: checks the three guarantees with real messages while the functions are killed. It exits with code 0
+ * if all of them held, 1 if one failed or the run failed, and 2 for invalid options or an invalid file.
  */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -1,6 +1,4 @@
-/**
- * The clients that the demo uses on the local stack: Google's own, pointed at its addresses. `close` ends all of them.
- */
+/** Creates Google's clients for the demo, pointed at the local stack. `close` closes all of them. */
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { Redis } from 'ioredis';

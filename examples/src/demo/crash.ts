@@ -1,7 +1,4 @@
-/**
- * The crash in the middle of the run: SIGKILL to all function processes, as when their instances die, and a new start
- * on the same ports, while publishing goes on.
- */
+/** Kills all function processes with SIGKILL halfway through the run, and restarts them while publishing continues. */
 import type { Clock } from 'pubsub-guarantees';
 
 type Functions = Readonly<{ kill(): Promise<void>; start(): Promise<void> }>;

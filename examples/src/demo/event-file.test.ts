@@ -38,64 +38,68 @@ const attributes = (value: unknown): string =>
 const many = Object.fromEntries(Array.from({ length: 97 }, (_, index) => [`a${index}`, 'x']));
 
 const bad: readonly (readonly [string, string, RegExp])[] = [
-  ['not JSON', '{"topic":', /not JSON .*accepted: one JSON object/],
+  ['not JSON', '{"topic":', /not JSON .*Expected: one JSON object/],
   ['deep nesting', `{"topic":${'['.repeat(100_000)}}`, /nested more than 100 levels deep/],
   ['a duplicate key', '{"topic":"dedup-in","data":"x","data":"y"}', /duplicate key "data"/],
-  ['an array', '[1]', /the line is \[1\]; accepted: one JSON object/],
-  ['an unknown field', '{"topic":"dedup-in","datta":"x"}', /unknown field "datta"; accepted: topic, /],
-  ['no topic', '{"data":"x"}', /field topic is missing; accepted: one of dedup-in, delay-in, /],
-  ['an unknown topic', '{"topic":"orders","data":"x"}', /field topic is "orders"; accepted: one of/],
-  ['a wrong publisher', '{"topic":"dedup-in","data":"x","publisher":3}', /field publisher is 3; accepted/],
+  ['an array', '[1]', /the line is \[1\]\. Expected: one JSON object/],
+  ['an unknown field', '{"topic":"dedup-in","datta":"x"}', /unknown field "datta"\. Expected: topic, /],
+  ['no topic', '{"data":"x"}', /field topic is missing\. Expected: one of dedup-in, delay-in, /],
+  ['an unknown topic', '{"topic":"orders","data":"x"}', /field topic is "orders"\. Expected: one of/],
+  ['a wrong publisher', '{"topic":"dedup-in","data":"x","publisher":3}', /field publisher is 3\. Expected/],
   [
     'afterMs as text',
     '{"topic":"dedup-in","data":"x","afterMs":"5"}',
-    /field afterMs is "5"; accepted: a whole/,
+    /field afterMs is "5"\. Expected: an integer/,
   ],
-  ['a negative afterMs', '{"topic":"dedup-in","data":"x","afterMs":-1}', /field afterMs is -1; accepted/],
-  ['a late afterMs', '{"topic":"dedup-in","data":"x","afterMs":600001}', /field afterMs is 600001; accepted/],
+  ['a negative afterMs', '{"topic":"dedup-in","data":"x","afterMs":-1}', /field afterMs is -1\. Expected/],
+  [
+    'a late afterMs',
+    '{"topic":"dedup-in","data":"x","afterMs":600001}',
+    /field afterMs is 600001\. Expected/,
+  ],
   [
     'data that is no string',
     '{"topic":"dedup-in","data":{"a":1}}',
-    /field data is \{"a":1\}; accepted: a string/,
+    /field data is \{"a":1\}\. Expected: a string/,
   ],
   [
     'both kinds of data',
     '{"topic":"dedup-in","data":"x","dataBase64":"eA=="}',
-    /field dataBase64 is .*not together/,
+    /field dataBase64 is .*because data is set/,
   ],
   [
     'bad base64',
     '{"topic":"dedup-in","dataBase64":"%%%"}',
-    /field dataBase64 is "%%%"; accepted: standard base64/,
+    /field dataBase64 is "%%%"\. Expected: standard base64/,
   ],
-  ['base64 without padding', '{"topic":"dedup-in","dataBase64":"eA"}', /field dataBase64 is "eA"; accepted/],
-  ['attributes as a list', attributes(['x']), /field attributes is \["x"\]; accepted: an object of strings/],
-  ['a number as attribute', attributes({ delay: 5 }), /field attributes\.delay is 5; accepted: a string/],
-  ['null as attribute', attributes({ delay: null }), /field attributes\.delay is null; accepted: a string/],
+  ['base64 without padding', '{"topic":"dedup-in","dataBase64":"eA"}', /field dataBase64 is "eA"\. Expected/],
+  ['attributes as a list', attributes(['x']), /field attributes is \["x"\]\. Expected: an object of strings/],
+  ['a number as attribute', attributes({ delay: 5 }), /field attributes\.delay is 5\. Expected: a string/],
+  ['null as attribute', attributes({ delay: null }), /field attributes\.delay is null\. Expected: a string/],
   [
     'a toolkit attribute',
     attributes({ originPublishTime: 'x' }),
-    /attributes\.originPublishTime is .*toolkit sets it/,
+    /attributes\.originPublishTime is .*toolkit sets this attribute/,
   ],
   [
     'what the client would replace',
     attributes({ a: '{{projectId}}' }),
     /attributes\.a is .*Google's client replaces/,
   ],
-  ['a reserved attribute', attributes({ GoogFoo: 'x' }), /attribute "GoogFoo" begins with "goog"/],
+  ['a reserved attribute', attributes({ GoogFoo: 'x' }), /Attribute "GoogFoo" begins with "goog"/],
   [
     'a long attribute',
     attributes({ a: 'é'.repeat(513) }),
-    /attribute "a" has 1026 bytes; accepted: at most 1024/,
+    /attribute "a" has 1026 bytes\. The limit is 1024/,
   ],
-  ['too many attributes', attributes(many), /field attributes has 97 entries; accepted: at most 96/],
-  ['nothing in it', '{"topic":"dedup-in"}', /neither data nor attributes; accepted/],
+  ['too many attributes', attributes(many), /field attributes has 97 entries\. Expected: at most 96/],
+  ['nothing in it', '{"topic":"dedup-in"}', /neither data nor attributes\. Pub\/Sub requires/],
   [
     'an empty ordering key',
     '{"topic":"dedup-in","data":"x","orderingKey":""}',
-    /field orderingKey is ""; accepted/,
+    /field orderingKey is ""\. Expected/,
   ],
-  ['a long wait', attributes({ delay: '601' }), /field attributes\.delay is "601"; accepted: at most 600 s/],
+  ['a long wait', attributes({ delay: '601' }), /field attributes\.delay is "601"\. Expected: at most 600 s/],
   [
     'a far due time',
     attributes({ deliverAt: '2030-02-01T08:00:00Z' }),
@@ -135,23 +139,23 @@ test('keeps an attribute that is named like a property of objects', () => {
 });
 
 test('refuses an empty file and too many publishers', () => {
-  assert.throws(() => parse('\n \n'), /my\.ndjson: no events; accepted/);
+  assert.throws(() => parse('\n \n'), /my\.ndjson: The file has no events\. Expected/);
   const lines = Array.from(
     { length: 11 },
     (_, index) => `{"topic":"dedup-in","publisher":"p${index}","data":"x"}`,
   );
   assert.throws(
     () => parse(lines.join('\n')),
-    /my\.ndjson:11: field publisher is "p10", number 11; accepted: at most 10/,
+    /my\.ndjson:11: field publisher is "p10", number 11\. Expected: at most 10/,
   );
 });
 
 test('names a file that is missing, and one that is a folder', async () => {
   await assert.rejects(
     readEvents('/nowhere/x.ndjson', NOW),
-    /^UsageError|\/nowhere\/x\.ndjson: no such file; accepted/,
+    /^UsageError|\/nowhere\/x\.ndjson: no such file\. Expected/,
   );
-  await assert.rejects(readEvents('/', NOW), /\/: is a directory; accepted/);
+  await assert.rejects(readEvents('/', NOW), /\/: is a directory\. Expected/);
 });
 
 test('the shipped file is what the generator writes, and has what the demo is about', async () => {

@@ -1,6 +1,6 @@
 /**
- * An events file: newline-delimited JSON, blank lines and comments allowed. It is read and checked whole before anything starts,
- * so that a mistake on the last line costs nothing.
+ * Reads an events file: newline-delimited JSON that may have blank lines and comments. The whole file is validated
+ * before anything starts.
  */
 import { InputError, jsonLines, readText } from 'pubsub-guarantees/internal/input';
 import { type DemoEvent, EventError, parseEvent } from './event.ts';
@@ -30,15 +30,18 @@ export function parseEvents(text: string, file: string, nowMs: number): readonly
     events.push(event);
     publishers.add(event.publisher);
     if (events.length > MOST_EVENTS) {
-      throw new UsageError(`${file}:${line}: accepted: at most ${MOST_EVENTS} events`);
+      throw new UsageError(
+        `${file}:${line}: The file has too many events. Expected: at most ${MOST_EVENTS}.`,
+      );
     }
     if (publishers.size > MOST_PUBLISHERS) {
       throw new UsageError(
-        `${file}:${line}: field publisher is "${event.publisher}", number ${publishers.size}; accepted: at most ${MOST_PUBLISHERS} different publishers`,
+        `${file}:${line}: field publisher is "${event.publisher}", number ${publishers.size}. Expected: at most ${MOST_PUBLISHERS} different publishers.`,
       );
     }
   }
-  if (events.length === 0) throw new UsageError(`${file}: no events; accepted: one JSON object on a line`);
+  if (events.length === 0)
+    throw new UsageError(`${file}: The file has no events. Expected: one JSON object per line.`);
   return events;
 }
 
@@ -61,5 +64,5 @@ function* linesOf(text: string, file: string): ReturnType<typeof jsonLines> {
 
 const asUsageError = (error: unknown): unknown =>
   error instanceof InputError
-    ? new UsageError(`${error.message}; accepted: one JSON object on each line`)
+    ? new UsageError(`${error.message.replace(/\.$/, '')}. Expected: one JSON object per line.`)
     : error;

@@ -1,7 +1,6 @@
 /**
- * One line of an events file: what to publish, by whom, and when. Everything about a line is checked here, before
- * anything starts; an error names the field, its value and what is accepted. Attributes of the wire contract are
- * not checked: an invalid one is published, and the toolkit answers with a dead letter.
+ * Validates one line of an events file. The toolkit's attributes are not validated here, so an invalid one is published
+ * and becomes a dead letter.
  */
 import { PermanentError } from 'pubsub-guarantees';
 import { checkOutgoing, LIMITS } from 'pubsub-guarantees/publish';
@@ -45,10 +44,10 @@ const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
 
 /** Throws EventError. `nowMs` is what a `deliverAt` is compared with, to refuse a wait beyond LONGEST_MS. */
 export function parseEvent(fields: unknown, line: number, nowMs: number): DemoEvent {
-  if (!isObject(fields)) throw new EventError(`the line is ${shown(fields)}; accepted: one JSON object`);
+  if (!isObject(fields)) throw new EventError(`the line is ${shown(fields)}. Expected: one JSON object.`);
   for (const name of Object.keys(fields)) {
     if (!FIELDS.includes(name)) {
-      throw new EventError(`unknown field ${shown(name)}; accepted: ${FIELDS.join(', ')}`);
+      throw new EventError(`unknown field ${shown(name)}. Expected: ${FIELDS.join(', ')}.`);
     }
   }
   const { topic, publisher = 'p1', afterMs = 0, orderingKey } = fields;
@@ -58,7 +57,7 @@ export function parseEvent(fields: unknown, line: number, nowMs: number): DemoEv
     throw refuse('publisher', publisher, 'a name of 1 to 40 letters, digits, _ and - (default p1)');
   }
   if (typeof afterMs !== 'number' || !Number.isInteger(afterMs) || afterMs < 0 || afterMs > LONGEST_MS) {
-    throw refuse('afterMs', afterMs, `a whole number of milliseconds from 0 to ${LONGEST_MS} (default 0)`);
+    throw refuse('afterMs', afterMs, `an integer number of milliseconds from 0 to ${LONGEST_MS} (default 0)`);
   }
   if (orderingKey !== undefined && (typeof orderingKey !== 'string' || orderingKey === '')) {
     throw refuse('orderingKey', orderingKey, 'a string of 1 to 1024 bytes, or no such field');
@@ -80,11 +79,11 @@ export function parseEvent(fields: unknown, line: number, nowMs: number): DemoEv
 function parseData(fields: Record<string, unknown>): Buffer {
   const { data, dataBase64 } = fields;
   if (data !== undefined && dataBase64 !== undefined) {
-    throw refuse('dataBase64', dataBase64, 'not together with data');
+    throw refuse('dataBase64', dataBase64, 'no value, because data is set');
   }
   if (data !== undefined) {
     if (typeof data !== 'string') throw refuse('data', data, 'a string (binary data: dataBase64)');
-    if (!data.isWellFormed()) throw refuse('data', data, 'a string without half a surrogate pair');
+    if (!data.isWellFormed()) throw refuse('data', data, 'a string without unpaired surrogates');
     return Buffer.from(data, 'utf8');
   }
   if (dataBase64 === undefined) return Buffer.alloc(0);
@@ -99,7 +98,7 @@ function parseAttributes(value: unknown): Record<string, string> {
   const entries = Object.entries(value).map(([key, item]): [string, string] => {
     if (typeof item !== 'string') throw refuse(`attributes.${key}`, item, 'a string');
     if (TOOLKIT_ONLY.includes(key)) {
-      throw refuse(`attributes.${key}`, item, 'no such attribute: the toolkit sets it');
+      throw refuse(`attributes.${key}`, item, 'no value, because the toolkit sets this attribute');
     }
     if (`${key}${item}`.includes(PROJECT_TOKEN)) {
       throw refuse(
@@ -118,7 +117,7 @@ function checkLimits(event: DemoEvent): void {
   const most = LIMITS.attributes - OWN_ATTRIBUTES;
   if (count > most) {
     throw new EventError(
-      `field attributes has ${count} entries; accepted: at most ${most} (the toolkit adds ${OWN_ATTRIBUTES} to the ${LIMITS.attributes} of Pub/Sub)`,
+      `field attributes has ${count} entries. Expected: at most ${most} (the toolkit adds ${OWN_ATTRIBUTES} to the ${LIMITS.attributes} of Pub/Sub).`,
     );
   }
   try {
@@ -154,7 +153,7 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
 
 function refuse(field: string, value: unknown, accepted: string): EventError {
   const is = value === undefined ? 'missing' : shown(value);
-  return new EventError(`field ${field} is ${is}; accepted: ${accepted}`);
+  return new EventError(`field ${field} is ${is}. Expected: ${accepted}.`);
 }
 
 function shown(value: unknown): string {

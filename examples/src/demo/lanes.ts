@@ -1,6 +1,4 @@
-/**
- * The four lanes of the local stack, and what each of them promises. The checker judges a lane by this table alone.
- */
+/** The four demo topics (lanes) and the guarantees that the checker expects from each. */
 
 type Promises = Readonly<{ once: boolean; later: boolean; inOrder: boolean }>;
 

@@ -1,8 +1,8 @@
 /**
- * Logical messages: which publish calls mean the same message. The rule is the contract's, worked out here from the
- * file alone and not with the toolkit's code, so that the two can disagree:
- * the same `dedupId` with the same bytes is one message; where order is promised, so is the same number of one stream
- * with the same bytes; everything else stands for itself and is known by the message ID that publish() gave.
+ * Groups publish calls into logical messages. It does not use the toolkit's code, so that the two can disagree.
+ *
+ * Calls with the same `dedupId` and data are one message. On an ordered topic, so are calls with the same stream,
+ * sequence number and data. Any other call is identified by its message ID.
  */
 import { createHash } from 'node:crypto';
 import { LANES, type Lane } from './lanes.ts';

@@ -1,7 +1,6 @@
 /**
- * What has neither been delivered nor dead-lettered yet, and what each of it waits for. A message behind a number
- * that the file never publishes is held by the toolkit, rightly, for as long as the number is missing: waiting longer
- * for it is hopeless, and the report names the number.
+ * Lists the messages that are neither delivered nor dead-lettered, with the reason. If a message waits for a sequence
+ * number that the file never publishes, the demo stops waiting and reports that number.
  */
 import { type Position, positionOf } from './logical.ts';
 import { nameOf, type Trace } from './trace.ts';

@@ -1,6 +1,4 @@
-/**
- * What a run observes: facts only, written down by the publishers and the subscribers, judged by `check` alone.
- */
+/** The facts that the publishers and subscribers record for `check`. */
 import type { DemoEvent } from './event.ts';
 
 /** One publish call. */

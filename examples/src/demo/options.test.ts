@@ -29,20 +29,17 @@ const bad: readonly (readonly [string[], RegExp])[] = [
   [['--fle', 'x'], /Unknown option '--fle'/],
   [['x.ndjson'], /Unexpected argument 'x\.ndjson'/],
   [['--file'], /'--file <value>' argument missing/],
-  [['--file', ''], /--file is empty; accepted/],
-  [['--store', 'mongo'], /--store is "mongo"; accepted: firestore, redis, postgres/],
-  [['--store', 'redis'], /--redis-url is missing; accepted/],
-  [['--postgres-url', 'postgresql://h/d'], /--postgres-url is given; accepted: only with --store postgres/],
+  [['--file', ''], /--file is empty\. Expected/],
+  [['--store', 'mongo'], /--store is "mongo"\. Expected: firestore, redis, postgres/],
+  [['--store', 'redis'], /--redis-url is missing\. Expected/],
+  [['--postgres-url', 'postgresql://h/d'], /--postgres-url requires --store postgres/],
   [
     ['--store', 'postgres', '--postgres-url', 'secret'],
-    /^--postgres-url is no URL of Postgres; accepted: postgresql:/,
+    /^--postgres-url is not a Postgres URL\. Expected: postgresql:/,
   ],
-  [
-    ['--store', 'postgres', '--redis-url', 'redis://x'],
-    /--redis-url is given; accepted: only with --store redis/,
-  ],
-  [['--redis-url', 'redis://x'], /--redis-url is given; accepted: only with --store redis/],
-  [['--store', 'redis', '--redis-url', 'localhost'], /--redis-url is "localhost"; accepted: redis:/],
+  [['--store', 'postgres', '--redis-url', 'redis://x'], /--redis-url requires --store redis/],
+  [['--redis-url', 'redis://x'], /--redis-url requires --store redis/],
+  [['--store', 'redis', '--redis-url', 'localhost'], /--redis-url is "localhost"\. Expected: redis:/],
 ];
 
 for (const [args, message] of bad) {

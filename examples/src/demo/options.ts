@@ -1,7 +1,4 @@
-/**
- * The demo's command line. Anything that is not understood is refused: a misspelled option must not start a run that
- * does something else.
- */
+/** Parses the demo's command line and rejects unknown options. */
 import { parseArgs } from 'node:util';
 
 /** The command was called wrongly: one line for people, exit code 2. */
@@ -22,15 +19,24 @@ export type DemoOptions = Readonly<{
 
 export const USAGE = `Usage: npm run demo -- [options]
 
-  --file FILE         events to publish, one JSON object a line (default: the shipped examples/events.ndjson)
-  --json              end with one line of JSON on standard output
-  --store STORE       where the claims of "once" are kept: firestore (default), redis or postgres
-  --redis-url URL     with --store redis: redis://host:port
-  --postgres-url URL  with --store postgres: postgresql://user@host:5432/database (default: a Postgres of this machine)
-  --official          on Google's own Pub/Sub and Firestore emulators, where they are installed
-  --help              this text
+  --file FILE         Publish the events in FILE (default: examples/events.ndjson).
+  --json              Print the results as a final line of JSON.
+  --store STORE       Store deduplication claims in firestore (default), redis or postgres.
+  --redis-url URL     Connect to redis://host:port. Required with --store redis.
+  --postgres-url URL  Use this database for --store postgres (default: a temporary server).
+  --official          Run Google's Pub/Sub and Firestore emulators, which must be installed.
+  --help              Show this help.
 
-Exit code 0: every guarantee held. 1: one did not, or the run failed. 2: wrong options or a bad events file.`;
+Each line of an events file is a JSON object with these fields:
+
+  topic               dedup-in, delay-in, fifo-in or pipeline-in. Required.
+  data, dataBase64    The message body, as text or as base64.
+  attributes          An object of strings. A message with invalid attributes becomes a dead letter.
+  orderingKey         Pub/Sub's ordering key.
+  publisher           The name of the client that publishes it (default p1, at most ten names).
+  afterMs             When to publish it, from 0 (default) to 600000 ms after the start.
+
+The exit code is 0 if every guarantee held, 1 if one failed or the run failed, and 2 for invalid input.`;
 
 /** Throws UsageError. */
 export function parseOptions(args: readonly string[]): DemoOptions {
@@ -44,27 +50,29 @@ export function parseOptions(args: readonly string[]): DemoOptions {
     help,
   } = parse(args);
   if (store !== 'firestore' && store !== 'redis' && store !== 'postgres') {
-    throw new UsageError(`--store is ${JSON.stringify(store)}; accepted: firestore, redis, postgres`);
+    throw new UsageError(`--store is ${JSON.stringify(store)}. Expected: firestore, redis, postgres.`);
   }
   if (store === 'redis' && redisUrl === undefined && !help) {
-    throw new UsageError('--redis-url is missing; accepted: redis://host:port (required with --store redis)');
+    throw new UsageError(
+      '--redis-url is missing. Expected: redis://host:port (required with --store redis).',
+    );
   }
   if (store !== 'redis' && redisUrl !== undefined) {
-    throw new UsageError('--redis-url is given; accepted: only with --store redis');
+    throw new UsageError('--redis-url requires --store redis.');
   }
   if (redisUrl !== undefined && !isRedisUrl(redisUrl)) {
-    throw new UsageError(`--redis-url is ${JSON.stringify(redisUrl)}; accepted: redis://host:port`);
+    throw new UsageError(`--redis-url is ${JSON.stringify(redisUrl)}. Expected: redis://host:port.`);
   }
   if (store !== 'postgres' && postgresUrl !== undefined) {
-    throw new UsageError('--postgres-url is given; accepted: only with --store postgres');
+    throw new UsageError('--postgres-url requires --store postgres.');
   }
   if (postgresUrl !== undefined && !isPostgresUrl(postgresUrl)) {
     // It may hold a password: it is not repeated.
     throw new UsageError(
-      '--postgres-url is no URL of Postgres; accepted: postgresql://user@host:5432/database',
+      '--postgres-url is not a Postgres URL. Expected: postgresql://user@host:5432/database.',
     );
   }
-  if (file === '') throw new UsageError('--file is empty; accepted: the path of an events file');
+  if (file === '') throw new UsageError('--file is empty. Expected: the path of an events file.');
   return {
     ...(file !== undefined && { file }),
     json,
@@ -92,7 +100,7 @@ function parse(args: readonly string[]) {
     }).values;
   } catch (error) {
     const text = error instanceof Error ? error.message.replaceAll(/\s+/g, ' ') : String(error);
-    throw new UsageError(`${text}; see npm run demo -- --help`);
+    throw new UsageError(`${text.replace(/\.$/, '')}. See npm run demo -- --help.`);
   }
 }
 

@@ -1,6 +1,4 @@
-/**
- * Says on standard error what the demo is doing: on a terminal one line that changes, elsewhere a line now and then.
- */
+/** Shows progress on standard error: one updating line on a terminal, and an occasional line otherwise. */
 
 type Output = Readonly<{ isTTY?: boolean; columns?: number; write(text: string): unknown }>;
 

@@ -1,6 +1,6 @@
 /**
- * Publishes the events with Google's own client, one client for each publisher named in the file, each event at its
- * time. Nothing is retried here beyond what the client does by itself: a publish that fails is written down as failed.
+ * Publishes each event at its time, with one Google client per publisher. It adds no retries, and records failed
+ * publishes.
  */
 import type { PubSub, Topic } from '@google-cloud/pubsub';
 import { type Clock, sleep } from 'pubsub-guarantees';

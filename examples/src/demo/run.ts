@@ -1,7 +1,6 @@
 /**
- * One run of the demo: starts a stack of its own, publishes, kills the functions half-way and starts them again while
- * publishing goes on, waits until everything has arrived or the time is up, and judges. Whatever happens, everything
- * that was started is closed.
+ * Runs the demo: starts a stack, publishes, kills and restarts the functions, waits for the deliveries and checks them.
+ * It always closes everything that it started.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, sleep } from 'pubsub-guarantees';

@@ -1,9 +1,6 @@
 /**
- * The subscribers of the demo, written as a user writes one whose handler must take effect once. Each is the toolkit's
- * pull receiver with the toolkit's `dedup` around its own handler, because a function that was killed between a publish
- * and its confirmation publishes the message again, and only the subscriber can recognise that.
- *
- * It writes down every arrival before the gate, and whether the handler behind the gate ran for it.
+ * The demo's subscribers. Each uses `dedup`, because a function that is killed right after a publish sends the message
+ * again. They record every arrival and whether the handler ran for it.
  */
 import type { PubSub } from '@google-cloud/pubsub';
 import {

@@ -1,7 +1,4 @@
-/**
- * The report for people: published and delivered side by side, then what was broken, then one line of verdict; and
- * the same figures as one line of JSON.
- */
+/** Formats the report, as a table with violations and a verdict, or as one line of JSON. */
 import type { Counts, Report } from './check.ts';
 
 export type RunFacts = Readonly<{
@@ -13,10 +10,10 @@ export type RunFacts = Readonly<{
 }>;
 
 const LEGEND = [
-  'sent: messages published · distinct: different ones · again: repeated on purpose',
-  'ran: the subscribers’ handlers ran · twice: for one message · max late: after the',
-  'due time, while the functions were down included · dead: refused, with a reason',
-  'A dash: no such promise on this topic.',
+  'sent: publishes · distinct: unique messages · again: deliberate duplicates',
+  'ran: handler calls · twice: repeated handler calls · dead: dead letters',
+  'max late: longest wait after the due time, including the functions’ downtime',
+  'A dash means that the topic does not make that guarantee.',
 ];
 
 /** More lines than a reader reads are left out; the counts say how many there are. */
@@ -26,19 +23,19 @@ export function renderReport(report: Report, facts: RunFacts): string {
   const lines = [...renderTable(report), ...LEGEND, ''];
   if (facts.killedAfter !== undefined && facts.backAfterMs !== undefined) {
     lines.push(
-      `The functions were killed (SIGKILL) after ${facts.killedAfter} messages and served again ${seconds(facts.backAfterMs)} later.`,
-      'What was published meanwhile waited in Pub/Sub.',
+      `The functions were killed (SIGKILL) after ${facts.killedAfter} messages and were back ${seconds(facts.backAfterMs)} later.`,
+      'Messages published in the meantime waited in Pub/Sub.',
     );
   }
   if (report.total.repeats > 0) {
     lines.push(
-      `${report.total.repeats} extra copies reached the subscribers: a process that dies between a publish and its record`,
-      'publishes again, under the same dedupId. The subscribers use `once` too, and ran their handlers for none of them.',
+      `${report.total.repeats} extra copies reached the subscribers. A function that crashes right after a publish`,
+      'publishes again with the same dedupId. The subscribers also deduplicate, so they dropped every copy.',
     );
   }
   if (report.total.foreseen > 0) {
     lines.push(
-      `Published more than once to a topic without "once", recognised by dedupId: ${report.total.foreseen}`,
+      `Duplicates that the subscribers dropped on topics without deduplication: ${report.total.foreseen}`,
     );
   }
   lines.push(...section('Dead letters, with their reasons:', report.deadLetters));
@@ -129,7 +126,7 @@ function section(title: string, lines: readonly string[]): string[] {
 function renderVerdict({ total, held, violations }: Report, facts: RunFacts): string {
   const took = `in ${facts.seconds.toFixed(1)} s`;
   if (held) {
-    const dead = total.deadLettered === 0 ? '' : ` (${total.deadLettered} refused, in the dead letters)`;
+    const dead = total.deadLettered === 0 ? '' : ` (${total.deadLettered} dead-lettered)`;
     return `HELD: of ${total.distinct} different messages, sent ${total.published} times in all, ${total.delivered} took effect, each once${dead}; none early, none out of order, none lost, ${took}`;
   }
   return `BROKEN: ${violations.length} ${violations.length === 1 ? 'violation' : 'violations'} (${total.duplicatesDelivered} delivered twice, ${total.early} early, ${total.outOfOrder} out of order, ${total.lost} lost), ${took}`;

@@ -1,7 +1,6 @@
 /**
- * Puts what arrived beside what was published. An arrival counts for a logical message only if identity, bytes and
- * the publisher's attributes are all as published; anything else is a violation, and the message it should have been
- * stays undelivered.
+ * Matches arrivals to published messages. An arrival matches only if its identity, data and publisher attributes are
+ * unchanged. Any other arrival is a violation.
  */
 import { hasIdentity, type Logical, logicalMessages, positionOf, sameBytes } from './logical.ts';
 import type { Arrival, DeadLetter, Observed, Published } from './observed.ts';
@@ -103,7 +102,7 @@ function place(found: readonly Building[], arrival: Arrival): Violation | undefi
     const was = first.logical.calls[0]?.event.data.length;
     return {
       kind: 'corrupted',
-      text: `${nameOf(first)}: other data arrived than was published (${arrival.data.length} bytes, published ${was})`,
+      text: `${nameOf(first)}: the data differs from the published data (${arrival.data.length} bytes, published ${was})`,
     };
   }
   const same = bytes.filter(({ call }) => sameAttributes(call, arrival));
@@ -112,7 +111,7 @@ function place(found: readonly Building[], arrival: Arrival): Violation | undefi
   if (same.length === 0) {
     return {
       kind: 'corrupted',
-      text: `${nameOf(trace)}: other attributes or ordering key arrived than were published`,
+      text: `${nameOf(trace)}: the attributes or ordering key differ from the published ones`,
     };
   }
   trace.arrivals.push({

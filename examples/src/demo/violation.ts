@@ -1,4 +1,4 @@
-/** One broken promise, in words for people. */
+/** A violated guarantee, with a description. */
 export type Violation = Readonly<{
   kind: 'duplicate' | 'early' | 'out of order' | 'lost' | 'corrupted' | 'unexpected' | 'not published';
   text: string;

@@ -1,6 +1,5 @@
 /**
- * When a run is over: everything that can come has come and nothing more comes for a while, or the time is up.
- * Pure; the run looks here a few times a second.
+ * Decides when a run is over: either all possible messages have arrived and the topics are quiet, or the time is up.
  */
 import { missingOf } from './missing.ts';
 import type { Observed } from './observed.ts';

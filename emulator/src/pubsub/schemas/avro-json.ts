@@ -2,7 +2,7 @@
  * Avro's JSON encoding (https://avro.apache.org/docs/1.11.1/specification/#json-encoding): the value of a union stands
  * under the name of its type, and every field of a record is there, defaults or not; what a record does not have is passed
  * over. `avsc` has the last word; it fills fields in that are missing, so they are looked for here. Where the service's
- * own words for a violation were recorded, these are they: see docs/decisions/0052.
+ * own words for a violation were recorded, these are they.
  */
 import type avsc from 'avsc';
 import { checkJsonDepth } from '../../input/index.js';

@@ -1,7 +1,6 @@
 /**
- * The binary form of a message. The service is stricter than readers of Protocol Buffers are: a field number that the
- * message does not have, or has with another wire type, is refused (docs/decisions/0052). So each tag is looked at here;
- * `protobufjs` reads what is behind it, and has the last word on required fields.
+ * Validates a binary message. Users report that the service, unlike ordinary readers, rejects a field whose number is
+ * unknown or whose wire type is wrong. So this checks each tag, and `protobufjs` checks the values and required fields.
  */
 import protobuf from 'protobufjs';
 

@@ -21,8 +21,8 @@ function demo(...args: string[]): Promise<Readonly<{ code: number; out: string; 
 
 test('a wrong option is one line and exit code 2, before anything is started', async () => {
   for (const [args, message] of [
-    [['--orders', '0'], /^demo: --orders is "0"; accepted: 1 to 2000\n$/],
-    [['--kills', 'all'], /^demo: --kills is "all"; accepted: 0 to 500\n$/],
+    [['--orders', '0'], /^demo: --orders is "0"\. Expected: 1 to 2000\.\n$/],
+    [['--kills', 'all'], /^demo: --kills is "all"\. Expected: 0 to 500\.\n$/],
     [['--colour'], /^demo: Unknown option '--colour'/],
   ] as const) {
     const { code, out, err } = await demo(...args);

@@ -1,6 +1,6 @@
 /**
- * `npm run demo:saga`: shows that each saga ends whole, while every process that works on it is killed. Exit code 0 only if
- * no effect is there twice, none is half done and no saga is open; 1 otherwise; 2 for wrong options.
+ * `npm run demo:saga`: checks that every saga completes or compensates while its processes are killed. It exits with
+ * code 0 on success, 1 if an effect is repeated or a saga is partial or unfinished, and 2 for invalid options.
  */
 import { parseArgs } from 'node:util';
 import { systemClock } from 'pubsub-guarantees';
@@ -10,10 +10,10 @@ import type { RunFacts } from './run.ts';
 
 const USAGE = `npm run demo:saga -- [options]
 
-  --orders N   how many sagas, 1 to 2000 (default 64)
-  --kills N    how many SIGKILLs, 0 to 500, one process after the other (default 5: each process once)
-  --limit S    seconds until what is open is counted as open, 1 to 3600 (default 300)
-  --json       the last line alone
+  --orders N   Run N sagas, from 1 to 2000 (default 64).
+  --kills N    Kill N processes in rotation, from 0 to 500 (default 5, which kills each one once).
+  --limit S    Stop waiting for unfinished sagas after S seconds, from 1 to 3600 (default 300).
+  --json       Print only the final line of JSON.
   --help`;
 
 class UsageError extends Error {}
@@ -43,7 +43,7 @@ function optionsOf(args: readonly string[]): Options {
 function wholeNumber(name: string, text: string, least: number, most: number): number {
   const value = /^\d{1,4}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= least && value <= most) return value;
-  throw new UsageError(`--${name} is ${JSON.stringify(text)}; accepted: ${least} to ${most}`);
+  throw new UsageError(`--${name} is ${JSON.stringify(text)}. Expected: ${least} to ${most}.`);
 }
 
 async function main(): Promise<number> {
@@ -107,9 +107,9 @@ function table({ ends, counted, killed, kitchenDied, backlog }: RunFacts, held: 
     ...rows.map(line),
     '',
     `SIGKILL: ${names.join(', ')}; the kitchen, between its commit and its reply: ${kitchenDied}`,
-    `effects: ${counted.effects.length} committed; ${counted.dropped} runs of a handler were dropped with their transaction`,
+    `effects: ${counted.effects.length} committed; ${counted.dropped} handler calls were rolled back`,
     `left in subscriptions: ${backlog}`,
-    held ? 'held: every saga is whole' : 'NOT held',
+    held ? 'held: every saga completed or compensated' : 'NOT held',
   ].join('\n');
 }
 

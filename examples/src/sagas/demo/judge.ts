@@ -1,7 +1,4 @@
-/**
- * What the demo counts, from the participants' own book and nothing else: whether each saga has all of its effects or none,
- * and none of them twice. Pure.
- */
+/** Checks, using only the participants' records, that each saga has all of its effects or none, and no effect twice. */
 import type { Counted, Effect } from '../effects.ts';
 
 /** How a saga stood at the end of the run. */

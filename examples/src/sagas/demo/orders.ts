@@ -1,4 +1,4 @@
-/** The orders of the demo: what each kind of them meets on its way. Pure. */
+/** The demo's orders, and the failure that each kind of order causes. */
 import type { FoodOrder } from '../food-order.ts';
 
 type Kind = Readonly<{ kind: string; share: number; to: string; dish: string }>;

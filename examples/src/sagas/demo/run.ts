@@ -1,8 +1,6 @@
 /**
- * The demo's run: the local stack with the function `saga`, four participants as processes, orders with at most some of them
- * open at once, and SIGKILL to one process after the other while they are.
- *
- * It ends when every saga has ended, or with `signal`; what is open then is printed as open.
+ * Runs the saga demo on the local stack, with the `saga` function and four participant processes. It places orders and
+ * kills the processes in rotation until every saga has ended or `signal` aborts.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

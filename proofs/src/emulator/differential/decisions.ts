@@ -1,6 +1,6 @@
 /**
  * The differences from Google's emulators (Pub/Sub 0.8.20, Firestore 1.19.9) that stay, each with its reason. A decision
- * covers as little as it can, so that it hides no other difference. Those that were mended are in decision 0102.
+ * covers as little as it can, so that it hides no other difference.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Difference, Rules } from './compare.ts';
