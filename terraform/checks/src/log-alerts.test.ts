@@ -394,7 +394,7 @@ test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud
     for (const [republisher, outboxes, says] of [
       ['{}', '[]', /republisher must have either app_engine or cloud_run/],
       ['{ app_engine = "a", cloud_run = "b" }', '[]', /republisher must have either/],
-      ['null', '["other"]', /outboxes must be names that functions has/],
+      ['null', '["other"]', /Each name in outboxes must be a key of functions/],
     ] as const) {
       await writeFile(file, watched(republisher, outboxes));
       const { code, output } = await runPlan(there!, 'existing-project');
