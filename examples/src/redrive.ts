@@ -36,7 +36,7 @@ async function republish(message: Message): Promise<void> {
     ...(orderingKey && { orderingKey }),
   });
   message.ack();
-  console.log(message.id, attributes['deadLetterReason']);
+  process.stdout.write(`Republished dead letter ${message.id}.\n`);
 }
 
 // A failed publish stops the process, and the dead letter stays in its subscription.
