@@ -13,7 +13,7 @@ async function run({ command, request, json }: Invocation): Promise<void> {
   if (result.hasOpenClient) exitAfterOutput(result.exitCode ?? 0);
 }
 
-/** A pipe may not have taken all of the output yet. */
+/** Waits until a pipe has accepted all of the output. */
 function exitAfterOutput(code: number): void {
   process.stdout.write('', () => process.exit(code));
 }
