@@ -138,10 +138,7 @@ suite('getting started', { concurrency: true }, () => {
     const [publish] = commandsOf('pubsub-guarantees publish');
     await Promise.all([run(publish), run(publish)]);
     await untilAcknowledged();
-    assert.deepEqual(await printed(2, /Z {2}billing +a duplicate: .*dedupId=hello-1/), [
-      'published',
-      'hello',
-    ]);
+    assert.deepEqual(await printed(2, /Z {2}billing +duplicate: .*dedupId=hello-1/), ['published', 'hello']);
     const lookup = 'pubsub-guarantees desk lookup --dedup-id hello-1';
     const [found] = await Promise.all([
       // With the shell's prefix, the command would fail.

@@ -186,7 +186,7 @@ test('names a busy port, and leaves no file behind', async (t) => {
   const shop = project(t, SUBSCRIBER);
   const dev = shop.dev('--port-base', String(base));
   assert.equal(await dev.ended, 1);
-  assert.match(dev.err(), new RegExp(`^error: port ${base + 1} .* is taken .*--port-base\\n$`));
+  assert.match(dev.err(), new RegExp(`^error: port ${base + 1} .* is taken .*--port-base\\.\\n$`));
   assert.deepEqual(readdirSync(shop.path('.pubsub-guarantees')), ['.gitignore']);
 });
 

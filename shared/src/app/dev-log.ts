@@ -4,9 +4,9 @@ import { escapeControls } from '../core/shown-value.ts';
 
 /** The acknowledgements that explain why a handler did not run. */
 const OUTCOMES: Readonly<Record<string, string>> = {
-  duplicate: 'a duplicate: acknowledged without a run',
+  duplicate: 'duplicate: acknowledged without running the handler',
   held: 'held until its stream continues',
-  stale: 'stale: acknowledged without a run',
+  stale: 'stale: acknowledged without running the handler',
 };
 
 /** These events repeat the previous line, for alerts that filter on the old name. */
