@@ -12,7 +12,7 @@ const OUTCOMES: Readonly<Record<string, string>> = {
 /** These events repeat the previous line, for alerts that filter on the old name. */
 const DEPRECATED_EVENTS = new Set<unknown>(['order_halted', 'dedup_foreign']);
 const UNBLOCK_HINT =
-  'Resume or skip it in Desk, or with `pubsub-guarantees desk streams`. The stream then continues within a minute.';
+  'Resume or skip it in Desk, or find its key with `pubsub-guarantees desk streams list`. The stream then continues within a minute.';
 const HIDDEN_FIELDS = new Set(['outcome', 'stack_trace', 'traceId', 'spanId', 'traceSampled']);
 
 export function devLog(source: string, now: () => number): Log {

@@ -46,7 +46,7 @@ export async function runStreams(
       if (stream === undefined) {
         throw new PermanentError(
           'STREAM_UNKNOWN',
-          `This consumer has received no message with the key ${shown(command.key)}${source === '' ? '' : ` through ${shown(source)}`}.`,
+          `This consumer has received no message with the key ${shown(command.key)}${source === '' ? '' : ` through ${shown(source)}`}. Run "streams list" to see the keys and their sources.`,
         );
       }
       return {
