@@ -1,12 +1,13 @@
 /**
- * Limits which messages may start while the process runs a message that may crash it.
+ * Limits which messages of one `orderedDelivery` may start while it runs a message that may crash the process.
  *
  * A crash costs every running message an attempt. A *suspect*, a message that was running during an earlier crash,
  * therefore needs a stricter permit as its attempts run out:
  *
  * - `open`: may start unless another message is running alone. Every ordinary message has this permit.
  * - `turn`: also excludes other `turn` holders, so one crash counts against only one of them.
- * - `alone`: excludes all other ordered messages, so a crash must be this message's fault.
+ * - `alone`: excludes all other ordered messages of this `orderedDelivery`. Other subscribers, and messages without a
+ *   sequence number, keep running and can still crash the process.
  *
  * A permit covers one number. A stream that waits for a permit holds no lease and no other permit, and waits only until
  * its deadline. After a message has run alone, the others get an equal amount of time before the next one may. All of
