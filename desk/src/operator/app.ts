@@ -145,8 +145,12 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
     return context.html(framed([filter, ...content]));
   } catch (error) {
     const { status, text } = failureOf(error, desk);
+    const isJustOpened = !isPost && Object.keys(typed).length === 0;
     // Opening a page that needs input is not an error until the form is submitted.
-    if (status === 400 && !isPost && Object.keys(typed).length === 0) return context.html(framed(openForm));
+    if (status === 400 && isJustOpened) return context.html(framed(openForm));
+    // The menu also links to features that the deployment does not use.
+    if (status === 404 && isJustOpened && action.isInMenu)
+      return context.html(framed([blockHtml({ kind: 'text', text }, reader)]));
     return context.html(framed(status === 403 ? [] : openForm, { kind: 'failed', text }), status);
   }
 }

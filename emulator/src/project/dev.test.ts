@@ -149,8 +149,25 @@ test('serves Desk without any function, and starts again after SIGKILL', async (
   await publish('billing-dead-letters', 'failed');
   await until(() => killed.out().includes('deadLetterConsumer=billing'), 'the dead letter is stored');
   assert.match(await request('desk/dead-letters/groups'), /billing/);
-  for (const page of ['', 'topics', 'waiting', 'streams', 'overview', 'doctor'])
-    await request(`desk/${page}`);
+  // Iterating over a Set also visits the entries that are added on the way.
+  const pages = new Set(['desk/']);
+  for (const path of pages) {
+    const page = await request(path);
+    assert.doesNotMatch(page, /role="alert"/, path);
+    for (const [menu] of page.matchAll(/<nav (?:id="menu"|class="tabs").*?<\/nav>/gs))
+      for (const [, href = ''] of menu.matchAll(/href="\/([^"]+)"/g)) pages.add(href);
+  }
+  for (const [action, emptyState] of [
+    ['streams/list', /no function or subscriber that uses ordering/],
+    ['schedules/list', /no function or subscriber that keeps schedules/],
+    ['outbox/status', /no function or subscriber that uses an outbox/],
+  ] as const) {
+    assert.ok(pages.has(`desk/${action}`), action);
+    assert.match(await request(`desk/${action}`), emptyState);
+    const response = await fetch(`${environment['LOCAL_STACK_CONTROL']}/desk/api/v1/${action}`);
+    assert.equal(response.status, 404);
+    assert.match(await response.text(), /"code":"DESK_NOT_FOUND"/);
+  }
   killed.process.kill('SIGKILL');
   await killed.ended;
 

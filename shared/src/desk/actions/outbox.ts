@@ -30,7 +30,10 @@ const mayUseOutbox = ({ hasOutbox, kind, delays }: DescribedFunction): boolean =
 /** Consumers with the same prefix share their outbox and counters, which is the usual case. */
 function storesFor({ description, storesOf }: Desk, named: string | undefined): Stores {
   const among = description.functions.filter((described) => mayUseOutbox(described) || described.streams);
-  if (among.length === 0) throw notFound('function or subscriber that uses an outbox or counters');
+  if (among.length === 0)
+    throw notFound(
+      'function or subscriber that uses an outbox or counters. Set OUTBOX to "on" for a function, or OUTBOX_SCHEMA for Desk if your outbox is in Postgres',
+    );
   const places = new Set(among.map(placeOf));
   return storesOf(functionOf(among, named ?? (places.size === 1 ? among[0]?.consumer : undefined)));
 }

@@ -11,7 +11,10 @@ import * as parameter from '../core/parameters.ts';
 import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
 import { scheduleStatus } from '../diagnosis/lookup.ts';
 
-export const SCHEDULING = consumersWith(({ delays }) => delays !== undefined && delays.ledger !== 'off');
+export const SCHEDULING = consumersWith(
+  ({ delays }) => delays !== undefined && delays.ledger !== 'off',
+  'function or subscriber that keeps schedules. Add a delay function, or set "later" on a subscriber',
+);
 
 export const FILTER = {
   consumer: CONSUMER,

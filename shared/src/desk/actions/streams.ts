@@ -13,7 +13,10 @@ import * as parameter from '../core/parameters.ts';
 import { type Cell, link, links, nextPage, type Values } from '../core/view.ts';
 import { describeStream, messagesText } from '../diagnosis/stream-text.ts';
 
-export const ORDERED = consumersWith(({ streams }) => streams !== undefined);
+export const ORDERED = consumersWith(
+  ({ streams }) => streams !== undefined,
+  'function or subscriber that uses ordering. Add a fifo function, or set "inOrder" on a subscriber',
+);
 
 export function operationsOf(desk: Desk, described: DescribedFunction): StreamOperations {
   const { streams, payloads } = desk.storesOf(described);

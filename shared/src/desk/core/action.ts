@@ -39,7 +39,10 @@ export type Action<Declared extends Parameters = Parameters, Result extends obje
   summary: string;
   /** The minimum role. A `reader` action shows message content, so it is rejected if the actor has `hidesData`. */
   role: Role;
-  /** Whether the menu links to the action's page. */
+  /**
+   * Whether the menu links to the action's page. If such an action rejects with `DESK_NOT_FOUND` without any input, the
+   * page shows the error's message as its empty state.
+   */
   isInMenu?: true;
   /** Refreshes the visible page every 2 s, or every 30 s with `slowly`. */
   isLive?: true | 'slowly';

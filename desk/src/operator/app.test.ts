@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock } from 'pubsub-guarantees';
+import type { Desk } from 'pubsub-guarantees/desk';
+import { operatorApp } from './app.ts';
+import { menuCounts } from './menu-counts.ts';
+
+/** Returns where the menu entry Runs redirects to, in a deployment without functions. */
+async function openRuns(orchestrators: readonly object[], jobs: Desk['jobs']): Promise<string | null> {
+  const desk = {
+    description: { functions: [], orchestrators },
+    records: {},
+    clock: systemClock(),
+    publisher: { publish: () => assert.fail('The redirect must not publish.') },
+    sagasOf: () => ({ read: async () => undefined, list: async () => ({ items: [] }) }),
+    jobs,
+  } as unknown as Desk;
+  const app = operatorApp({
+    desk: async () => desk,
+    identify: () => ({ name: 'viewer', how: 'test', role: 'viewer' }),
+    frame: () => ({ brand: 'shop' }),
+    counts: menuCounts(async () => ({}), 0),
+  });
+  // An unreadable saga store also leads to Sagas, so rule that out.
+  const sagas = await app.request('/desk/api/v1/sagas/list');
+  assert.equal(sagas.status, 200, await sagas.text());
+  const response = await app.request('/desk/runs');
+  assert.equal(response.status, 302);
+  return response.headers.get('location');
+}
+
+const jobs: Desk['jobs'] = () => assert.fail('The redirect must not open the job database.');
+
+test('Runs opens Jobs if there is a job database and no orchestrator', async () => {
+  assert.equal(await openRuns([], jobs), '/desk/jobs/list');
+});
+
+test('Runs opens Sagas if there is an orchestrator, or no job database', async () => {
+  assert.equal(await openRuns([{ consumer: 'orders', topic: 'orders' }], jobs), '/desk/sagas/list?state=all');
+  assert.equal(await openRuns([], undefined), '/desk/sagas/list?state=all');
+});
