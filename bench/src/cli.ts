@@ -178,9 +178,9 @@ if (name === '--list' && rest.length === 0) {
   const size = benchmark === undefined ? undefined : sizeOf(benchmark, rest);
   if (benchmark === undefined || size === undefined) {
     const given = JSON.stringify([name, ...rest].join(' '));
-    const wrong = name === undefined ? 'no benchmark named' : `no benchmark ${given}`;
+    const wrong = name === undefined ? 'The benchmark name is missing' : `There is no benchmark ${given}`;
     const sized = benchmark?.hasSizes === true ? ', --size N from 0.001 to 1' : '';
-    console.error(`error: ${wrong}; accepted: --list, ${known}${sized}`);
+    console.error(`error: ${wrong}. Expected: --list, ${known}${sized}.`);
     process.exit(2);
   }
   const figures = await benchmark.run((line) => console.log(line), size);

@@ -92,7 +92,7 @@ def handle(database: sqlite3.Connection, message: dict) -> None:
     attributes = message["attributes"]
     topic = attributes["replyTo"]
     if topic not in REPLY_TO:
-        raise PermissionError(f"replyTo is {topic!r}; accepted: {REPLY_TO}")
+        raise PermissionError(f"replyTo is {topic!r}. Expected: one of {REPLY_TO}.")
     with database:
         database.execute("BEGIN IMMEDIATE")
         outcome, reply, code = answer(database, message)

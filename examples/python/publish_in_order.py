@@ -29,7 +29,7 @@ def counter_name(key: str) -> str:
     """SHA-256 of the key, preceded by its length in bytes and a colon, in URL-safe base64 without padding."""
     data = key.encode("utf-8")
     if not 1 <= len(data) <= 1024:
-        raise ValueError(f"the sequenceKey has {len(data)} bytes; accepted: 1 to 1024")
+        raise ValueError(f"The sequenceKey has {len(data)} bytes. Expected: 1 to 1024.")
     digest = hashlib.sha256(b"%d:%b" % (len(data), data)).digest()
     return base64.urlsafe_b64encode(digest).rstrip(b"=").decode("ascii")
 

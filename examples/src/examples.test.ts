@@ -149,6 +149,6 @@ test('an example without its stack ends with one line', async () => {
   assert.equal(code, 1);
   assert.match(
     stderr,
-    /^no server answers at FIRESTORE_EMULATOR_HOST=127\.0\.0\.1:1: is npm start running\?\n$/,
+    /^No server responds at FIRESTORE_EMULATOR_HOST=127\.0\.0\.1:1\. Is npm start running\?\n$/,
   );
 });

@@ -14,12 +14,15 @@ const LONGEST_RUN_MS = 180_000;
 export async function localProject(...variables: readonly Variable[]): Promise<string> {
   for (const variable of variables) {
     const address = process.env[variable];
-    if (address === undefined) end(`${variable} is not set; accepted: host:port, as npm start prints it`);
-    if (!(await answers(address))) end(`no server answers at ${variable}=${address}: is npm start running?`);
+    if (address === undefined) end(`${variable} is not set. Set it to the host:port that npm start prints.`);
+    if (!(await answers(address))) end(`No server responds at ${variable}=${address}. Is npm start running?`);
   }
   // Otherwise Google's clients look for a metadata server, and warn that there is none.
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
-  setTimeout(() => end(`not finished within ${LONGEST_RUN_MS / 1_000} s`), LONGEST_RUN_MS).unref();
+  setTimeout(
+    () => end(`The example did not finish within ${LONGEST_RUN_MS / 1_000} s.`),
+    LONGEST_RUN_MS,
+  ).unref();
   return process.env['GOOGLE_CLOUD_PROJECT'] ?? 'demo-project';
 }
 

@@ -25,10 +25,10 @@ function resolveToSources(specifier, context, next) {
 
 function explain() {
   const node = `Node ${process.versions.node}`;
-  if (major < OLDEST) return `${node} is too old; accepted: ${OLDEST} or later`;
+  if (major < OLDEST) return `${node} is too old. Expected: ${OLDEST} or later.`;
   return isInstalled
     ? NOT_BUILT
-    : `nothing is built, and ${node} does not run TypeScript; accepted: a build, or Node 24`;
+    : `The package is not built, and ${node} does not run TypeScript. Build it, or use Node 24.`;
 }
 
 if (major < OLDEST || runs === undefined) {

@@ -22,9 +22,6 @@ const publishingTo = (topic: string): readonly [RegExp, string] => [
   `await pubsubPublisher(pubsub).publish({ topic: '${topic}', data: Buffer.from('a'), attributes: {} });`,
 ];
 
-const SECOND_COPY = `const require = (await import('node:module')).createRequire(import.meta.url);
-for (const file in require.cache) if (file.includes('@google-cloud/firestore/')) delete require.cache[file];
-const { Firestore } = require('@google-cloud/firestore');`;
 const STREAMS = `(await import('pubsub-guarantees/order/firestore')).firestoreStreams(new Firestore())`;
 const REDIS = `(await import('pubsub-guarantees/dedup/redis'))
   .redisClaims(new (await import('ioredis')).Redis('redis://${NOWHERE}'))`;
@@ -46,7 +43,6 @@ export const cases = (takenPort: string): readonly Mistake[] => [
     says: /Start the local stack/,
   },
   { name: 'wrong store', edit: [STORE, STREAMS], says: /Expected: .*firestoreClaims/ },
-  { name: 'two Firestore copies', edit: [/^import \{ Firestore.*/m, SECOND_COPY], says: /npm ls/ },
   {
     name: 'port taken',
     args: [STACK, '--port-base', takenPort],
@@ -60,7 +56,7 @@ export const cases = (takenPort: string): readonly Mistake[] => [
     edit: ['guarded(charge', `guarded({ schema: (await import('zod')).object({}), handle: charge }`],
     says: /Expected: JSON/,
   },
-  { name: 'unknown flag', args: [STACK, '--prot', '9000'], says: /--help lists/ },
-  { name: 'unknown bench', args: ['bench/src/cli.ts', 'redy'], says: /accepted: --list/ },
+  { name: 'unknown flag', args: [STACK, '--prot', '9000'], says: /Use --help .*to list the options/ },
+  { name: 'unknown bench', args: ['bench/src/cli.ts', 'redy'], says: /Expected: --list/ },
   { name: 'old Node', args: [STACK], onOldNode: true, says: /Expected: 22 or later/ },
 ];

@@ -161,7 +161,7 @@ describe('a search for neighbours', () => {
       ],
       [
         { distanceMeasure: 0 },
-        /distance_measure is DISTANCE_MEASURE_UNSPECIFIED; accepted: EUCLIDEAN, COSINE/,
+        /distance_measure is DISTANCE_MEASURE_UNSPECIFIED\. Expected: EUCLIDEAN, COSINE/,
       ],
       [{ vectorField: null }, /must name its vector_field/],
       [{ distanceResultField: '__d__' }, /reserved/],

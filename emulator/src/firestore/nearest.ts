@@ -86,7 +86,7 @@ export function nearestOf(docs: readonly Doc[], nearest: Nearest): readonly Doc[
 function parseMeasure(measure: string | number): Measure {
   if (Object.hasOwn(MEASURES, measure)) return measure as Measure;
   const accepted = Object.keys(MEASURES).join(', ');
-  throw invalidArgument(`find_nearest.distance_measure is ${measure}; accepted: ${accepted}`);
+  throw invalidArgument(`find_nearest.distance_measure is ${measure}. Expected: ${accepted}.`);
 }
 
 function parseResultField(text: string): FieldPath | undefined {

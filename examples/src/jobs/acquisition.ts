@@ -14,7 +14,9 @@ import { PRIORITY, roles, TABLES } from './roles.ts';
 
 const url = process.env['DATABASE_URL'];
 if (url === undefined) {
-  process.stderr.write('DATABASE_URL is not set; accepted: postgresql://user@host:5432/database\n');
+  process.stderr.write(
+    'DATABASE_URL is not set. Set it to a URL like postgresql://user@host:5432/database\n',
+  );
   process.exit(1);
 }
 const pool = new pg.Pool({ connectionString: url });

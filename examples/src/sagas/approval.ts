@@ -26,7 +26,7 @@ const DAY_MS = 86_400_000;
 
 const control = process.env['LOCAL_STACK_CONTROL'];
 if (control === undefined)
-  throw new Error('LOCAL_STACK_CONTROL is not set; accepted: the address of the control API');
+  throw new Error('LOCAL_STACK_CONTROL is not set. Set it to the address of the control API.');
 const projectId = await localProject('PUBSUB_EMULATOR_HOST', 'FIRESTORE_EMULATOR_HOST');
 const pubsub = new PubSub({ projectId });
 const firestore = new Firestore({ projectId });

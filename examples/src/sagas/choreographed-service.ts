@@ -88,7 +88,7 @@ const SERVICES: Readonly<Record<ServiceName, On>> = {
 };
 
 const name = (Object.keys(LISTENS) as ServiceName[]).find((known) => known === process.argv[2]);
-if (name === undefined) throw new Error(`accepted: one of ${Object.keys(LISTENS).join(', ')}`);
+if (name === undefined) throw new Error(`Pass one of these services: ${Object.keys(LISTENS).join(', ')}.`);
 const traced = correlated<Transaction>({
   traces: firestoreTraces(firestore),
   records: firestoreStepRecords(firestore),

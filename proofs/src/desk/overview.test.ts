@@ -247,7 +247,7 @@ test('the command windows is a gate that needs neither credentials nor a server'
   await writeFile(join(folder, 'guarantees.json'), keeping('8d'));
   const env = { NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] };
   const fitting = await promisify(execFile)(process.execPath, [cli, 'desk', 'windows'], { cwd: folder, env });
-  assert.match(fitting.stdout, /holds +record lifetime 8d \(DEDUP_RETENTION\) +≥ message retention 7d/);
+  assert.match(fitting.stdout, /ok +deduplication retention 8d \(DEDUP_RETENTION\) +≥ message retention 7d/);
   const broken = await command('windows', keeping('2d'));
   assert.equal(broken.code, 1);
   assert.match(broken.stdout, /RETENTION_TOO_SHORT: DEDUP_RETENTION is 2d.*Set DEDUP_RETENTION to/);

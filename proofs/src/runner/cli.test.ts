@@ -155,7 +155,7 @@ test('named files run alone, a name that is no test file is refused', (t) => {
   assert.equal(status, 2);
   assert.match(
     out,
-    /error: one\/src\/c\.test\.ts is no test file; accepted: paths such as one\/src\/a\.test\.ts/,
+    /error: one\/src\/c\.test\.ts is not a test file\. Use a path such as one\/src\/a\.test\.ts/,
   );
 });
 

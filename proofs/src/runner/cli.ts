@@ -45,7 +45,7 @@ process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), 'node-compile-cache');
 const known = testFiles(root);
 const unknown = positionals.filter((file) => !known.includes(file));
 if (unknown.length > 0) {
-  console.error(`error: ${unknown.join(', ')} is no test file; accepted: paths such as ${known[0] ?? ''}`);
+  console.error(`error: ${unknown.join(', ')} is not a test file. Use a path such as ${known[0] ?? ''}`);
   process.exit(2);
 }
 const laneNames = [...Object.keys(LANES), 'all'];

@@ -1,4 +1,4 @@
-/** The time of `guarantees()`: the machine's, or the local stack's, which can be frozen and moved. */
+/** The clock of `guarantees()`: the system clock, or the local stack's clock, which can be frozen and advanced. */
 import { sleep, systemClock } from '../core/clock.ts';
 import { type StackClock, stackClock } from '../core/stack-clock.ts';
 import { bad, type Environment, isHttpUrl, optional } from '../environment/index.ts';

@@ -85,8 +85,8 @@ export type StreamState = Readonly<{
   nextTryMs: number;
   blocked: RowFailure | undefined;
   /**
-   * Set while the stream is parked, to the commit time of its oldest parked row. It stays set until the stream is
-   * drained.
+   * Set while the stream is parked (its rows wait without a due time), to the commit time of its oldest parked row.
+   * It stays set until the stream is drained.
    */
   parkedMs?: number | undefined;
 }>;

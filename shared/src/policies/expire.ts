@@ -1,4 +1,4 @@
-/** The expiry stage. It runs inside deduplication, so a duplicate of a completed message is still a duplicate. */
+/** The expiry middleware. It runs inside deduplication, so a duplicate of a completed message is still a duplicate. */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';

@@ -1,2 +1,2 @@
-/** `pubsub-guarantees/policies/firestore`: the Firestore store of newest wins. */
+/** `pubsub-guarantees/policies/firestore`: the Firestore store of `latest`. */
 export { firestoreLatest } from './latest/firestore.ts';

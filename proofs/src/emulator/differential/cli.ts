@@ -53,11 +53,11 @@ const {
 });
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9]\d{0,8}$/.test(value)) continue;
-  console.error(`error: --${name} is ${JSON.stringify(value)}; accepted: a whole number from 1`);
+  console.error(`error: --${name} is ${JSON.stringify(value)}. Expected: a positive integer.`);
   process.exit(2);
 }
 if (only !== undefined && !Object.hasOwn(START, only)) {
-  console.error(`error: --only is ${JSON.stringify(only)}; accepted: ${Object.keys(START).join(', ')}`);
+  console.error(`error: --only is ${JSON.stringify(only)}. Expected: ${Object.keys(START).join(', ')}`);
   process.exit(2);
 }
 

@@ -39,7 +39,9 @@ function chosenSuites(): readonly (readonly [string, Suite])[] {
   if (values.in === undefined && positionals.every((name) => Object.hasOwn(SUITES, name))) {
     return Object.entries(SUITES).filter(([name]) => needs === undefined || positionals.includes(name));
   }
-  console.error(`error: no such suite; accepted: ${Object.keys(SUITES).join(', ')}, --in FOLDER -- COMMAND…`);
+  console.error(
+    `error: There is no such suite. Expected: ${Object.keys(SUITES).join(', ')}, --in FOLDER -- COMMAND…`,
+  );
   process.exit(2);
 }
 

@@ -1,4 +1,4 @@
-/** The contract of a newest-wins store, checked directly and through the stage. */
+/** The contract of a store for `latest`, checked directly and through the middleware. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../core/clock.ts';

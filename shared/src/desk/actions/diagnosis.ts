@@ -1,4 +1,5 @@
 /** The Timeouts, Checks and Traffic pages: their parameters and views. */
+import type { Quantity } from '../../dedup/windows.ts';
 import { action } from '../core/action.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Block, link, links, type View } from '../core/view.ts';
@@ -40,6 +41,29 @@ export const windows = action({
   exitCode: ({ fit }) => (fit ? 0 : 1),
 });
 
+/** The names of quantities are part of the JSON result and cannot change, so the view has its own labels. */
+const LABELS: Readonly<Partial<Record<string, string>>> = {
+  'record lifetime': 'deduplication retention',
+  'reach of a seek': 'age of the oldest replayable message',
+  'latest copy': 'longest delay of a duplicate',
+  'outage of the republisher': 'longest republisher outage',
+  'least time for a handler': 'minimum handler time',
+  'least time to wait and handle': 'minimum handler time plus wait time',
+  'attempts during one claim': 'attempts used while a claim is held',
+  'pauses of all attempts': 'total retry backoff',
+  'a short outage': 'outage to survive',
+  'the safe policy': 'required policy',
+  'latest repair': 'longest time to detect a gap',
+  'two sweeps': 'twice the sweep interval',
+  'wait for a lost task': 'lost-task timeout',
+  'longest retention': 'maximum Pub/Sub retention',
+  'lateness of the queue': 'task queue lag',
+  'twice the p99 of a delivery': 'twice the p99 handling time',
+} satisfies Partial<Record<Quantity, string>>;
+
+const describeValue = ({ name, value, from }: Proof['inequalities'][number]['left']): string =>
+  `${LABELS[name] ?? name} ${value} (${from})`;
+
 const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof, isOpen: boolean): View => [
   {
     kind: 'table',
@@ -47,9 +71,9 @@ const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof, 
     isFolded: verdict === 'fit' && !isOpen,
     columns: ['Result', `Setting of ${name}`, 'Must be', 'Prevents'],
     rows: inequalities.map(({ holds, left, must, right, code }) => [
-      holds ? { tone: 'good', text: 'holds' } : { tone: 'error', text: 'broken' },
-      `${left.name} ${left.value} (${left.from})`,
-      `${must} ${right.name} ${right.value} (${right.from})`,
+      holds ? { tone: 'good', text: 'ok' } : { tone: 'error', text: 'conflict' },
+      describeValue(left),
+      `${must} ${describeValue(right)}`,
       code,
     ]),
     empty: `${name} has no settings to compare.`,

@@ -1,5 +1,5 @@
 /**
- * The protocol of newest wins. One conditional write takes the key's lease and records the version as started, so no
+ * The protocol of `latest`. One conditional write takes the key's lease and records the version as started, so no
  * crash can separate the two. Renewal, completion and release follow the claim port, which lets `runClaimed` drive them.
  */
 import { storeUnavailable } from '../../core/errors.ts';

@@ -1,5 +1,5 @@
 /**
- * Records of newest wins as Firestore documents. A record's age is the server's read time minus the document's update
+ * The records of `latest` in Firestore. A record's age is the server's read time minus the document's update
  * time, so the worker's clock only affects `expiresAt`, the field of the TTL policy.
  */
 import type { DocumentData, Firestore } from '@google-cloud/firestore';

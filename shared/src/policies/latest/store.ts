@@ -1,5 +1,5 @@
 /**
- * The port behind newest wins: one record per key, replaced under a precondition on its revision. Unlike a claim, the
+ * The store of `latest`: one record per key, which is replaced only if its revision is unchanged. Unlike a claim, the
  * record outlives a failed handler, because it must keep older versions from starting.
  */
 import type { Written } from '../../dedup/document-claims.ts';
