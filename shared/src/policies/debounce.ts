@@ -90,7 +90,9 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
 
   return (next) =>
     observeStage('later', async (message, context) => {
-      if (context.isReturn) return next(message, context);
+      // A due message never has `cancel`. Desk's probe does, and must not reach the handler.
+      if (context.isReturn && message.attributes[ATTRIBUTE.cancel] === undefined)
+        return next(message, context);
       rejectOwnTiming(message);
       return schedule(message, context, {
         ...parseDeliveryOptions(message),

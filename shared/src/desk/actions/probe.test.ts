@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { guarded } from '../../guarded.ts';
+import { debounce } from '../../policies/debounce.ts';
 import { forward } from '../../publish/forward.ts';
+import { memoryTasks } from '../../tasks/memory.ts';
 import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { newProbe } from '../dead-letters/probe-message.ts';
 import type { Diagnosis } from '../diagnosis/doctor.ts';
@@ -29,6 +31,33 @@ test('a probe is answered, is not forwarded, and leaves neither a dead letter no
   );
   const { schedules } = await world.ask<{ schedules: unknown[] }>('schedules list');
   assert.deepEqual([world.effects, await world.list(), schedules], [[], [], []]);
+});
+
+test('a function with debounce passes the probe without forwarding it', async () => {
+  const world = deskWorld();
+  const { desk, clock } = world;
+  const { ledger } = desk.storesOf(desk.description.functions[0]!);
+  const options = {
+    key: 'body:/id',
+    wait: '1s',
+    maxWait: '1s',
+    topic: topicOf('out'),
+    ledger,
+    clock,
+  } as const;
+  const handler = guarded(forward(topicOf('out')), {
+    publisher: desk.publisher,
+    deadLetterTopic: topicOf('dead'),
+    returnSubscription: 'projects/p/subscriptions/shop-return',
+    debounce: debounce(memoryTasks({ clock }), options),
+  });
+  world.subscribers.set(topicOf('shop-return'), ['shop', handler]);
+  assert.match(await probe(world, 'shop'), /^0 ok .*dead-letter topic/);
+  assert.deepEqual(
+    world.published.map(({ topic }) => topic),
+    ['shop-return', 'dead'].map(topicOf),
+  );
+  assert.deepEqual(await world.list(), []);
 });
 
 test('a probe fails where the function is down or not as described, and where dead letters are not stored', async () => {

@@ -70,7 +70,7 @@ async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: n
       return ok(`${consumer} wrote the probe to its ledger within ${seconds()} s.`);
     const { reason } = (await findReceipt(desk, key)) ?? {};
     if (reason === undefined) continue;
-    return ledger === undefined && EXPECTED_REASONS.includes(reason)
+    return reason === DEBOUNCE_REASON || (ledger === undefined && EXPECTED_REASONS.includes(reason))
       ? ok(`${consumer} returned the probe through its dead-letter topic within ${seconds()} s.`)
       : fail(`The probe of ${consumer} ended with ${reason}.`, remedy);
   } while (seconds() < waitSeconds);
@@ -79,3 +79,5 @@ async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: n
 
 /** With `STRICT_ATTRIBUTES`, `fifo` rejects a message without a sequence number, which gives the second reason. */
 const EXPECTED_REASONS = ['SCHEDULE_KEY_UNSUPPORTED', 'ATTRIBUTE_REFUSED'];
+/** A consumer with debounce has a ledger, but rejects a message that brings its own `scheduleKey`. */
+const DEBOUNCE_REASON = 'INVALID_ATTRIBUTE';
