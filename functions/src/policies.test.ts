@@ -72,7 +72,7 @@ for (const target of ['dedup', 'pipeline'] as const) {
     assert.deepEqual(topics(), [OUT, DEAD]);
     const { deadLetterReason, deadLetterError = '' } = published[1]?.attributes ?? {};
     assert.equal(deadLetterReason, 'DEDUP_CONFLICT');
-    assert.match(deadLetterError, /17.*18/);
+    assert.match(deadLetterError, /Message 18 .* of message 17/);
   });
 
   test(`${target}: DEDUP_ON_CONFLICT=ack drops it, =process forwards it`, async () => {

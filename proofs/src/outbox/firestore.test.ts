@@ -259,7 +259,7 @@ test('options are checked when the outbox and the relay are made', async () => {
     assert.throws(() => firestoreOutbox(firestore, { shards }), refusal('shards'));
   assert.throws(
     () => firestoreOutbox(firestore, { rows: 'a', streams: 'a' }),
-    refusal('rows', /streams \("a"\)$/),
+    refusal('rows', /streams \("a"\)\.$/),
   );
   assert.throws(() => firestoreOutbox(firestore, { retention: '36501d' }), refusal('retention'));
   const store = firestoreOutbox(firestore);
