@@ -119,7 +119,7 @@ test('publish and tail say what to do about an unknown topic, a stopped stack an
     fails('publish ordres', /^error: Line 1: There is no topic ordres .* restart "dev"\.\n/, 'x'),
     fails(
       'publish orders',
-      /^error: Line 2: .* at most .*\nStopped after publishing 1 message\./,
+      /^error: Line 2: .* The limit is \d+ bytes\.\nStopped after publishing 1 message\./,
       `a\n${'x'.repeat(9_999_000)}\nb\n`,
     ),
     fails('tail ordres', /^error: There is no topic ordres /),

@@ -235,7 +235,10 @@ test('a handler with a stage that needs more time than a lease is refused when i
   for (const put of [short.middleware, short.sweep, short.wake]) {
     assert.throws(
       () => put(compose(once, [])),
-      refusal('lease', /^lease is "5s"\. Expected: more than minimumHandlerTime .*\(5000 ms\)/),
+      refusal(
+        'lease',
+        /^lease is "5s"\. Expected: more than the inner middleware's minimumHandlerTime \(5000 ms\)/,
+      ),
     );
   }
   under('6s').middleware(once);

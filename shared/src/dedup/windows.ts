@@ -107,12 +107,14 @@ export function checkTimeouts(windows: Windows): readonly ConfigurationProblem[]
 }
 
 /**
- * @deprecated Use `checkTimeouts`, which is the same function.
+ * @deprecated Use `checkTimeouts`, which does the same.
  *
  * @example
  * const problems = checkWindows({ dedup: {}, handlerTimeout: '60s' });
  */
-export const checkWindows: typeof checkTimeouts = checkTimeouts;
+export function checkWindows(windows: Windows): readonly ConfigurationProblem[] {
+  return checkTimeouts(windows);
+}
 
 /** Like `checkTimeouts`, but also returns the comparisons that pass. */
 export function compareWindows(windows: Windows): readonly Comparison[] {
