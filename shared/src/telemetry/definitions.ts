@@ -67,7 +67,7 @@ export const HISTOGRAMS = {
   store: histogram('claim_store.duration', 'Duration of a call to the deduplication store'),
   wait: histogram('claim.wait.duration', 'Time spent waiting for another delivery of the same message'),
   handler: histogram('handler.duration', 'Duration of a handler under deduplication or the inbox'),
-  outboxLag: histogram('outbox.lag', 'Time from the commit of an outbox row to its publish'),
+  outboxLag: histogram('outbox.lag', 'Time from the creation of an outbox row to its publish'),
   jobPickUp: histogram('jobs.pick_up.duration', 'Time that a ready job waited for a worker'),
   jobRun: histogram('jobs.run.duration', 'Duration of a job run'),
   lateness: histogram('lateness', 'Time from the due time of a delayed message to its publish'),
