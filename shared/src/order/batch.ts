@@ -48,7 +48,7 @@ export type Batch = Readonly<{
   attempts: number;
   /** Its earlier failures that did not count as attempts. */
   uncounted: number;
-  /** Crashes have used up the first number's attempts, so it is poison and does not start. */
+  /** Crashes have used up the attempts of the batch's first message, so that message is poison and does not run. */
   isExhausted: boolean;
 }>;
 

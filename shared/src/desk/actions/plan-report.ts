@@ -75,7 +75,9 @@ function listOptions(parameters: Parameters, input: Plan['input']): readonly (re
     const text = Buffer.isBuffer(value)
       ? `${value.length} bytes`
       : [value === true ? 'yes' : value].flat().map(String).join(', ');
-    return text === '' ? [] : [[labelOf(name), cutText(text, 400)] as const];
+    // The page also shows the plan's own state.
+    const label = name === 'state' ? 'State of the items' : labelOf(name);
+    return text === '' ? [] : [[label, cutText(text, 400)] as const];
   });
 }
 

@@ -1,6 +1,6 @@
 /**
  * Declares and parses action parameters. Forms, queries and command lines supply strings, and JSON supplies any type.
- * One parser reads both, so pages, the API and commands accept the same input.
+ * The same parser reads strings and JSON values, so pages, the API and commands accept the same input.
  */
 import { parseDuration } from '../../core/duration.ts';
 import { ConfigError } from '../../core/errors.ts';
