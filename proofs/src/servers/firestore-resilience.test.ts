@@ -11,6 +11,7 @@ import { systemClock } from '../../../shared/src/core/clock.ts';
 import { claimed, request } from '../../../shared/src/contracts/dedup/store.ts';
 import { firestoreClaims, firestoreInbox } from '../../../shared/src/dedup/firestore/index.ts';
 import { recordsContract } from '../../../shared/src/contracts/desk/store.ts';
+import { rangeOf } from '../../../shared/src/desk/core/records.ts';
 import { firestoreRecords } from '../../../shared/src/desk/firestore-records.ts';
 import { selectFields } from '../../../shared/src/firestore/select.ts';
 import { streamStoreContract } from '../../../shared/src/contracts/order/store.ts';
@@ -100,6 +101,22 @@ after(() => shared.close());
 let prefixes = 0;
 
 recordsContract(NAME, () => firestoreRecords(shared.firestore, `desk-${(prefixes += 1)}`, systemClock()));
+
+// Only older clients lose the limit, so this test matters in `npm run test:oldest`.
+test('a page keeps its size if the query stream breaks after its last document', async () => {
+  const records = firestoreRecords(shared.firestore, 'desk-pages', systemClock());
+  await records.commit(
+    ['a', 'b', 'c'].map((id) => ({
+      collection: 'plans',
+      id,
+      over: 'absent',
+      value: {},
+      keys: { byKey: id },
+    })),
+  );
+  const { items, next } = await records.list('plans', { ...rangeOf('byKey', ''), limit: 1 });
+  assert.deepEqual([items.map(({ id }) => id), next], [['a'], 'a']);
+});
 
 test('a completed claim makes the next delivery a duplicate', async () => {
   const claims = firestoreClaims(shared.firestore);

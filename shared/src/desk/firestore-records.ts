@@ -12,7 +12,7 @@ import { isWriteRefused } from '../firestore/errors.ts';
 import { pageOf } from '../firestore/pages.ts';
 import { at, timestampAt, toVersion } from '../firestore/timestamps.ts';
 import { selectFields } from '../firestore/select.ts';
-import { countMatches, fieldOf } from '../firestore/values.ts';
+import { atMost, countMatches, fieldOf } from '../firestore/values.ts';
 import {
   type Collection,
   INDEXES,
@@ -53,7 +53,8 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
       const { index, limit, after, isDescending = false } = query;
       const sorted = within(collection, query).orderBy(index, isDescending ? 'desc' : 'asc');
       const page = (after === undefined ? sorted : sorted.startAfter(after)).limit(limit);
-      const { docs } = await call(`query of ${collection}`, () => selectFields(page, 'v', 'json').get());
+      const found = await call(`query of ${collection}`, () => selectFields(page, 'v', 'json').get());
+      const { docs } = atMost(limit, found);
       return pageOf(docs, index, limit, docs.map(storedOf<Value>));
     },
     async count(collection, range, most) {

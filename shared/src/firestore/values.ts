@@ -2,7 +2,13 @@
  * Reads stored values. Adapters use these functions instead of `snapshot.data()` and `snapshot.get()`, because a client
  * with `useBigInt: true` decodes every integer as a bigint. They return what a client with default settings returns.
  */
-import type { DocumentData, DocumentSnapshot, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
+import type {
+  DocumentData,
+  DocumentSnapshot,
+  Query,
+  QueryDocumentSnapshot,
+  Timestamp,
+} from '@google-cloud/firestore';
 
 /** Returns undefined if the document does not exist. */
 export function dataOf(snapshot: QueryDocumentSnapshot): DocumentData;
@@ -17,9 +23,19 @@ export const fieldOf = (snapshot: DocumentSnapshot, path: string): unknown =>
 export const countMatches = async (query: Query): Promise<number> =>
   Number((await query.count().get()).data().count as number | bigint);
 
-/** If the query stream breaks after the last document, older clients resume it without a limit. */
+type Results = Readonly<{ docs: readonly QueryDocumentSnapshot[]; readTime: Timestamp }>;
+
+/**
+ * Enforces a query's limit on its results. If the query stream breaks after the last document, older clients resume it
+ * without a limit.
+ */
+export const atMost = (limit: number, { docs, readTime }: Results): Results => ({
+  docs: docs.slice(0, limit),
+  readTime,
+});
+
 export const getAtMost = async (query: Query, limit: number): Promise<readonly QueryDocumentSnapshot[]> =>
-  (await query.limit(limit).get()).docs.slice(0, limit);
+  atMost(limit, await query.limit(limit).get()).docs;
 
 /** An integer beyond 2^53 becomes an unsafe number, which each adapter's own validation rejects. */
 function withoutBigInts(value: unknown): unknown {

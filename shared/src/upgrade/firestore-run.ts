@@ -18,7 +18,7 @@ import { textOf } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { checkedFirestore } from '../firestore/copy.ts';
 import { isWriteRefused } from '../firestore/errors.ts';
-import { dataOf, fieldOf } from '../firestore/values.ts';
+import { atMost, dataOf, fieldOf } from '../firestore/values.ts';
 import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';
 
 /** A document can be 1 MiB, so the page size bounds memory. */
@@ -53,7 +53,7 @@ export function startRun(firestore: Firestore, report: UpgradeReport, onProgress
       const first = query.orderBy(FieldPath.documentId()).limit(pageSize);
       for (let next: Query | undefined = first; next !== undefined; ) {
         const page: Query = next;
-        const { docs } = await calls.call('read of a page', () => page.get());
+        const { docs } = atMost(pageSize, await calls.call('read of a page', () => page.get()));
         const last = docs[pageSize - 1];
         next = last && first.startAfter(last.id);
         yield* docs;

@@ -22,7 +22,7 @@ import { isRefused } from '../../firestore/errors.ts';
 import { checkOptions, text, whole } from '../../core/options.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { oldStreams } from '../../firestore/unmigrated.ts';
-import { countMatches, dataOf } from '../../firestore/values.ts';
+import { atMost, countMatches, dataOf } from '../../firestore/values.ts';
 import { hashOf } from '../../core/hash.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
 import { counterDocuments, counterOf, type FirestoreCountersOptions } from '../../sequence/firestore.ts';
@@ -130,7 +130,7 @@ export function firestoreStreams(
 
     held: (ref, from, limit) =>
       calls.call('read of held messages', async () =>
-        (await heldFrom(ref, from, limit).get()).docs.map(heldMessage),
+        atMost(limit, await heldFrom(ref, from, limit).get()).docs.map(heldMessage),
       ),
 
     async commit(ref, { version, state }, change) {
@@ -183,7 +183,7 @@ export function firestoreStreams(
                   return toStream(ref, snapshot);
                 },
                 held: async (from, limit) =>
-                  (await transaction.get(heldFrom(ref, from, limit))).docs.map(heldMessage),
+                  atMost(limit, await transaction.get(heldFrom(ref, from, limit))).docs.map(heldMessage),
                 commit: (state, change) => write(transaction, ref, exists ?? true, state, change),
               });
               alive();

@@ -9,7 +9,7 @@
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { refused } from '../../core/errors.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { countMatches } from '../../firestore/values.ts';
+import { atMost, countMatches } from '../../firestore/values.ts';
 import { millisOf, sortable, sortedTime } from './documents.ts';
 import type { ListedState, StreamQuery } from '../stream-store.ts';
 import { sdkOf } from '../../firestore/copy.ts';
@@ -81,16 +81,16 @@ export async function pageOf(
   const names = await shardsOf(streams, state, shards);
   const share = Math.min(limit, Math.max(SMALLEST_SHARE, Math.ceil(limit / names.length)));
   const answers = await Promise.all(
-    names.map((shard) => {
+    names.map(async (shard) => {
       const all = within(streams, state, shard, until).orderBy(sdk.FieldPath.documentId()).limit(share);
-      if (place === undefined) return all.get();
-      return all.startAfter(`${shard}${place[0]}`, streams.doc(place[1])).get();
+      const rest = place === undefined ? all : all.startAfter(`${shard}${place[0]}`, streams.doc(place[1]));
+      return atMost(share, await rest.get());
     }),
   );
   const at = (document: QueryDocumentSnapshot): string =>
     `${sortedTime(document.get(FIELD[state]))} ${document.id}`;
   const ends = answers
-    .filter(({ size }) => size === share)
+    .filter(({ docs }) => docs.length === share)
     .flatMap(({ docs }) => docs.slice(-1).map(at))
     .toSorted();
   const sorted = answers

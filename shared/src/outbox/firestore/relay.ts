@@ -3,7 +3,7 @@ import type { CollectionReference, DocumentReference, Firestore, Timestamp } fro
 import type { Calls } from '../../firestore/calls.ts';
 import { at, isTimestamp, refusable, timestampAt, toTime, toVersion } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { countMatches, dataOf, getAtMost } from '../../firestore/values.ts';
+import { atMost, countMatches, dataOf, getAtMost } from '../../firestore/values.ts';
 import { counterOf } from '../../sequence/firestore.ts';
 import {
   createdMsOf,
@@ -131,7 +131,7 @@ export function firestoreRelay(
           .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
         const query = after === undefined ? due : due.startAfter(...cursorOf(sdk, after));
-        const { docs, readTime } = await selectFields(query, ...PENDING_FIELDS).get();
+        const { docs, readTime } = atMost(limit, await selectFields(query, ...PENDING_FIELDS).get());
         const last = docs.at(-1);
         return {
           rows: docs.map((document) => pendingRowOf(sdk, document, shard)),

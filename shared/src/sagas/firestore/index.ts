@@ -13,6 +13,7 @@ import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
 import { givenProjectOf } from '../../firestore/project.ts';
 import { selectFields } from '../../firestore/select.ts';
+import { atMost } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
 import { dueMsOf, SHARDS, someShards } from '../../core/shards.ts';
 import { instanceFields, instanceOf, recordFields, recordOf } from './documents.ts';
@@ -91,7 +92,7 @@ export function firestoreSagas(
       calls.call('query of sagas to wake', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs - graceMs);
         const page = inRange(instances, range, limit, after);
-        const { docs, readTime } = await selectFields(page, 'saga', 'id').get();
+        const { docs, readTime } = atMost(limit, await selectFields(page, 'saga', 'id').get());
         skewMs = readTime.toMillis() - calls.clock.now();
         const items = docs.map((document) => ({
           ref: { consumer, saga: String(document.get('saga')), id: String(document.get('id')) },
@@ -102,7 +103,7 @@ export function firestoreSagas(
     list: (query) =>
       calls.call('query of sagas', async () => {
         const range = listRange(query);
-        const { docs } = await inRange(instances, range, query.limit, query.after).get();
+        const { docs } = atMost(query.limit, await inRange(instances, range, query.limit, query.after).get());
         const found = docs.map((document) => instanceOf(document)).filter((one) => one !== undefined);
         const items = found.filter((instance) => isListed(instance, query));
         return pageOf(docs, range.field, query.limit, items);

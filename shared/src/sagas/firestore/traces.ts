@@ -16,7 +16,7 @@ import { TransientError } from '../../core/errors.ts';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { isTimestamp, toTime, toVersion } from '../../firestore/timestamps.ts';
-import { dataOf } from '../../firestore/values.ts';
+import { atMost, dataOf } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
 import {
   correlationName,
@@ -101,10 +101,8 @@ export function firestoreTraces(
           .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
         const [version = '', last = ''] = (after ?? '').split('/');
-        const { docs } = await (after === undefined
-          ? query
-          : query.startAfter(toTime(sdk, version), last)
-        ).get();
+        const rest = after === undefined ? query : query.startAfter(toTime(sdk, version), last);
+        const { docs } = atMost(limit, await rest.get());
         const items = docs.map((document) => headOf(document)).filter((head) => head !== undefined);
         const final = docs.at(-1);
         if (docs.length < limit || final === undefined) return { items };

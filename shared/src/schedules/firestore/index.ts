@@ -15,7 +15,7 @@ import { inRange, pageOf } from '../../firestore/pages.ts';
 import { at, toVersion } from '../../firestore/timestamps.ts';
 import { oldSchedules } from '../../firestore/unmigrated.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { countMatches } from '../../firestore/values.ts';
+import { atMost, countMatches } from '../../firestore/values.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
 import { dueMsOf, dueText, SHARDS, someShards } from '../../core/shards.ts';
 import { entryOf, fieldsOf, millisOf } from './entries.ts';
@@ -118,10 +118,8 @@ export function firestoreLedger(
     due: (consumer, shard, limit, after) =>
       calls.call('query of schedules to look at', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs);
-        const { docs, readTime } = await selectFields(
-          inRange(entries, range, limit, after),
-          range.field,
-        ).get();
+        const page = selectFields(inRange(entries, range, limit, after), range.field);
+        const { docs, readTime } = atMost(limit, await page.get());
         skewMs = millisOf(readTime) - calls.clock.now();
         const items = docs.map((document) => ({
           id: document.id,
@@ -147,7 +145,7 @@ export function firestoreLedger(
     list: (query) =>
       calls.call('query of schedules', async () => {
         const range = listRange(query);
-        const { docs } = await inRange(entries, range, query.limit, query.after).get();
+        const { docs } = atMost(query.limit, await inRange(entries, range, query.limit, query.after).get());
         const found = docs.map((document) => entryOf(document)).filter((entry) => entry !== undefined);
         return pageOf(
           docs,
