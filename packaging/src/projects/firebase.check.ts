@@ -89,7 +89,9 @@ for (const admin of [13, 14]) {
       json: object,
       attributes: Record<string, string>,
     ): Promise<void> => {
-      const finished = (): number => output().split(`Finished "us-central1-${name}"`).length;
+      // If the emulator kills a failed function before it responds, only the failed request is logged.
+      const ended = new RegExp(`Finished "us-central1-${name}"|Request to function failed`);
+      const finished = (): number => output().split(ended).length;
       const before = finished();
       await pubsub.topic(topic).publishMessage({ json, attributes });
       await waitFor(() => finished() > before);
