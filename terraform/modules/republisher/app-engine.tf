@@ -46,12 +46,14 @@ resource "google_project_iam_member" "build" {
 locals {
   # A domain-scoped project "example.com:shop" appears as "shop.example.com" in App Engine's names.
   app_name = join(".", reverse(split(":", var.project_id)))
+  # Don't read this from a grant. The provider rewrites a grant's bucket to b/NAME during the apply.
+  staging_bucket = "staging.${local.app_name}.${local.app_name == var.project_id ? "" : "a."}appspot.com"
 }
 
 resource "google_storage_bucket_iam_member" "staging" {
   count = local.is_app_engine ? 1 : 0
 
-  bucket = "staging.${local.app_name}.${local.app_name == var.project_id ? "" : "a."}appspot.com"
+  bucket = local.staging_bucket
   role   = "roles/storage.admin"
   member = google_service_account.runtime.member
 
@@ -61,9 +63,11 @@ resource "google_storage_bucket_iam_member" "staging" {
 resource "google_storage_bucket_iam_member" "staging_default" {
   count = local.is_app_engine ? 1 : 0
 
-  bucket = google_storage_bucket_iam_member.staging[0].bucket
+  bucket = local.staging_bucket
   role   = "roles/storage.admin"
   member = "serviceAccount:${local.app_name}@appspot.gserviceaccount.com"
+
+  depends_on = [google_app_engine_application.app]
 }
 
 # A new grant typically takes effect within two minutes, and a build is not retried.
