@@ -65,6 +65,7 @@ export const DEPLOY_COMMAND: Command = command({
         'NAME',
       ),
     ),
+    destroy: flag('remove the deployment with its messages and records, after you type the project ID'),
     checkPlan: p.custom(
       'only check the output of "terraform show -json" for lost messages',
       (path) => path,

@@ -30,6 +30,24 @@ export type Proposal = Readonly<{
   apply(): Promise<Deployed>;
 }>;
 
+/** The effect of `--destroy`. It names only resources that exist. */
+export type Removal = Readonly<{
+  /** The subscriptions that are deleted. */
+  subscriptions: readonly string[];
+  /** The topics that are deleted, each with the subscriptions on it that the deployment does not own. */
+  topics: readonly Readonly<{ name: string; detached: readonly string[] }>[];
+  /** The queues that are emptied. They are kept, because Cloud Tasks blocks a deleted name for days. */
+  queues: readonly string[];
+  /** The database, if it is deleted. */
+  database: string | undefined;
+  /** The deleted resources that hold no data, such as "function ledger". */
+  others: readonly string[];
+  /** Every other resource that stays in the project, with the reason. `KEPT` has the wording. */
+  kept: readonly string[];
+  /** Call this only after the user has typed the project ID. It can be repeated after an interruption. */
+  apply(): Promise<void>;
+}>;
+
 export type Deployer = Readonly<{
   /** Reads only variables and files. Google's own lookup would also probe the metadata server. */
   hasCredentials(): boolean;
@@ -39,4 +57,6 @@ export type Deployer = Readonly<{
   check?(config: Config): void;
   /** Changes nothing outside `target.folder`. */
   propose(target: Target): Promise<Proposal>;
+  /** Changes nothing outside `target.folder`. Returns undefined if nothing is deployed. */
+  proposeRemoval(target: Target): Promise<Removal | undefined>;
 }>;

@@ -1,13 +1,14 @@
 /** `pubsub-guarantees deploy`: check, package, plan, stop on a possible loss, ask, apply and run the doctor. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, parse } from 'node:path';
-import { createInterface } from 'node:readline/promises';
 import { checkConfig, type Config, deriveTopology, loadConfig } from '../../config/index.ts';
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';
+import { ask } from './ask.ts';
 import { findDefaultCredentials } from './credentials.ts';
 import type { Deployed, Proposal, Target } from './deployer.ts';
+import { destroy } from './destroy.ts';
 import { GCLOUD } from './gcloud.ts';
 import { type Loss, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
@@ -19,6 +20,8 @@ export type DeployOptions = Readonly<{
   with: 'terraform' | 'gcloud';
   dryRun: boolean;
   yes: boolean;
+  /** Removes the deployment instead. */
+  destroy?: boolean;
   /** The names whose reported loss the user accepts. */
   retire?: readonly string[];
   /** A file with the output of `terraform show -json`. With it, nothing is deployed. */
@@ -31,12 +34,16 @@ const MAX_PLAN_BYTES = 256 * 1_048_576;
 
 export async function runDeploy(options: DeployOptions): Promise<number> {
   const retire = (options.retire ?? []).flatMap((names) => names.split(','));
+  const destroys = options.destroy === true;
+  if (destroys && (retire.length > 0 || options.checkPlan !== undefined)) {
+    throw new Error('--destroy removes everything, so it cannot be combined with --retire or --check-plan.');
+  }
   if (options.checkPlan !== undefined) return checkPlan(options.checkPlan, retire);
 
   const deployer = options.with === 'gcloud' ? GCLOUD : TERRAFORM;
   const config = loadConfig(options.config);
   deployer.check?.(config);
-  await checkConfig(config);
+  if (!destroys) await checkConfig(config);
   const missing = (['project', 'region'] as const).filter((key) => config[key] === undefined);
   const obstacles = [
     ...missing.map(
@@ -45,13 +52,12 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
     ),
     ...(deployer.hasCredentials() ? [] : [`No Google credentials were found. ${deployer.login}`]),
   ];
-  if (!options.dryRun) {
-    if (obstacles.length > 0) throw new Error(obstacles.join('\n'));
-    if (!options.yes && !process.stdin.isTTY) {
-      throw new Error(
-        'There is no terminal to confirm the plan. Add --yes to apply it, or --dry-run to only show it.',
-      );
-    }
+  if (obstacles.length > 0 && (destroys || !options.dryRun)) throw new Error(obstacles.join('\n'));
+  if (destroys) return destroy(deployer, createTarget(config, false), options.dryRun);
+  if (!options.dryRun && !options.yes && !process.stdin.isTTY) {
+    throw new Error(
+      'There is no terminal to confirm the plan. Add --yes to apply it, or --dry-run to only show it.',
+    );
   }
 
   const target = createTarget(config, obstacles.length > 0);
@@ -141,15 +147,8 @@ function printNextSteps(config: Config, obstacles: readonly string[]): void {
   print(['\nBefore you deploy:', ...steps.map((step) => `  - ${step}`)].join('\n'));
 }
 
-async function confirm(project: string): Promise<boolean> {
-  const terminal = createInterface({ input: process.stdin, output: process.stdout });
-  // Ctrl-C and Ctrl-D close the terminal without an answer.
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
-  const question = terminal.question(`\nApply this plan to ${project}? [y/N] `).catch(() => '');
-  const answer = await Promise.race([question, closed]);
-  terminal.close();
-  return /^y(es)?$/i.test(answer.trim());
-}
+const confirm = async (project: string): Promise<boolean> =>
+  /^y(es)?$/i.test(await ask(`\nApply this plan to ${project}? [y/N] `));
 
 async function report(deployed: Deployed, { folder }: Target, { doctor }: DeployOptions): Promise<number> {
   const description = join(folder, 'guarantees.json');

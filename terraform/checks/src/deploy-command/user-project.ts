@@ -24,7 +24,15 @@ process.exitCode = await runDeploy({ ...JSON.parse(process.argv[1]), doctor }).c
   return 1;
 });`;
 
-type Options = Readonly<{ with?: 'gcloud'; dryRun?: true; yes?: true; retire?: readonly string[] }>;
+type Options = Readonly<{
+  with?: 'gcloud';
+  dryRun?: true;
+  yes?: true;
+  retire?: readonly string[];
+  destroy?: true;
+  /** The text on standard input. */
+  input?: string;
+}>;
 
 export type UserProject = Readonly<{
   folder: string;
@@ -50,7 +58,7 @@ export async function userProject(
   const PATH = `${join(folder, 'bin')}${delimiter}${process.env['PATH'] ?? ''}`;
   return {
     folder,
-    async deploy(config, options, variables = {}) {
+    async deploy(config, { input = '', ...options }, variables = {}) {
       await writeFile(join(folder, 'pubsub-guarantees.yaml'), config);
       const all = JSON.stringify({ with: 'terraform', dryRun: false, yes: false, ...options });
       const child = spawn(
@@ -59,9 +67,10 @@ export async function userProject(
         {
           cwd: folder,
           env: { PATH, HOME: folder, METADATA_SERVER_DETECTION: 'none', ...environment, ...variables },
-          stdio: ['ignore', 'pipe', 'pipe'],
         },
       );
+      // The command may exit without reading its input.
+      child.stdin.on('error', () => {}).end(input);
       const [out, err] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
       return { code: child.exitCode, output: out + err };
     },
