@@ -23,7 +23,10 @@ type Route =
   /** `module` is relative to the config file. */
   | Readonly<{ kind: 'saga'; from: string; steps: readonly string[]; module: string }>;
 
-export type FunctionConfig = Route & Policies & Readonly<{ env: Variables }>;
+/** Without `maxInstances`, each deployment route applies its default of 20. */
+type Scaling = Readonly<{ maxInstances?: number }>;
+
+export type FunctionConfig = Route & Policies & Scaling & Readonly<{ env: Variables }>;
 export type SubscriberConfig = Policies &
   Readonly<{ topic: string; once: boolean; inOrder: boolean; later: boolean }>;
 
@@ -55,7 +58,7 @@ export type ConfigFile = Readonly<{
   region?: string;
   topics?: Readonly<Record<string, Readonly<{ existing?: boolean }>>>;
   functions?: Readonly<
-    Record<string, Route & Policies & Readonly<{ env?: Readonly<Record<string, string | number>> }>>
+    Record<string, Route & Policies & Scaling & Readonly<{ env?: Readonly<Record<string, string | number>> }>>
   >;
   subscribers?: Readonly<Record<string, Pick<SubscriberConfig, 'topic'> & Partial<SubscriberConfig>>>;
   database?: Partial<Config['database']>;

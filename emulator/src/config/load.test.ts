@@ -114,7 +114,20 @@ test('rejects a second reader that would receive messages meant for the first', 
 
 test('rejects contradictory settings of the republisher', async () => {
   await assertProblems('republisher: { image: gcr.io/p/r, createApp: true }', /^1: image selects Cloud Run/);
-  await assertProblems('republisher: { service: tasks, createApp: true }', /^1: .* must be "default"/);
+});
+
+test('createApp uses the default service only if the file names no other', () => {
+  const serviceOf = (text: string) => load(`republisher: ${text}`).republisher.service;
+  assert.equal(serviceOf('{ createApp: true }'), 'default');
+  assert.equal(serviceOf('{ createApp: true, service: republisher }'), 'republisher');
+});
+
+test('maxInstances is a positive integer', async () => {
+  const withLimit = (limit: string) =>
+    `functions:\n  once: { kind: dedup, from: aaa, to: bbb, maxInstances: ${limit} }`;
+  assert.equal(load(withLimit('3')).functions['once']?.maxInstances, 3);
+  for (const limit of ['0', '2.5', '"3"'])
+    await assertProblems(withLimit(limit), /^2: .*maxInstances.*integer of at least 1/);
 });
 
 test('rejects variables that are derived, unknown, secret or for another kind', async () => {

@@ -141,10 +141,5 @@ function* republisherConflicts({ republisher: { service, createApp, image } }: C
       keys: ['republisher', 'image'],
       text: 'image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other',
     };
-  } else if (createApp && service !== 'default') {
-    yield {
-      keys: ['republisher', 'service'],
-      text: 'the first service of a new App Engine app must be "default". Remove service',
-    };
   }
 }
