@@ -36,9 +36,10 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'project: roles/datastore.user to runtime, under a condition',
     'project: ${google_project_iam_custom_role.tasks[0].name} to runtime',
     'project: {roles/artifactregistry.writer, roles/logging.logWriter} to runtime',
-    // App Engine's staging bucket. The second grant is to the App Engine default account.
+    'project: {roles/artifactregistry.writer, roles/logging.logWriter} to default_account, under a condition',
+    // App Engine's staging bucket.
     'storage_bucket: roles/storage.admin to runtime',
-    'storage_bucket: roles/storage.admin to app_name',
+    'storage_bucket: roles/storage.admin to default_account',
     'storage_bucket: roles/storage.objectViewer to runtime',
     'cloud_tasks_queue (each of queues): roles/cloudtasks.enqueuer to runtime',
     'service_account (caller): roles/iam.serviceAccountUser to runtime',

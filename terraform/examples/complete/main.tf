@@ -73,7 +73,7 @@ module "queues" {
   queues          = { for id in var.queues : id => {} }
   draining_queues = { for id in var.draining_queues : id => {} }
 
-  depends_on = [module.project]
+  depends_on = [module.project, module.republisher.app_id]
 }
 
 module "wake_queue" {
@@ -82,7 +82,7 @@ module "wake_queue" {
   project_id = var.project_id
   location   = var.region
 
-  depends_on = [module.project]
+  depends_on = [module.project, module.republisher.app_id]
 }
 
 resource "google_pubsub_topic" "topics" {

@@ -32,7 +32,7 @@ variable "app_engine_location" {
 }
 
 variable "app_engine_service" {
-  description = "The republisher's App Engine service. Use `default` if the app has no service yet. Don't change it later, because waiting tasks still call the old service."
+  description = "The republisher's App Engine service. Use `republisher`, unless an existing app has no service yet and needs `default`. Don't change it later, because waiting tasks still call the old service."
   type        = string
 }
 

@@ -103,6 +103,8 @@ locals {
       "functions.*.module" = { pattern = "\".*\\.[cm]?[jt]s\"", expected = "the path of a TypeScript or JavaScript file" }
       "functions.*.env"    = local.mapping
 
+      "functions.*.maxInstances" = { pattern = "[1-9][0-9]{0,8}", expected = "an integer of at least 1" }
+
       "functions.*.env.COUNTER_SCOPE"            = local.text
       "functions.*.env.DEDUP_LEASE"              = local.duration
       "functions.*.env.DEDUP_RETENTION"          = local.duration

@@ -9,12 +9,13 @@ locals {
 
   functions = {
     for name, function in try(local.file.functions, {}) : name => {
-      kind     = try(function.kind, "")
-      from     = try(function.from, "")
-      to       = try(function.to, null)
-      steps    = try(function.steps, [])
-      env      = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
-      policies = { for key, value in function : key => value if contains(keys(local.policy_keys), key) }
+      kind         = try(function.kind, "")
+      from         = try(function.from, "")
+      to           = try(function.to, null)
+      steps        = try(function.steps, [])
+      maxInstances = try(function.maxInstances, null)
+      env          = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
+      policies     = { for key, value in function : key => value if contains(keys(local.policy_keys), key) }
       seconds = tomap({
         for key, value in try(function.env, {}) : key => tonumber(trim(value, "smhd")) * local.unit_seconds[substr(value, -1, 1)]
         if lookup(local.rules, "functions.*.env.${key}", local.text) == local.duration
@@ -113,8 +114,7 @@ locals {
     [for name, subscriber in local.subscribers : "subscribers.${name}.topic is required." if subscriber.topic == ""],
     [for name in keys(local.topics) : "The topic ${name} must be ${local.topic.expected}." if !can(regex("^${local.topic_id}$", name))],
     [for name in keys(local.topics) : "The topic name ${name} is reserved. Choose another." if contains(local.derived_topics, name) || startswith(name, "goog")],
-    local.republisher.createApp && local.republisher.service != "default" ? ["republisher.service must be default with createApp, because an app's first service has that name."] : [],
-    local.republisher.image != null && local.republisher.service != "republisher" ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
+    local.republisher.image != null && (local.republisher.createApp || local.republisher.service != "republisher") ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
     local.function_problems,
     local.policy_problems,
   ])

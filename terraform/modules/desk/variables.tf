@@ -156,7 +156,7 @@ variable "network" {
 variable "runtime" {
   description = "The Cloud Functions runtime: nodejs22 or nodejs24."
   type        = string
-  default     = "nodejs22"
+  default     = "nodejs24"
 }
 
 variable "build_service_account" {

@@ -320,7 +320,7 @@ variable "service" {
 variable "runtime" {
   description = "The Cloud Functions runtime: nodejs22 or nodejs24."
   type        = string
-  default     = "nodejs22"
+  default     = "nodejs24"
 
   validation {
     condition     = contains(["nodejs22", "nodejs24"], var.runtime)

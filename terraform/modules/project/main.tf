@@ -27,6 +27,17 @@ resource "google_project_service" "services" {
   disable_on_destroy = false
 }
 
+# An API can reject calls for a short time after it is enabled.
+resource "terraform_data" "services" {
+  triggers_replace = [for service in google_project_service.services : service.id]
+
+  provisioner "local-exec" {
+    command = "sleep 60"
+    # Windows has no sleep command. If the next step fails there, apply again.
+    on_failure = continue
+  }
+}
+
 resource "google_storage_bucket" "sources" {
   project                     = var.project_id
   name                        = coalesce(var.bucket_name, "${var.project_id}-pubsub-guarantees-sources")
@@ -37,7 +48,7 @@ resource "google_storage_bucket" "sources" {
   # The zips can be rebuilt from source.
   force_destroy = true
 
-  depends_on = [google_project_service.services]
+  depends_on = [terraform_data.services]
 }
 
 resource "google_service_account" "build" {
@@ -45,7 +56,7 @@ resource "google_service_account" "build" {
   account_id   = var.build_account_id
   display_name = "Builds the functions of pubsub-guarantees"
 
-  depends_on = [google_project_service.services]
+  depends_on = [terraform_data.services]
 }
 
 resource "google_storage_bucket_iam_member" "build" {
@@ -60,6 +71,7 @@ locals {
   build_conditions = {
     "roles/storage.objectViewer" = join(" || ", [
       "resource.name.startsWith(\"projects/_/buckets/gcf-v2-sources-\")",
+      "resource.name.startsWith(\"projects/_/buckets/gcf-v2-uploads-\")",
       "resource.name.startsWith(\"projects/_/buckets/run-sources-\")",
     ])
   }
@@ -84,7 +96,7 @@ resource "google_project_iam_member" "build" {
 
 # A new grant typically takes effect within two minutes, and a build is not retried.
 resource "terraform_data" "build_grants" {
-  triggers_replace = [google_service_account.build.unique_id]
+  triggers_replace = [google_service_account.build.unique_id, local.build_conditions]
 
   provisioner "local-exec" {
     command = "sleep 120"

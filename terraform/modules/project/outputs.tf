@@ -11,6 +11,8 @@ output "build_account" {
 }
 
 output "services" {
-  description = "The enabled APIs. Resources that use this output wait until the APIs are enabled."
+  description = "The enabled APIs. Resources that use this output wait until the APIs are ready."
   value       = [for service in google_project_service.services : service.service]
+
+  depends_on = [terraform_data.services]
 }

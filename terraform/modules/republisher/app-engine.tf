@@ -46,6 +46,8 @@ resource "google_project_iam_member" "build" {
 locals {
   # A domain-scoped project "example.com:shop" appears as "shop.example.com" in App Engine's names.
   app_name = join(".", reverse(split(":", var.project_id)))
+
+  default_account = "serviceAccount:${local.app_name}@appspot.gserviceaccount.com"
   # Don't read this from a grant. The provider rewrites a grant's bucket to b/NAME during the apply.
   staging_bucket = "staging.${local.app_name}.${local.app_name == var.project_id ? "" : "a."}appspot.com"
 }
@@ -65,7 +67,25 @@ resource "google_storage_bucket_iam_member" "staging_default" {
 
   bucket = local.staging_bucket
   role   = "roles/storage.admin"
-  member = "serviceAccount:${local.app_name}@appspot.gserviceaccount.com"
+  member = local.default_account
+
+  depends_on = [google_app_engine_application.app]
+}
+
+# A new project may build as the default account, which has no role in organizations created since May 2024.
+resource "google_project_iam_member" "build_default" {
+  for_each = local.is_app_engine ? toset(["roles/artifactregistry.writer", "roles/logging.logWriter"]) : []
+
+  project = var.project_id
+  role    = each.value
+  member  = local.default_account
+
+  # The condition is always true. It makes this a separate binding, so destroying it leaves the same role in place if
+  # the user granted it for another service.
+  condition {
+    title      = "${var.name}-builds"
+    expression = "request.time > timestamp(\"2000-01-01T00:00:00Z\")"
+  }
 
   depends_on = [google_app_engine_application.app]
 }
@@ -74,7 +94,7 @@ resource "google_storage_bucket_iam_member" "staging_default" {
 resource "terraform_data" "build_grants" {
   count = local.is_app_engine ? 1 : 0
 
-  triggers_replace = [google_service_account.runtime.unique_id]
+  triggers_replace = [google_service_account.runtime.unique_id, keys(google_project_iam_member.build_default)]
 
   provisioner "local-exec" {
     command = "sleep 120"
@@ -84,6 +104,7 @@ resource "terraform_data" "build_grants" {
 
   depends_on = [
     google_project_iam_member.build,
+    google_project_iam_member.build_default,
     google_storage_bucket_iam_member.build,
     google_storage_bucket_iam_member.staging,
     google_storage_bucket_iam_member.staging_default,
@@ -157,10 +178,20 @@ resource "google_app_engine_standard_app_version" "version" {
 
   lifecycle {
     create_before_destroy = true
+
+    # This is not a validation of var.app_engine. The app would then depend on the queues, which wait for the app.
+    precondition {
+      # App Engine says europe-west and us-central where Cloud Tasks says europe-west1 and us-central1.
+      condition = !local.creates_app || alltrue([
+        for queue in values(var.queues) : split("/", queue)[3] == replace(coalesce(var.app_engine.location, "none"), "/^(europe-west|us-central)$/", "$${1}1")
+      ])
+      error_message = "app_engine.location must be the region of the queues, because a queue can call App Engine only in its own region."
+    }
   }
 
   depends_on = [
     google_app_engine_application.app,
+    google_app_engine_standard_app_version.stub,
     terraform_data.build_grants,
     # Tasks may be waiting for it.
     google_project_iam_member.app_engine,

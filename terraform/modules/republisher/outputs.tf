@@ -24,6 +24,11 @@ output "service" {
   }
 }
 
+output "app_id" {
+  description = "The ID of the App Engine app that `create_application` creates, or null. Add it to the `depends_on` of your queue modules."
+  value       = one(google_app_engine_application.app[*].id)
+}
+
 output "app_engine_version" {
   description = "The App Engine version, or null on Cloud Run."
   value       = one(google_app_engine_standard_app_version.version)

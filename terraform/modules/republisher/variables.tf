@@ -82,12 +82,12 @@ variable "firestore" {
 }
 
 variable "app_engine" {
-  description = "Runs the republisher on App Engine standard. Set the source bucket and the path of `republisher.zip`. An app's first service must be `default`. `create_application` creates the app in `location`, which you cannot undo. `internal_only` blocks external traffic. If you set it, check that a delayed message still arrives."
+  description = "Runs the republisher on App Engine standard. Set the source bucket and the path of `republisher.zip`. `create_application` creates the app in `location`, which you cannot undo, and a stub `default` service unless `service` is `default`. `internal_only` blocks external traffic. If you set it, check that a delayed message still arrives."
   type = object({
     bucket             = string
     zip                = string
     service            = optional(string, "republisher")
-    runtime            = optional(string, "nodejs22")
+    runtime            = optional(string, "nodejs24")
     instance_class     = optional(string, "F1")
     max_instances      = optional(number, 10)
     create_application = optional(bool, false)
@@ -107,21 +107,8 @@ variable "app_engine" {
   }
 
   validation {
-    # App Engine says europe-west and us-central where Cloud Tasks says europe-west1 and us-central1.
-    condition = !try(var.app_engine.create_application, false) || alltrue([
-      for queue in values(var.queues) : try(split("/", queue)[3], "") == replace(coalesce(try(var.app_engine.location, null), "none"), "/^(europe-west|us-central)$/", "$${1}1")
-    ])
-    error_message = "app_engine.location must be the region of the queues, because a queue can call App Engine only in its own region."
-  }
-
-  validation {
     condition     = !try(var.app_engine.create_application, false) || try(var.app_engine.location, null) != null
     error_message = "app_engine.location is required if create_application is true. Use a location such as europe-west."
-  }
-
-  validation {
-    condition     = !try(var.app_engine.create_application, false) || try(var.app_engine.service, "") == "default"
-    error_message = "app_engine.service must be default if create_application is true, because an app's first service must have that name."
   }
 }
 

@@ -36,7 +36,7 @@ resource "google_service_account" "app" {
   account_id   = "guarantees-app"
   display_name = "Runs your publishers and subscribers"
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services]
 }
 
 # Not in the subscriber module, because the republisher depends on these topics. All its dependencies inherit
@@ -57,7 +57,7 @@ resource "google_pubsub_topic" "return" {
     }
   }
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services]
 }
 
 module "subscribers" {
@@ -74,7 +74,7 @@ module "subscribers" {
   return_topic    = google_pubsub_topic.return[each.key].name
   service_account = local.app_email
 
-  depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]
+  depends_on = [module.project, terraform_data.services, google_pubsub_topic.topics]
 }
 
 resource "google_pubsub_topic_iam_member" "app" {
@@ -85,7 +85,7 @@ resource "google_pubsub_topic_iam_member" "app" {
   role    = "roles/pubsub.publisher"
   member  = local.app
 
-  depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]
+  depends_on = [module.project, terraform_data.services, google_pubsub_topic.topics]
 }
 
 # Firestore has no IAM policy of its own, so a condition limits the grant to the database.
@@ -99,7 +99,7 @@ resource "google_project_iam_member" "firestore" {
     expression = "resource.name == \"projects/${local.project}/databases/${module.store.firestore.database}\""
   }
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services]
 }
 
 resource "google_cloud_tasks_queue_iam_member" "enqueuer" {

@@ -13,12 +13,12 @@ locals {
 
 module "wake_queue" {
   source = "../wake-queue"
-  count  = length(local.ordering_functions) > 0 ? 1 : 0
+  count  = length(local.ordering_functions) > 0 || contains(var.keep_queues, "wake") ? 1 : 0
 
   project_id = local.project
   location   = local.region
 
-  depends_on = [module.project]
+  depends_on = [module.project, terraform_data.services, module.republisher[0].app_id]
 }
 
 module "functions" {
@@ -94,7 +94,7 @@ module "functions" {
   strict_attributes = lookup(each.value.env, "STRICT_ATTRIBUTES", "off") == "on"
   log_level         = lookup(each.value.env, "LOG_LEVEL", "info")
   counter_scope     = lookup(each.value.env, "COUNTER_SCOPE", null)
-  service           = { max_bytes_in_flight = lookup(each.value.env, "MAX_BYTES_IN_FLIGHT", null) }
+  service           = { max_instances = each.value.maxInstances, max_bytes_in_flight = lookup(each.value.env, "MAX_BYTES_IN_FLIGHT", null) }
   environment       = { for name, value in each.value.env : name => value if name == "NODE_OPTIONS" || startswith(name, "OTEL_") }
 
   depends_on = [module.project, google_pubsub_topic.topics]

@@ -30,6 +30,7 @@ locals {
     [for api in ["cloudresourcemanager", "firestore", "iam", "pubsub"] : "${api}.googleapis.com"],
     local.alerts ? ["logging.googleapis.com", "monitoring.googleapis.com"] : [],
     local.on_cloud_run ? ["cloudtasks.googleapis.com", "run.googleapis.com"] : [],
+    length(var.keep_queues) > 0 ? ["cloudtasks.googleapis.com"] : [],
     local.on_app_engine ? ["appengine.googleapis.com"] : [],
   ))
 }
@@ -71,6 +72,19 @@ resource "google_project_service" "services" {
   disable_on_destroy = false
 }
 
+# An API can reject calls for a short time after it is enabled. The project module has the same wait.
+resource "terraform_data" "services" {
+  count = local.builds ? 0 : 1
+
+  triggers_replace = [for service in google_project_service.services : service.id]
+
+  provisioner "local-exec" {
+    command = "sleep 60"
+    # Windows has no sleep command. If the next step fails there, apply again.
+    on_failure = continue
+  }
+}
+
 # Always present: any subscriber can take part in a saga.
 module "store" {
   source = "../store-firestore"
@@ -82,7 +96,7 @@ module "store" {
   collection_prefix = local.config.database.prefix
   kms_key           = var.kms_key
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services]
 }
 
 resource "google_pubsub_topic" "topics" {
@@ -106,17 +120,17 @@ resource "google_pubsub_topic" "topics" {
     prevent_destroy = true
   }
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services]
 }
 
 module "queues" {
   source = "../delay-queues"
-  count  = local.delays ? 1 : 0
+  count  = local.delays || contains(var.keep_queues, "delay") ? 1 : 0
 
   project_id = local.project
   location   = local.region
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services, module.republisher[0].app_id]
 }
 
 module "republisher" {
@@ -145,5 +159,5 @@ module "republisher" {
     location = replace(local.region, "/^(europe-west|us-central)1$/", "$1")
   } : null
 
-  depends_on = [module.project, google_project_service.services, google_pubsub_topic.topics]
+  depends_on = [module.project, terraform_data.services, google_pubsub_topic.topics]
 }

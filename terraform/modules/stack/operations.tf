@@ -54,7 +54,7 @@ module "monitoring" {
   functions                 = { for name, function in module.functions : name => { subscription = function.subscription.name } }
   subscribers               = { for name, subscriber in module.subscribers : name => subscriber.names }
   dead_letter_subscriptions = local.dead_letters
-  queues                    = merge(module.queues[*].ids...)
+  queues                    = local.delays ? module.queues[0].ids : {}
   republisher               = one(module.republisher[*].service)
   desk                      = one(module.desk[*].worker)
   sweeps                    = concat([for sweep in module.sweeps : sweep.job.name], module.desk[*].sweep)
@@ -62,5 +62,5 @@ module "monitoring" {
   outboxes                  = local.outboxes
   sagas                     = [for name, function in local.functions : name if function.kind == "saga"]
 
-  depends_on = [module.project, google_project_service.services]
+  depends_on = [module.project, terraform_data.services]
 }

@@ -20,6 +20,18 @@ variable "packages" {
   default     = null
 }
 
+variable "keep_queues" {
+  description = "The queues to keep even if nothing in the file needs them: `delay`, `wake` or both. Google blocks the name of a deleted queue for several days."
+  type        = set(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = length(setsubtract(var.keep_queues, ["delay", "wake"])) == 0
+    error_message = "keep_queues may contain only \"delay\" and \"wake\"."
+  }
+}
+
 variable "labels" {
   description = "Labels for every resource that supports them."
   type        = map(string)

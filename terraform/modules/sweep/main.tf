@@ -1,5 +1,5 @@
 # Cloud Scheduler starts a function's sweep every minute. The job does not retry, because the next sweep makes up for a
-# failure.
+# failure. That is the default, and a retry_config that repeats it would show as a change in every plan.
 
 resource "google_service_account" "sweep" {
   project      = var.project_id
@@ -32,10 +32,6 @@ resource "google_cloud_scheduler_job" "sweep" {
   schedule         = var.schedule
   time_zone        = "Etc/UTC"
   attempt_deadline = "${var.attempt_deadline_seconds}s"
-
-  retry_config {
-    retry_count = 0
-  }
 
   http_target {
     http_method = "POST"

@@ -83,8 +83,8 @@ const MISTAKES: readonly (readonly [string, string])[] = [
     'subscribers: { one: { topic: aaa, inOrder: true, latest: { key: body:/a, version: body:/v } } }',
     'one.latest cannot be combined with inOrder',
   ],
-  ['republisher: { createApp: true, service: other }', 'republisher.service must be default with createApp'],
-  ['republisher: { createApp: true, image: a/b }', 'republisher.image selects Cloud Run'],
+  [withFunction(`${DEDUP}, maxInstances: 0`), 'one.maxInstances must be an integer of at least 1'],
+  ['republisher: { createApp: true, service: republisher, image: a/b }', 'republisher.image selects Cloud Run'],
 ];
 
 const file = join(there?.folder ?? '', 'pubsub-guarantees.yaml');
