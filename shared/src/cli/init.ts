@@ -9,6 +9,7 @@ const SCHEMA = 'pubsub-guarantees.schema.json';
 
 const CONFIG = `# project: my-project # "deploy" needs a project and a region
 # region: europe-west1
+# republisher: { createApp: true, service: republisher } # if the project has no App Engine app; permanent
 subscribers:
   billing: { topic: orders, once: true, inOrder: true, later: true }
 `;
