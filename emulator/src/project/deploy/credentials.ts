@@ -27,7 +27,10 @@ export function findDefaultCredentials(): string | undefined {
   return firstSet('GOOGLE_APPLICATION_CREDENTIALS') ?? (existsSync(login) ? login : undefined);
 }
 
-/** Returns a function that gets an access token, or undefined if Terraform has no credentials. */
+export const TERRAFORM_LOGIN =
+  'Run `gcloud auth application-default login`, or set GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_OAUTH_ACCESS_TOKEN.';
+
+/** Returns a function that gets a fresh access token, or undefined if Terraform has no credentials. */
 export function findTerraformCredentials(): (() => Promise<string>) | undefined {
   const token = firstSet('GOOGLE_OAUTH_ACCESS_TOKEN');
   if (token !== undefined) return async () => token;
@@ -35,13 +38,19 @@ export function findTerraformCredentials(): (() => Promise<string>) | undefined 
     firstSet('GOOGLE_CREDENTIALS', 'GOOGLE_CLOUD_KEYFILE_JSON', 'GCLOUD_KEYFILE_JSON') ??
     findDefaultCredentials();
   if (key === undefined) return undefined;
+  let auth: GoogleAuth | undefined;
   return async () => {
-    const auth = new GoogleAuth({
-      ...(key.trimStart().startsWith('{') ? { credentials: parseKey(key) } : { keyFile: key }),
-      scopes: 'https://www.googleapis.com/auth/cloud-platform',
-      clientOptions: { transporterOptions: { timeout: 30_000 } },
-    });
-    return (await auth.getAccessToken()) ?? '';
+    try {
+      auth ??= new GoogleAuth({
+        ...(key.trimStart().startsWith('{') ? { credentials: parseKey(key) } : { keyFile: key }),
+        scopes: 'https://www.googleapis.com/auth/cloud-platform',
+        clientOptions: { transporterOptions: { timeout: 30_000 } },
+      });
+      return (await auth.getAccessToken()) ?? '';
+    } catch (cause) {
+      const problem = (cause as Error).message;
+      throw new Error(`Cannot use your Google credentials: ${problem}\n${TERRAFORM_LOGIN}`, { cause });
+    }
   };
 }
 

@@ -104,6 +104,43 @@ test('retiring a function does not delete the topic that has its name', () => {
   assert.throws(() => requireNoLoss(losses, ['reminders']), /--retire reminders --retire topics\/reminders/);
 });
 
+test('only a deployment with a subscription, queue or database is tied to its project', () => {
+  const moved: ResourceChange = {
+    address: 'module.guarantees.terraform_data.topology',
+    type: 'terraform_data',
+    change: {
+      actions: ['update'],
+      before: { input: LAYOUT },
+      after: { input: { ...LAYOUT, project: 'paid' } },
+    },
+  };
+  const lossesWith = (address: string) =>
+    findLosses({ resource_changes: [moved, deletion(address, { name: 'orders' })] });
+  assert.deepEqual(lossesWith('google_service_account.app[0]'), []);
+  assert.deepEqual(
+    lossesWith('google_pubsub_topic.topics["orders"]').map(({ name }) => name),
+    ['topics/orders'],
+  );
+  for (const type of ['pubsub_subscription', 'cloud_tasks_queue', 'firestore_database', 'firestore_field']) {
+    assert.throws(
+      () => requireNoLoss(lossesWith(`google_${type}.any`), []),
+      /The project changes.*--destroy/s,
+    );
+  }
+});
+
+test('--destroy cannot be combined with --retire or --check-plan', async () => {
+  const options = {
+    with: 'terraform',
+    dryRun: false,
+    yes: true,
+    destroy: true,
+    doctor: async () => 0,
+  } as const;
+  await assert.rejects(runDeploy({ ...options, retire: ['billing'] }), /cannot be combined/);
+  await assert.rejects(runDeploy({ ...options, checkPlan: 'plan.json' }), /cannot be combined/);
+});
+
 test('--check-plan rejects a loss in any encoding, and every file that is not a complete plan', async () => {
   const check = async (content: string | Buffer) =>
     runDeploy({
@@ -115,7 +152,10 @@ test('--check-plan rejects a loss in any encoding, and every file that is not a 
     });
   const plan = {
     planned_values: {},
-    resource_changes: [deletion('terraform_data.topology', { input: LAYOUT })],
+    resource_changes: [
+      deletion('terraform_data.topology', { input: LAYOUT }),
+      deletion('module.subscribers["billing"].google_pubsub_subscription.pull', { name: 'billing' }),
+    ],
   };
   await assert.rejects(
     check(Buffer.from(`\uFEFF${JSON.stringify(plan)}`, 'utf16le')),

@@ -26,6 +26,8 @@ export type Proposal = Readonly<{
   losses: readonly Loss[];
   /** The file with the tool's complete plan. */
   details: string;
+  /** Warnings and the expected time, for the user to read before confirming. */
+  notes?: readonly string[];
   /** Call this only if the user has accepted every loss. */
   apply(): Promise<Deployed>;
 }>;

@@ -12,6 +12,7 @@ import { destroy } from './destroy.ts';
 import { GCLOUD } from './gcloud.ts';
 import { type Loss, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
+import { checkRegion } from './regions.ts';
 import { TERRAFORM } from './terraform.ts';
 import { print, shortPath } from './tool.ts';
 
@@ -66,7 +67,7 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   printPlan(target, proposal, retired);
   if (options.dryRun) {
     print('\nDry run: nothing was changed.');
-    if (target.offline) printNextSteps(config, obstacles);
+    if (target.offline) await printNextSteps(target.config, obstacles);
     return 0;
   }
   if (!options.yes && proposal.summary.length > 0 && !(await confirm(target.config.project))) {
@@ -117,7 +118,7 @@ function createTarget(config: Config, offline: boolean): Target {
 
 function printPlan(
   { config, offline }: Target,
-  { summary, details }: Proposal,
+  { summary, details, notes = [] }: Proposal,
   retired: readonly Loss[],
 ): void {
   const place = `${config.project} in ${config.region}`;
@@ -129,6 +130,7 @@ function printPlan(
   print(summary.length === 0 ? '  No changes.' : summary.join('\n'));
   print(`Full plan: ${shortPath(details)}`);
   printRetired(retired);
+  for (const note of notes) print(`\n${note}`);
 }
 
 function printRetired(losses: readonly Loss[]): void {
@@ -136,12 +138,14 @@ function printRetired(losses: readonly Loss[]): void {
   print(['\nAccepted with --retire:', ...losses.map(({ problem }) => `  ${problem}`)].join('\n'));
 }
 
-function printNextSteps(config: Config, obstacles: readonly string[]): void {
+async function printNextSteps(config: Target['config'], obstacles: readonly string[]): Promise<void> {
   const { createApp, image } = config.republisher;
   const steps = [...obstacles];
+  // Only Google can confirm that a region lacks a service, so an offline plan does not fail for it.
+  await checkRegion(config).catch((error: unknown) => steps.push((error as Error).message));
   if (deriveTopology(config).republisher !== undefined && !createApp && image === undefined) {
     steps.push(
-      'Delayed messages need an App Engine app. If the project has none, add "republisher: { createApp: true }". The app and its region are permanent.',
+      'Delayed messages need an App Engine app. If the project has none, add "republisher: { createApp: true, service: republisher }". The app and its region are permanent.',
     );
   }
   print(['\nBefore you deploy:', ...steps.map((step) => `  - ${step}`)].join('\n'));

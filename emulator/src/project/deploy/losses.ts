@@ -103,7 +103,7 @@ function compareSettings(before: Layout, after: Layout): readonly Loss[] {
     .filter((key) => before[key] !== after[key])
     .map((key) => ({
       problem: `The ${key} changes from "${before[key]}" to "${after[key]}". Waiting messages and deduplication records would stay behind.`,
-      remedy: `Restore "${before[key]}". To move, deploy a second config file to another project and let this deployment drain.`,
+      remedy: `Restore "${before[key]}". To move, deploy a second config file to another project and let this deployment drain. To start again and lose its data, run \`deploy --destroy\` with the restored file.`,
     }));
   if (before.republisher !== null && before.republisher !== after.republisher) {
     losses.push({

@@ -34,11 +34,15 @@ const HOLDS: Readonly<Record<string, string>> = {
 /** A lost wake-up only costs time, and no message depends on the accounts that build and sweep. */
 const HARMLESS = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
 
-const removals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
+/** The changes that delete or replace a resource that messages depend on. */
+export const removals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
   changes.filter(
     ({ address, type, change }) =>
       type in HOLDS && change.actions.includes('delete') && !HARMLESS.test(address),
   );
+
+export const created = ({ resource_changes: changes = [] }: Plan, type: string): readonly ResourceChange[] =>
+  changes.filter((each) => each.type === type && each.change.actions.join() === 'create');
 
 export function nameOf({ address, change }: ResourceChange): string {
   const attributes = change.before ?? change.after;
@@ -75,7 +79,20 @@ function lossOfRemoval(resource: ResourceChange): Loss {
   return { name: owner ?? nameOf(resource), problem, remedy: 'Keep it until it is drained.' };
 }
 
+/** Field settings count too: they are the only trace of a database that Terraform did not create. */
+const STORES_DATA =
+  /^google_(pubsub_subscription|cloud_tasks_queue|firestore_|redis_instance|sql_database_instance)/;
+
 export function findLosses(plan: Plan): readonly Loss[] {
+  const hasData = plan.resource_changes?.some(
+    ({ type, change }) => change.before !== null && STORES_DATA.test(type),
+  );
+  // A first apply that failed early has nothing to lose, except a topic that the user may have subscribed to.
+  if (hasData !== true) {
+    return removals(plan)
+      .filter(({ type }) => type === 'google_pubsub_topic')
+      .map(lossOfRemoval);
+  }
   const changed = (plan.resource_changes ?? []).flatMap(({ address, change: { before, after } }) =>
     address.endsWith('.terraform_data.topology') && before !== null
       ? compareLayouts(before['input'] as Layout, after?.['input'] as Layout | undefined)
@@ -121,24 +138,32 @@ const VERBS: Readonly<Record<string, string>> = {
 
 const verbOf = ({ change }: ResourceChange): string | undefined => VERBS[change.actions.join()];
 
+export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
+  (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
+
+/** Returns words such as "topic orders", or the group of a resource that is only counted. */
+export function describe(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
+  const noun = NOUNS[resource.type];
+  if (noun === undefined) {
+    return { text: COUNTED.find(([type]) => type.test(resource.type))?.[1] ?? '', isNamed: false };
+  }
+  const name = nameOf(resource);
+  return { text: name === resource.address ? noun : `${noun} ${name}`, isNamed: true };
+}
+
+/** Returns the distinct texts in order, each with its count. */
+export const withCounts = (texts: readonly string[]): readonly string[] =>
+  [...Map.groupBy(texts, (text) => text)].map(([text, { length }]) => `${text} (${length})`).toSorted();
+
 /** Returns the lines of a short plan, or no lines if nothing changes. */
 export function summarize(plan: Plan): readonly string[] {
-  const changes = (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
-  const line = (resource: ResourceChange, text: string) => `  ${verbOf(resource)?.padEnd(8)}${text}`;
+  const changes = pendingChanges(plan);
+  const line = (resource: ResourceChange) => `  ${verbOf(resource)?.padEnd(8)}${describe(resource).text}`;
   const named = changes.filter(({ type }) => type in NOUNS);
   const groups = [...Map.groupBy(named, (resource) => ownerOf(resource) ?? 'Shared')];
-  const counted = changes
-    .filter(({ type }) => !(type in NOUNS))
-    .map((resource) => line(resource, COUNTED.find(([type]) => type.test(resource.type))?.[1] ?? ''));
-  const counts = [...Map.groupBy(counted, (text) => text)].map(([text, { length }]) => `${text} (${length})`);
+  const counts = withCounts(changes.filter(({ type }) => !(type in NOUNS)).map(line));
   return [
-    ...groups.flatMap(([owner, resources]) => [
-      `${owner}:`,
-      ...resources.map((resource) => {
-        const name = nameOf(resource);
-        return line(resource, `${NOUNS[resource.type]}${name === resource.address ? '' : ` ${name}`}`);
-      }),
-    ]),
-    ...(counts.length === 0 ? [] : ['Other:', ...counts.toSorted()]),
+    ...groups.flatMap(([owner, resources]) => [`${owner}:`, ...resources.map(line)]),
+    ...(counts.length === 0 ? [] : ['Other:', ...counts]),
   ];
 }

@@ -1,4 +1,4 @@
-/** Decides where Terraform keeps its state. It is never in the working folder, which users may delete. */
+/** Locates and reads Terraform's state. It is never in the working folder, which users may delete. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, parse, resolve } from 'node:path';
@@ -67,3 +67,39 @@ export function describeState(state: StateLocation, isEmpty: boolean): readonly 
   }
   return lines;
 }
+
+/** One instance of a resource. `block` is its address without instance keys. */
+export type StateResource = Readonly<{
+  block: string;
+  type: string;
+  attributes: Readonly<Record<string, unknown>>;
+}>;
+
+/** Takes the output of `terraform state pull`, which is empty before the first apply. */
+export function parseState(text: string): readonly StateResource[] {
+  type Entry = Readonly<{
+    module?: string;
+    mode: string;
+    type: string;
+    name: string;
+    instances: readonly Pick<StateResource, 'attributes'>[];
+  }>;
+  const { resources = [] } = JSON.parse(text.trim() || '{}') as { resources?: readonly Entry[] };
+  return resources
+    .filter(({ mode }) => mode === 'managed')
+    .flatMap(({ module, type, name, instances }) => {
+      const block = [module?.replaceAll(/\[[^\]]*\]/g, ''), type, name].filter(Boolean).join('.');
+      return instances.map(({ attributes }) => ({ block, type, attributes }));
+    });
+}
+
+/** The distinct values of a string attribute among the resources of one type. */
+export const valuesOf = (
+  resources: readonly StateResource[],
+  type: string,
+  attribute: string,
+): readonly string[] => [
+  ...new Set(
+    resources.filter((each) => each.type === type).map(({ attributes }) => String(attributes[attribute])),
+  ),
+];

@@ -1,127 +1,169 @@
 /** Deploys with Terraform, through a small root module that calls `stack`. */
-import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
-import { shellWord } from '../../input/index.js';
-import { findTerraformCredentials } from './credentials.ts';
+import { deriveTopology } from '../../config/index.ts';
+import { checkAppEngine, deleteOldVersions } from './app-engine.ts';
+import { findTerraformCredentials, TERRAFORM_LOGIN } from './credentials.ts';
 import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
+import { checkAccountQuota, findLeftovers, type Import } from './existing-resources.ts';
 import { GoogleProject } from './google-project.ts';
-import { findLosses, type Plan, summarize } from './plan.ts';
-import {
-  checkBackend,
-  describeState,
-  localBackend,
-  locateState,
-  type StateLocation,
-} from './terraform-state.ts';
-import { print, runTool, shortPath } from './tool.ts';
-
-const LOGIN =
-  'Run `gcloud auth application-default login`, or set GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_OAUTH_ACCESS_TOKEN.';
+import { findLosses, pendingChanges, type Plan, removals, summarize } from './plan.ts';
+import { checkRegion, type RegionalApi } from './regions.ts';
+import { proposeRemoval } from './terraform-destroy.ts';
+import { estimateMinutes } from './terraform-progress.ts';
+import { ApplyError, TerraformRoot } from './terraform-root.ts';
+import { describeState, locateState, type StateResource, valuesOf } from './terraform-state.ts';
+import { print } from './tool.ts';
 
 export const TERRAFORM: Deployer = {
   hasCredentials: () => findTerraformCredentials() !== undefined,
-  login: LOGIN,
+  login: TERRAFORM_LOGIN,
   propose,
+  proposeRemoval,
 };
+
+type RootModule = Readonly<{
+  /** The folder of the Terraform modules. */
+  modules: string;
+  config: Target['config'];
+  projectNumber: string;
+  keepQueues?: readonly string[];
+  imports?: readonly Import[];
+}>;
 
 async function propose(target: Target): Promise<Proposal> {
   const { config, offline } = target;
-  const root = join(target.folder, 'terraform');
-  const state = locateState(config.path);
-  mkdirSync(root, { recursive: true });
-  const env = {
-    ...process.env,
-    CHECKPOINT_DISABLE: '1',
-    TF_IN_AUTOMATION: '1',
-    TF_INPUT: '0',
-    TF_DATA_DIR: undefined,
-    // Another workspace would keep a local state in the working folder.
-    TF_WORKSPACE: undefined,
-  };
-  const terraform = async (
-    [command, ...args]: readonly [string, ...string[]],
-    more: NodeJS.ProcessEnv = {},
-  ) => runTool('terraform', [command, '-no-color', ...args], { cwd: root, env: { ...env, ...more } });
-
-  await terraform(['version']);
-  const google = offline ? undefined : new GoogleProject(config, await getToken());
-  const projectNumber = (await google?.readNumber()) ?? '000000000000';
+  const root = new TerraformRoot(join(target.folder, 'terraform'), locateState(config.path));
+  await root.run(['version']);
+  const google = offline ? undefined : new GoogleProject(config.project);
+  const projectNumber = google === undefined ? '000000000000' : await readProjectNumber(google, config);
+  if (google !== undefined) await checkRegion(config, async (api) => listLocations(google, api));
   const { modules } = await target.writePackages();
-  writeRootModule(root, modules, config, projectNumber);
-  writeFileSync(join(root, 'backend.tf'), offline ? localBackend('empty.tfstate') : state.backend);
+  let module: RootModule = { modules, config, projectNumber };
+  writeRootModule(root, module);
 
   print('Running terraform init and terraform plan…');
-  // Without the last run's backend settings, Terraform neither migrates a state nor remembers a deleted backend.
-  rmSync(join(root, '.terraform/terraform.tfstate'), { force: true });
-  await terraform(['init']);
-  if (!offline) checkBackend(state, root);
-  // Another run in this folder must not replace the plan between its check and its apply.
-  const planFile = `plan-${randomUUID()}.out`;
-  process.once('exit', () => rmSync(join(root, planFile), { force: true }));
-  const details = join(root, 'plan.txt');
-  const runPlan = async (more?: NodeJS.ProcessEnv): Promise<Plan> => {
-    writeFileSync(details, await terraform(['plan', `-out=${planFile}`], more));
-    return JSON.parse(await terraform(['show', '-json', planFile], more)) as Plan;
-  };
-  const plan = await withoutPreventDestroy(modules, async () =>
-    offline ? withoutNetwork(runPlan) : runPlan(),
-  );
-
-  const isEmpty = (plan.resource_changes ?? []).every(({ change }) => change.before === null);
-  if (!offline && isEmpty && !state.isLocal && existsSync(state.file)) {
-    throw new Error(
-      `The state is still in ${shortPath(state.file)}, and ${state.name} is empty. Copy it there, then delete the file:\n` +
-        `  terraform -chdir=${shellWord(shortPath(root))} state push ${shellWord(state.file)}`,
+  const resources = await root.init(offline);
+  const runPlan = async (): Promise<Plan> => {
+    writeRootModule(root, module);
+    return withoutPreventDestroy(modules, async () =>
+      offline ? withoutNetwork(async (env) => root.plan(env)) : root.plan(),
     );
-  }
-  const losses = findLosses(plan);
+  };
+  module = {
+    ...module,
+    config: google === undefined ? config : await withoutExistingApp(google, config, resources),
+    // Cloud Tasks blocks the name of a deleted queue for days, and an unused queue is free.
+    keepQueues: valuesOf(resources, 'google_cloud_tasks_queue', 'name'),
+  };
+  let plan = await runPlan();
+
   // A forbidden change, such as a new project, causes conflicts too. Its own explanation is the useful one.
-  if (losses.every(({ name }) => name !== undefined)) {
-    await google?.checkConflicts(plan, state.name);
-    await google?.checkAppEngine(plan);
+  if (google !== undefined && findLosses(plan).every(({ name }) => name !== undefined)) {
+    const imports = await findLeftovers(google, plan, root.state.name);
+    await checkAppEngine(google, config, plan);
+    module = { ...module, imports };
+    if (imports.length > 0) plan = await runPlan();
   }
-  print(`\n${describeState(state, isEmpty && !offline).join('\n')}`);
+  print(`\n${describeState(root.state, resources.length === 0 && !offline).join('\n')}`);
 
-  const summary = summarize(plan);
   const apply = async (): Promise<Deployed> => {
-    await runTool('terraform', ['apply', planFile], { cwd: root, env, visible: true }).catch(
-      (cause: unknown) => {
-        throw new Error(explainFailedApply(root, state), { cause });
-      },
-    );
-    print(`\nThe Terraform state is in ${state.name}.`);
-    return JSON.parse(await terraform(['output', '-json', 'deployed'])) as Deployed;
+    await applyWithinQuotas(root, plan, runPlan);
+    print(`\nThe Terraform state is in ${root.state.name}.`);
+    if (google !== undefined) await cleanUpVersions(google, config);
+    return JSON.parse(await root.run(['output', '-json', 'deployed'])) as Deployed;
   };
-  return { summary, losses, details, apply };
+  const minutes = estimateMinutes(plan);
+  const notes = [
+    minutes === undefined ? undefined : `Expect this plan to take ${minutes} minutes or more.`,
+    google === undefined ? undefined : await checkAccountQuota(google, plan),
+  ].filter((note) => note !== undefined);
+  return { summary: summarize(plan), losses: findLosses(plan), details: root.details, notes, apply };
 }
 
-async function getToken(): Promise<string> {
+async function readProjectNumber(google: GoogleProject, config: Target['config']): Promise<string> {
+  const number = (await google.get('cloudresourcemanager', `projects/${google.id}`))?.['projectNumber'];
+  if (typeof number === 'string') return number;
+  throw new Error(
+    `${config.locate(['project'])}: cannot find the project "${google.id}". Check its ID, and run: gcloud services enable cloudresourcemanager.googleapis.com`,
+  );
+}
+
+async function listLocations(
+  google: GoogleProject,
+  api: RegionalApi,
+): Promise<readonly string[] | undefined> {
+  const path = `${api === 'appengine' ? 'apps' : 'projects'}/${google.id}/locations`;
+  return (await google.list<{ locationId: string }>(api, path, 'locations'))?.map((each) => each.locationId);
+}
+
+/** An app outlives `--destroy`, so `createApp` has no effect if the project has an app that is not in the state. */
+async function withoutExistingApp(
+  google: GoogleProject,
+  config: Target['config'],
+  resources: readonly StateResource[],
+): Promise<Target['config']> {
+  const isManaged = valuesOf(resources, 'google_app_engine_application', 'project').includes(google.id);
+  if (!config.republisher.createApp || isManaged) return config;
+  const createApp = (await google.get('appengine', `apps/${google.id}`)) === undefined;
+  return { ...config, republisher: { ...config.republisher, createApp } };
+}
+
+/**
+ * The provider retries a request that exceeds a per-minute quota, but not for long enough to create dozens of service
+ * accounts. The apply is repeated as long as it makes progress and removes nothing that the user has not seen.
+ */
+async function applyWithinQuotas(
+  root: TerraformRoot,
+  confirmed: Plan,
+  runPlan: () => Promise<Plan>,
+): Promise<void> {
+  const accepted = new Set(removals(confirmed).map(({ address }) => address));
+  for (let plan = confirmed; ; ) {
+    try {
+      return await root.apply(plan);
+    } catch (error) {
+      if (!(error instanceof ApplyError)) throw error;
+      const { errors } = error;
+      // Terraform reports the HTTP status only as text.
+      if (errors.length === 0 || !errors.every((text) => /\bError 429\b/.test(text))) throw error;
+      print('Google limits the rate of these changes. Planning the rest…');
+      const rest = await runPlan();
+      const hasProgressed = pendingChanges(rest).length < pendingChanges(plan).length;
+      if (!hasProgressed || removals(rest).some(({ address }) => !accepted.has(address))) throw error;
+      plan = rest;
+    }
+  }
+}
+
+/** The deployment works with its old versions too, so a failure here is only a warning. */
+async function cleanUpVersions(google: GoogleProject, config: Target['config']): Promise<void> {
+  if (deriveTopology(config).republisher === undefined || config.republisher.image !== undefined) return;
   try {
-    return (await findTerraformCredentials()?.()) ?? '';
-  } catch (cause) {
-    throw new Error(`Cannot use your Google credentials: ${(cause as Error).message}\n${LOGIN}`, { cause });
+    const count = await deleteOldVersions(google, config.republisher.service);
+    if (count > 0) print(`Deleted old App Engine versions of the republisher (${count}).`);
+  } catch (error) {
+    print(`Warning: old App Engine versions were not deleted. ${(error as Error).message}`);
   }
 }
 
 function writeRootModule(
-  root: string,
-  modules: string,
-  config: Target['config'],
-  projectNumber: string,
+  root: TerraformRoot,
+  { modules, config, projectNumber, keepQueues = [], imports = [] }: RootModule,
 ): void {
   // Terraform gets the validated values, because it reads neither UTF-16 nor YAML exactly as the loader does.
-  writeFileSync(join(root, 'config.json'), JSON.stringify({ ...config, path: undefined }));
-  writeFileSync(
-    join(root, 'main.tf'),
+  root.write('config.json', JSON.stringify({ ...config, path: undefined }));
+  root.write(
+    'main.tf',
     `# Written by \`pubsub-guarantees deploy\`, which overwrites this file.
 module "guarantees" {
-  source         = "${relative(root, join(modules, 'stack')).replaceAll('\\', '/')}"
+  source         = "${relative(root.folder, join(modules, 'stack')).replaceAll('\\', '/')}"
   config         = jsondecode(file("config.json"))
   project_number = "${projectNumber}"
+  keep_queues    = ${JSON.stringify(keepQueues)}
 }
 
 output "deployed" {
@@ -130,10 +172,10 @@ output "deployed" {
     serviceAccount = module.guarantees.service_account
     description    = module.guarantees.desk
   }
-  # Keeps the long description out of the progress output.
+  # Keeps the long description out of the plan.
   sensitive = true
 }
-`,
+${imports.map(({ address, id }) => `\nimport {\n  to = ${address}\n  id = "${id}"\n}\n`).join('')}`,
   );
 }
 
@@ -177,15 +219,4 @@ async function withoutNetwork<T>(work: (env: NodeJS.ProcessEnv) => Promise<T>): 
   } finally {
     proxy.close().closeAllConnections();
   }
-}
-
-function explainFailedApply(root: string, state: StateLocation): string {
-  const unsaved = join(root, 'errored.tfstate');
-  if (existsSync(unsaved)) {
-    // This is the only copy of the new state, so it must leave the working folder.
-    const rescued = `${state.file}.errored`;
-    renameSync(unsaved, rescued);
-    return `Terraform could not save its state. Before you deploy again, run:\n  terraform -chdir=${shellWord(shortPath(root))} state push ${shellWord(rescued)}`;
-  }
-  return `terraform apply failed. Its progress is saved in ${state.name}. Fix the error above and deploy again.`;
 }

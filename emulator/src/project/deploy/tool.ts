@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { relative } from 'node:path';
+import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 
 export const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -20,23 +21,26 @@ type ToolOptions = Readonly<{
   cwd?: string;
   /** Shows the output as it arrives, instead of returning it. */
   visible?: boolean;
+  /** Receives each line of the standard output as it arrives. */
+  onLine?: (line: string) => void;
 }>;
 
 /** Returns the standard output. Throws with the tool's error output if it fails. */
 export async function runTool(
   command: string,
   args: readonly string[],
-  { visible = false, ...options }: ToolOptions,
+  { visible = false, onLine, ...options }: ToolOptions,
 ): Promise<string> {
   const output = visible ? 'inherit' : 'pipe';
   const child = spawn(command, args, { ...options, stdio: ['ignore', output, output] });
+  if (onLine !== undefined && child.stdout !== null) createInterface(child.stdout).on('line', onLine);
   // Terraform needs time to save its state. The terminal sends it Ctrl-C directly, and a second signal would abort it.
   const keepWaiting = () => {};
   const forward = () => child.kill('SIGTERM');
   process.on('SIGINT', keepWaiting).on('SIGTERM', forward);
   try {
     const [stdout, stderr] = await Promise.all([
-      child.stdout === null ? '' : text(child.stdout),
+      child.stdout === null || onLine !== undefined ? '' : text(child.stdout),
       child.stderr === null ? '' : text(child.stderr),
       once(child, 'close'),
     ]);

@@ -1,0 +1,96 @@
+/** Keeps the republisher apart from a user's own App Engine services, and deletes its old versions. */
+import type { Target } from './deployer.ts';
+import type { GoogleProject } from './google-project.ts';
+import { created, type Plan } from './plan.ts';
+import { regionOfLocation } from './regions.ts';
+
+type Version = Readonly<{ id: string; createTime?: string; envVariables?: Readonly<Record<string, string>> }>;
+type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<string, number>> }> }>;
+
+/** Versions without traffic that stay for a rollback. An app may have 210 versions in all. */
+const SPARE_VERSIONS = 4;
+
+/** The republisher of every release has these variables. */
+const isRepublisher = ({ envVariables: variables = {} }: Version): boolean =>
+  'ALLOWED_TOPICS' in variables && 'DELAY_QUEUES' in variables;
+
+const isOurs = (version: Version): boolean =>
+  isRepublisher(version) || version.envVariables?.['PUBSUB_GUARANTEES_STUB'] !== undefined;
+
+const servicePath = (google: GoogleProject, service: string): string =>
+  `apps/${google.id}/services/${service}`;
+
+/** Both lists are empty if the service does not exist. */
+async function readVersions(
+  google: GoogleProject,
+  service: string,
+): Promise<Readonly<Record<'serving' | 'idle', readonly Version[]>>> {
+  const path = servicePath(google, service);
+  const [found, versions = []] = await Promise.all([
+    google.get<Service>('appengine', path),
+    google.list<Version>('appengine', `${path}/versions?view=FULL`, 'versions'),
+  ]);
+  const hasTraffic = ({ id }: Version) => (found?.split?.allocations?.[id] ?? 0) > 0;
+  return { serving: versions.filter(hasTraffic), idle: versions.filter((each) => !hasTraffic(each)) };
+}
+
+/** Throws if the plan needs an app that the project does not have, or would take the traffic of a user's service. */
+export async function checkAppEngine(
+  google: GoogleProject,
+  config: Target['config'],
+  plan: Plan,
+): Promise<void> {
+  const movesTraffic = (plan.resource_changes ?? []).some(
+    ({ type, change: { actions } }) =>
+      type === 'google_app_engine_service_split_traffic' &&
+      (actions.includes('create') || actions.includes('update')),
+  );
+  if (!movesTraffic || created(plan, 'google_app_engine_application').length > 0) return;
+  const { project, region, republisher } = config;
+  const reject = (problem: string) => new Error(`${config.locate(['republisher'])}: ${problem}`);
+  const useCloudRun = 'set `republisher: { image: … }` to use Cloud Run';
+  const app = await google.get<{ locationId: string }>('appengine', `apps/${project}`);
+  if (app === undefined) {
+    throw reject(
+      `delayed messages need an App Engine app, but ${project} has none or appengine.googleapis.com is disabled. Set \`republisher: { createApp: true, service: republisher }\` (the app and its region are permanent), or ${useCloudRun}.`,
+    );
+  }
+  const location = regionOfLocation(app.locationId);
+  if (location !== region) {
+    throw reject(`the App Engine app is in ${location}. Set \`region: ${location}\`, or ${useCloudRun}.`);
+  }
+  const foreign = (await readVersions(google, republisher.service)).serving.find((each) => !isOurs(each));
+  if (foreign !== undefined) {
+    throw reject(
+      `the App Engine service "${republisher.service}" serves the version "${foreign.id}", which is not a republisher. Deploying would take its traffic. Set \`republisher.service\` to an unused name.`,
+    );
+  }
+  const createsDefault = created(plan, 'google_app_engine_standard_app_version').some(
+    ({ change }) => change.after?.['service'] === 'default',
+  );
+  if (!createsDefault && (await google.get('appengine', servicePath(google, 'default'))) === undefined) {
+    throw reject('the first App Engine service must be "default". Set `republisher: { service: default }`.');
+  }
+}
+
+/** Returns the number of deleted versions. */
+export async function deleteOldVersions(google: GoogleProject, service: string): Promise<number> {
+  const old = (await readVersions(google, service)).idle
+    .filter(isRepublisher)
+    .toSorted((a, b) => Date.parse(b.createTime ?? '') - Date.parse(a.createTime ?? ''))
+    .slice(SPARE_VERSIONS);
+  for (const { id } of old) {
+    await google.change('DELETE', 'appengine', `${servicePath(google, service)}/versions/${id}`);
+  }
+  return old.length;
+}
+
+/** App Engine cannot delete `default`, and a service with a version of the user's is not ours to delete. */
+export async function canDeleteService(google: GoogleProject, service: string): Promise<boolean> {
+  if (service === 'default') return false;
+  const { serving, idle } = await readVersions(google, service);
+  return [...serving, ...idle].every(isRepublisher);
+}
+
+export const deleteService = async (google: GoogleProject, service: string): Promise<void> =>
+  google.change('DELETE', 'appengine', servicePath(google, service));

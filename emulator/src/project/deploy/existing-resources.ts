@@ -1,0 +1,88 @@
+/** Compares a plan with the project, to find the mistakes that Terraform would only report halfway through an apply. */
+import type { Api, GoogleProject } from './google-project.ts';
+import { created, nameOf, type Plan, type ResourceChange } from './plan.ts';
+
+/** Google's default limit for one project. */
+const MAX_SERVICE_ACCOUNTS = 100;
+
+/** A resource that Terraform takes into its state instead of creating it. */
+export type Import = Readonly<{ address: string; id: string }>;
+
+type Found = Readonly<{ retryConfig?: Readonly<{ maxAttempts?: number }>; deleted?: boolean }>;
+
+type Kind = Readonly<{
+  api: Api;
+  path: (resource: ResourceChange) => string;
+  /** Whether `--destroy` left this resource behind. */
+  isLeftover?: (found: Found, resource: ResourceChange) => boolean;
+}>;
+
+const planned = ({ change }: ResourceChange, key: string): string => String(change.after?.[key]);
+const inCollection = (collection: string) => (resource: ResourceChange) =>
+  `${collection}/${encodeURIComponent(nameOf(resource))}`;
+
+const KINDS: Readonly<Record<string, Kind>> = {
+  google_pubsub_subscription: { api: 'pubsub', path: inCollection('subscriptions') },
+  google_pubsub_topic: { api: 'pubsub', path: inCollection('topics') },
+  google_firestore_database: { api: 'firestore', path: inCollection('databases') },
+  google_cloud_tasks_queue: {
+    api: 'cloudtasks',
+    path: (queue) => `locations/${planned(queue, 'location')}/queues/${nameOf(queue)}`,
+    // A queue has no labels. Ours differ from Google's default of 100 attempts.
+    isLeftover: ({ retryConfig }, { change }) =>
+      (change.after?.['retry_config'] as { max_attempts: number }[] | undefined)?.[0]?.max_attempts ===
+      retryConfig?.maxAttempts,
+  },
+  google_project_iam_custom_role: {
+    api: 'iam',
+    path: (role) => `roles/${planned(role, 'role_id')}`,
+    isLeftover: () => true,
+  },
+};
+
+/**
+ * Returns the leftovers of an earlier deployment that the plan would create again. Throws if it would create anything
+ * else that exists, which is how a lost state shows. `state` names the state for that message.
+ */
+export async function findLeftovers(
+  google: GoogleProject,
+  plan: Plan,
+  state: string,
+): Promise<readonly Import[]> {
+  const lookUps = Object.entries(KINDS).flatMap(([type, { api, path, isLeftover }]) =>
+    created(plan, type).map(async (resource) => {
+      const id = `projects/${google.id}/${path(resource)}`;
+      const found = await google.get<Found>(api, id);
+      // The provider restores a deleted role itself.
+      if (found === undefined || found.deleted === true) return [];
+      return {
+        address: resource.address,
+        id,
+        path: path(resource),
+        isLeftover: isLeftover?.(found, resource),
+      };
+    }),
+  );
+  const existing = (await Promise.all(lookUps)).flat();
+  const conflicts = existing.filter(({ isLeftover }) => isLeftover !== true);
+  if (conflicts.length === 0) return existing;
+  throw new Error(
+    [
+      `These resources exist in ${google.id} but not in the Terraform state, so nothing was deployed:`,
+      ...conflicts.map(({ path }) => `  ${path}`),
+      `If you deployed them with this command, the state (${state}) is lost or out of date. Restore it, and do not delete them: they may hold messages.`,
+      'If you deployed them with gcloud, add --with gcloud.',
+      'Otherwise, mark a topic or the database with `existing: true`, give a function or subscriber another name, or use another project.',
+    ].join('\n'),
+  );
+}
+
+/** Returns a warning if the plan would exceed the default quota. The project may have a higher one. */
+export async function checkAccountQuota(google: GoogleProject, plan: Plan): Promise<string | undefined> {
+  const added = created(plan, 'google_service_account').length;
+  if (added === 0) return undefined;
+  const accounts = await google.list('iam', `projects/${google.id}/serviceAccounts?pageSize=100`, 'accounts');
+  const total = (accounts?.length ?? 0) + added;
+  if (total <= MAX_SERVICE_ACCOUNTS) return undefined;
+  return `Warning: ${google.id} would have ${total} service accounts, and Google's default quota is ${MAX_SERVICE_ACCOUNTS}. Request a higher "Service Account Count" quota before you apply this plan.`;
+}

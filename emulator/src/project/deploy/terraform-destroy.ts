@@ -1,0 +1,137 @@
+/**
+ * `--destroy` with Terraform. It applies a root module without resources, so it removes what the state has and not what
+ * the config file says. `removed` blocks name the resources that stay.
+ */
+import { readFileSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { assetPath } from '../../assets.ts';
+import { canDeleteService, deleteService } from './app-engine.ts';
+import type { Removal, Target } from './deployer.ts';
+import { KEPT } from './destroy.ts';
+import { GoogleProject } from './google-project.ts';
+import { describe, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
+import { TerraformRoot } from './terraform-root.ts';
+import { locateState, type StateResource, valuesOf } from './terraform-state.ts';
+import { print } from './tool.ts';
+
+/**
+ * Terraform forgets these types. Field settings go with their database, or stay so that its records still expire. The
+ * provider cannot delete an App Engine service by itself.
+ */
+const FORGOTTEN =
+  /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|firestore_field|app_engine_\w+)$/;
+
+/** A grant with a condition is a binding of our own. The user may have granted one without a condition too. */
+const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResource): boolean =>
+  String(member).endsWith('@appspot.gserviceaccount.com') && ((condition ?? []) as unknown[]).length === 0;
+
+export async function proposeRemoval({ config, folder }: Target): Promise<Removal | undefined> {
+  const root = new TerraformRoot(join(folder, 'terraform-destroy'), locateState(config.path));
+  // A plain `terraform apply` in this folder would remove everything without asking for the project ID.
+  process.once('exit', () => rmSync(join(root.folder, 'backend.tf'), { force: true }));
+  root.write('versions.tf', readFileSync(join(assetPath('terraformModules'), 'stack/versions.tf'), 'utf8'));
+  print('Running terraform init and terraform plan…');
+  const resources = await root.init(false);
+  print(`\nTerraform state: ${root.state.name}`);
+  if (resources.length === 0) {
+    print('  It is empty. If you have deployed, restore the state, or add --with gcloud.');
+    return undefined;
+  }
+  const other = resources
+    .map(({ attributes }) => attributes['project'])
+    .find((id) => id && id !== config.project);
+  if (typeof other === 'string') {
+    throw new Error(
+      `${config.locate(['project'])}: the state has resources in ${other}, not in ${config.project}. To remove them, set \`project: ${other}\`.`,
+    );
+  }
+
+  const forgotten = resources.filter((each) => FORGOTTEN.test(each.type) || isDefaultAccountGrant(each));
+  const blocks = [...new Set(forgotten.map(({ block }) => block))];
+  root.write(
+    'main.tf',
+    blocks
+      .map((block) => `removed {\n  from = ${block}\n  lifecycle {\n    destroy = false\n  }\n}\n`)
+      .join('\n'),
+  );
+  const plan = await root.plan();
+  const google = new GoogleProject(config.project);
+  const { services, ...listing } = await describeRemoval(google, config, resources, plan);
+
+  const purgeQueues = async (): Promise<void> => {
+    for (const id of valuesOf(resources, 'google_cloud_tasks_queue', 'id')) {
+      await google.change('POST', 'cloudtasks', `${id}:purge`, {});
+    }
+  };
+  const apply = async (): Promise<void> => {
+    // These steps come first, because a repeated run finds nothing in the state after the apply.
+    await purgeQueues();
+    for (const service of services) await deleteService(google, service);
+    if (listing.database !== undefined) {
+      const path = `projects/${google.id}/databases/${listing.database}?updateMask=deleteProtectionState`;
+      await google.change('PATCH', 'firestore', path, {
+        deleteProtectionState: 'DELETE_PROTECTION_DISABLED',
+      });
+    }
+    await root.apply(plan);
+    // The functions could add tasks until they were deleted.
+    await purgeQueues();
+  };
+  return { ...listing, apply };
+}
+
+/** `services` are the App Engine services to delete. */
+async function describeRemoval(
+  google: GoogleProject,
+  config: Target['config'],
+  resources: readonly StateResource[],
+  plan: Plan,
+): Promise<Omit<Removal, 'apply'> & Readonly<{ services: readonly string[] }>> {
+  const deleted = pendingChanges(plan);
+  const namesOf = (type: string) => deleted.filter((each) => each.type === type).map(nameOf);
+  const subscriptions = namesOf('google_pubsub_subscription');
+  const [database] = namesOf('google_firestore_database');
+  const topics = await Promise.all(
+    namesOf('google_pubsub_topic').map(async (name) => {
+      const path = `projects/${google.id}/topics/${encodeURIComponent(name)}/subscriptions`;
+      const attached = (await google.list<string>('pubsub', path, 'subscriptions')) ?? [];
+      const inProject = (id: string) => (id.startsWith(`projects/${google.id}/`) ? basename(id) : id);
+      return { name, detached: attached.map(inProject).filter((each) => !subscriptions.includes(each)) };
+    }),
+  );
+  const rest = deleted
+    .filter(({ type }) => !/^google_(pubsub_subscription|pubsub_topic|firestore_database)$/.test(type))
+    .map(describe);
+
+  const hosts = valuesOf(resources, 'google_app_engine_standard_app_version', 'service');
+  const canDelete = await Promise.all(hosts.map(async (service) => canDeleteService(google, service)));
+  const services = hosts.filter((_, index) => canDelete[index]);
+  const hasApp = hosts.length > 0 || resources.some(({ type }) => type === 'google_app_engine_application');
+  return {
+    subscriptions,
+    topics,
+    queues: valuesOf(resources, 'google_cloud_tasks_queue', 'name'),
+    database,
+    services,
+    others: [
+      ...services.map((service) => `App Engine service ${service}`),
+      ...rest.flatMap(({ text, isNamed }) => (isNamed ? [text] : [])).toSorted(),
+      ...withCounts(rest.flatMap(({ text, isNamed }) => (isNamed ? [] : [text]))),
+    ],
+    kept: [
+      ...valuesOf(resources, 'google_firestore_field', 'database')
+        .filter((name) => name !== database)
+        .map(KEPT.database),
+      ...Object.entries(config.topics).flatMap(([name, { existing }]) =>
+        existing && !topics.some((topic) => topic.name === name) ? [KEPT.topic(name)] : [],
+      ),
+      ...hosts
+        .filter((service) => service !== 'default' && !services.includes(service))
+        .map((service) => `the App Engine service ${service}, because it has a version of your own`),
+      ...(hasApp ? [KEPT.app] : []),
+      ...(resources.some(isDefaultAccountGrant) ? [KEPT.defaultAccountGrants] : []),
+      ...valuesOf(resources, 'google_project_iam_custom_role', 'role_id').map(KEPT.role),
+      KEPT.apis,
+    ],
+  };
+}

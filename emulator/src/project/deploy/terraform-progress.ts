@@ -1,0 +1,84 @@
+/** Turns the events of `terraform apply -json` into short progress lines. Terraform's own output has thousands. */
+import { created, describe, pendingChanges, type Plan, type ResourceChange } from './plan.ts';
+
+type Event = Readonly<{
+  type?: string;
+  '@timestamp'?: string;
+  hook?: Readonly<{ resource?: Readonly<{ addr: string }>; action?: string }>;
+  diagnostic?: Readonly<{ severity: string; summary: string; detail?: string; address?: string }>;
+}>;
+
+const REPORT_INTERVAL_MS = 30_000;
+/** Google's default quota for new service accounts. */
+const ACCOUNTS_PER_MINUTE = 5;
+const FINISHED: Readonly<Record<string, string>> = {
+  create: 'created',
+  update: 'updated',
+  delete: 'deleted',
+};
+
+/** A rough lower bound from Google's documented times, or undefined for a plan that takes seconds. */
+export function estimateMinutes(plan: Plan): number | undefined {
+  const changes = pendingChanges(plan).filter(({ change }) => change.actions.join() !== 'delete');
+  const has = (type: RegExp) => changes.some((each) => type.test(each.type));
+  const accounts = Math.floor(created(plan, 'google_service_account').length / ACCOUNTS_PER_MINUTE);
+  const waits = has(/^google_project_service$/) ? 5 : 0;
+  const builds = has(/^google_(cloudfunctions2_function|app_engine_standard_app_version)$/) ? 5 : 0;
+  // A TTL policy takes ten minutes or more, and the other resources are created meanwhile.
+  const policies = has(/^google_firestore_field$/) ? 10 : 0;
+  return waits + Math.max(policies, accounts + builds) || undefined;
+}
+
+export class Progress {
+  /** The errors that Terraform reported. */
+  readonly errors: string[] = [];
+  readonly #changes: ReadonlyMap<string, ResourceChange>;
+  readonly #running = new Set<ResourceChange>();
+  readonly #done = new Set<ResourceChange>();
+  readonly #print: (line: string) => void;
+  #reportedAt: number | undefined;
+
+  constructor(plan: Plan, print: (line: string) => void) {
+    this.#changes = new Map(pendingChanges(plan).map((each) => [each.address, each]));
+    this.#print = print;
+  }
+
+  read(line: string): void {
+    const { type, hook, diagnostic, '@timestamp': time = '' } = parseEvent(line);
+    if (diagnostic !== undefined) {
+      const { severity, summary, detail, address } = diagnostic;
+      const text = [summary, address && `  in ${address}`, detail].filter(Boolean).join('\n');
+      if (severity === 'error') this.errors.push(`Error: ${text}`);
+      else this.#print(`Warning: ${text}`);
+    }
+    const resource = this.#changes.get(hook?.resource?.addr ?? '');
+    if (resource === undefined) return;
+    const now = Date.parse(time);
+    this.#reportedAt ??= now;
+    if (type === 'apply_start') this.#running.add(resource);
+    if (type === 'apply_errored' || type === 'apply_complete') this.#running.delete(resource);
+    if (type === 'apply_complete') {
+      this.#done.add(resource);
+      const { text, isNamed } = describe(resource);
+      if (isNamed) this.#report(`${FINISHED[hook?.action ?? ''] ?? 'changed'} ${text}`, now);
+    } else if (type === 'apply_progress' && now - this.#reportedAt >= REPORT_INTERVAL_MS) {
+      const groups = Map.groupBy(this.#running, (each) => describe(each).text);
+      const names = [...groups].map(([text, { length }]) => (length === 1 ? text : `${text} (${length})`));
+      this.#report(`waiting for ${names.join(', ')}`, now);
+    }
+  }
+
+  #report(text: string, now: number): void {
+    this.#reportedAt = now;
+    this.#print(`  [${this.#done.size}/${this.#changes.size}] ${text}`);
+  }
+}
+
+/** A wrapper script around Terraform may print lines of its own. */
+function parseEvent(line: string): Event {
+  try {
+    return (JSON.parse(line) ?? {}) as Event;
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,124 @@
+/** Runs Terraform on a root module in the working folder. */
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { shellWord } from '../../input/index.js';
+import type { Plan } from './plan.ts';
+import { Progress } from './terraform-progress.ts';
+import {
+  checkBackend,
+  localBackend,
+  parseState,
+  type StateLocation,
+  type StateResource,
+} from './terraform-state.ts';
+import { print, runTool, shortPath } from './tool.ts';
+
+/** A database has 49 field settings that take minutes each. Terraform's default would apply ten at a time. */
+const PARALLELISM = 64;
+
+/** `terraform apply` failed. Its state is saved, so the run can continue with a new plan. */
+export class ApplyError extends Error {
+  /** The errors that Terraform reported. */
+  readonly errors: readonly string[];
+
+  constructor(message: string, errors: readonly string[]) {
+    super(message);
+    this.errors = errors;
+  }
+}
+
+export class TerraformRoot {
+  readonly folder: string;
+  /** The file with the text of the last plan. */
+  readonly details: string;
+  readonly state: StateLocation;
+  // Another run in this folder must not replace the plan between its check and its apply.
+  readonly #planFile = `plan-${randomUUID()}.out`;
+  readonly #env: NodeJS.ProcessEnv = {
+    ...process.env,
+    CHECKPOINT_DISABLE: '1',
+    TF_IN_AUTOMATION: '1',
+    TF_INPUT: '0',
+    TF_DATA_DIR: undefined,
+    // Another workspace would keep a local state in the working folder.
+    TF_WORKSPACE: undefined,
+  };
+
+  constructor(folder: string, state: StateLocation) {
+    this.folder = folder;
+    this.details = join(folder, 'plan.txt');
+    this.state = state;
+    mkdirSync(folder, { recursive: true });
+    process.once('exit', () => rmSync(join(folder, this.#planFile), { force: true }));
+  }
+
+  write(file: string, text: string): void {
+    writeFileSync(join(this.folder, file), text);
+  }
+
+  async run(
+    [command, ...args]: readonly [string, ...string[]],
+    env: NodeJS.ProcessEnv = {},
+  ): Promise<string> {
+    return runTool('terraform', [command, '-no-color', ...args], {
+      cwd: this.folder,
+      env: { ...this.#env, ...env },
+    });
+  }
+
+  /** Installs the provider and returns the resources in the state. An offline run gets an empty state instead. */
+  async init(offline: boolean): Promise<readonly StateResource[]> {
+    const { state, folder } = this;
+    this.write('backend.tf', offline ? localBackend('empty.tfstate') : state.backend);
+    // Without the last run's backend settings, Terraform neither migrates a state nor remembers a deleted backend.
+    rmSync(join(folder, '.terraform/terraform.tfstate'), { force: true });
+    await this.run(['init']);
+    if (offline) return [];
+    checkBackend(state, folder);
+    const resources = parseState(
+      await runTool('terraform', ['state', 'pull'], { cwd: folder, env: this.#env }),
+    );
+    if (resources.length === 0 && !state.isLocal && existsSync(state.file)) {
+      throw new Error(
+        `The state is still in ${shortPath(state.file)}, and ${state.name} is empty. Copy it there, then delete the file:\n${this.#pushCommand(state.file)}`,
+      );
+    }
+    return resources;
+  }
+
+  async plan(env?: NodeJS.ProcessEnv): Promise<Plan> {
+    writeFileSync(this.details, await this.run(['plan', `-out=${this.#planFile}`], env));
+    return JSON.parse(await this.run(['show', '-json', this.#planFile], env)) as Plan;
+  }
+
+  /** Applies the last plan, which the caller passes in for the progress lines. */
+  async apply(plan: Plan): Promise<void> {
+    const progress = new Progress(plan, print);
+    try {
+      await runTool('terraform', ['apply', '-json', `-parallelism=${PARALLELISM}`, this.#planFile], {
+        cwd: this.folder,
+        env: this.#env,
+        onLine: (line) => progress.read(line),
+      });
+    } catch (cause) {
+      const errors = progress.errors.length > 0 ? progress.errors.join('\n\n') : (cause as Error).message;
+      const unsaved = join(this.folder, 'errored.tfstate');
+      if (!existsSync(unsaved)) {
+        const advice = `Its progress is saved in ${this.state.name}. Fix the error above and run the command again.`;
+        throw new ApplyError(`${errors}\n\nterraform apply failed. ${advice}`, progress.errors);
+      }
+      // This is the only copy of the new state, so it must leave the working folder.
+      const rescued = `${this.state.file}.errored`;
+      renameSync(unsaved, rescued);
+      throw new Error(
+        `${errors}\n\nTerraform could not save its state. Before you deploy again, run:\n${this.#pushCommand(rescued)}`,
+        { cause },
+      );
+    }
+  }
+
+  #pushCommand(file: string): string {
+    return `  terraform -chdir=${shellWord(shortPath(this.folder))} state push ${shellWord(file)}`;
+  }
+}
