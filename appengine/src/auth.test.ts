@@ -36,6 +36,11 @@ test('B40: a token of the account, for the audience, from either spelling of the
   assert.equal(await verdict(withToken(token({ iss: 'accounts.google.com' }))), 200);
 });
 
+test('B40: accepts a token that expired on its way', async () => {
+  const now = Math.floor(Date.now() / 1_000);
+  assert.equal(await verdict(withToken(token({ iat: now - 3_601, exp: now - 1 }))), 200);
+});
+
 test('B40: no proof is 401, whatever headers of a queue are beside it', async () => {
   assert.equal(await verdict({}), 401);
   assert.equal(await verdict({ 'x-cloudtasks-queuename': 'delay' }), 401);
@@ -54,7 +59,7 @@ test('B40: a token that does not hold is 401', async () => {
     'another issuer': token({ iss: 'https://accounts.example' }),
     'no issuer': token({ iss: undefined }),
     expired: token({ iat: now - 7_200, exp: now - 3_600 }),
-    'expired a second ago': token({ iat: now - 3_601, exp: now - 1 }),
+    'expired just over five minutes ago': token({ iat: now - 3_901, exp: now - 301 }),
     'no expiry': token({ exp: undefined }),
     'expiry as text': token({ exp: 'never' }),
     'too long a life': token({ exp: now + 365 * 86_400 }),

@@ -131,7 +131,7 @@ const REFUSED: readonly (readonly [what: string, status: 401 | 403, headers: Rec
   ['a wrong issuer', 401, bearer(token({ iss: 'https://accounts.google.com.example' }))],
   ['the issuer with a slash behind', 401, bearer(token({ iss: 'https://accounts.google.com/' }))],
   ['an expired token', 401, bearer(token({ iat: now - 7_200, exp: now - 3_600 }))],
-  ['a token that expired a moment ago', 401, bearer(token({ iat: now - 3_000, exp: now - 1 }))],
+  ['a token just past the clock tolerance', 401, bearer(token({ iat: now - 3_000, exp: now - 301 }))],
   ['a token issued in the future', 401, bearer(token({ iat: now + 1_800, exp: now + 3_600 }))],
   ['a token that is not valid yet', 401, bearer(token({ nbf: now + 1_800 }))],
   ['a token with a nonsensical start', 401, bearer(token({ nbf: 'soon' }))],

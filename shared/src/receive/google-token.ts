@@ -26,7 +26,7 @@ export type Verdict =
 
 /** Both are Google's (https://developers.google.com/identity/openid-connect/openid-connect#validatinganidtoken). */
 const ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
-/** The allowed clock skew, which matches the library's allowance for `iat`. */
+/** The allowed clock skew, which matches the library's allowance for `iat` and `exp`. */
 const SKEW_MS = 300_000;
 
 /** Returns a function that checks the value of an Authorization header and never rejects. */
@@ -97,8 +97,8 @@ function verdictOn(
   if (payload === undefined) {
     return refused(401, "The token's signature, issuer, audience or time is invalid.");
   }
-  // The library allows five minutes after the end; a token lives for an hour, so there is no need.
-  if (payload.exp * 1_000 <= nowMs) return refused(401, 'The token has expired.');
+  // Google reuses a token for up to its whole hour, so a token can expire on its way here.
+  if (payload.exp * 1_000 + SKEW_MS <= nowMs) return refused(401, 'The token has expired.');
   const { nbf } = payload as Readonly<{ nbf?: unknown }>;
   if (nbf !== undefined && !(typeof nbf === 'number' && nbf * 1_000 <= nowMs + SKEW_MS)) {
     return refused(401, 'The token is not valid yet.');
