@@ -43,7 +43,11 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     Object.entries({
       ...ofPubsub(ports),
       ...ofPrograms(ports),
-      application: () => ({ servingStatus: isServing ? 'SERVING' : 'USER_DISABLED' }),
+      application: (name: string) =>
+        name.includes('/services/')
+          ? { split: { allocations: { local: 1 } } }
+          : { servingStatus: isServing ? 'SERVING' : 'USER_DISABLED' },
+      version: () => description.republisher && { envVariables: description.republisher.environment },
     }),
   );
   return async (method, path, query) => {

@@ -16,6 +16,7 @@ type Schema = Readonly<{
   format?: string;
   enum?: readonly unknown[];
   items?: Schema;
+  additionalProperties?: Schema;
   properties?: ByName<Schema>;
 }>;
 type Method = Readonly<{
@@ -74,6 +75,11 @@ function assertFits(api: Api, given: Schema | undefined, value: unknown, path: s
     assert.ok(isValid, `${path} cannot be ${value}`);
   } else if (typeof value === 'object') {
     for (const [name, part] of Object.entries(value ?? {}))
-      assertFits(api, schema.items ?? schema.properties?.[name], part, `${path}.${name}`);
+      assertFits(
+        api,
+        schema.items ?? schema.additionalProperties ?? schema.properties?.[name],
+        part,
+        `${path}.${name}`,
+      );
   }
 }

@@ -93,6 +93,7 @@ export function healthyWorld() {
     queue: { state: 'RUNNING', retryConfig: { maxAttempts: -1 } },
     job: { state: 'ENABLED', lastAttemptTime: '2030-01-31T07:59:30Z', status: {} },
     application: { servingStatus: 'SERVING' },
+    allocations: { v1: 1 } as Record<string, number>,
     service: {
       createTime: '2030-01-01T00:00:00Z',
       latestReadyRevision: `${L}/services/orders/revisions/orders-2`,
@@ -178,7 +179,12 @@ function answersOf(world: World, query: URLSearchParams): Readonly<Record<string
     [`GET cloudtasks/v2/${L}/queues/delay`]: world.queue,
     [`GET cloudscheduler/v1/${L}/jobs/orders-sweep`]: world.job,
     'GET appengine/v1/apps/shop': world.application,
-    'GET appengine/v1/apps/shop/services/republisher': {},
+    'GET appengine/v1/apps/shop/services/republisher': { split: { allocations: world.allocations } },
+    'GET appengine/v1/apps/shop/services/republisher/versions/v1':
+      query.get('view') === 'FULL'
+        ? { envVariables: { ...world.republisher, DEAD_LETTER_TOPIC: 'dead' } }
+        : {},
+    'GET appengine/v1/apps/shop/services/republisher/versions/site': {},
     [`GET run/v2/${L}/services/orders`]: world.service,
     [`GET firestore/v1/${P}/databases/(default)`]: world.database,
     [`GET firestore/v1/${P}/databases/(default)/collectionGroups/-/fields`]: query.has('pageToken')

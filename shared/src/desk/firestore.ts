@@ -3,7 +3,7 @@
  * first use.
  */
 import { Firestore } from '@google-cloud/firestore';
-import { inTime, unlessAborted } from '../async/time-limit.ts';
+import { inTime } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { emulators, type Environment, firestoreNames, optional } from '../environment/index.ts';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
@@ -21,7 +21,8 @@ import type { DescribedFunction, Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';
 import { lazyDatabase } from './database.ts';
 import { claimReaders } from './diagnosis/firestore-claims.ts';
-import { googleCloud, localCloud, type Send } from './diagnosis/rest-cloud.ts';
+import { sendWithQuotaProject } from './diagnosis/quota-project.ts';
+import { googleCloud, localCloud } from './diagnosis/rest-cloud.ts';
 import { firestoreRecords } from './firestore-records.ts';
 import { pubsubRetained } from './pubsub-retained.ts';
 
@@ -69,13 +70,7 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   const publisher = pubsubPublisher(pubsub);
   const claims = claimReaders(environment, clock);
   // Reuses the Pub/Sub client's credentials, whose scope works for every Google Cloud API.
-  const send: Send = async (url, request) => {
-    const headers = new Headers(
-      await unlessAborted(request.signal, () => pubsub.auth.getRequestHeaders(url)),
-    );
-    if (request.body !== undefined) headers.set('content-type', 'application/json');
-    return fetch(url, { ...request, headers });
-  };
+  const send = sendWithQuotaProject(projectId, (url) => pubsub.auth.getRequestHeaders(url));
   const database = lazyDatabase(environment);
   return {
     description,

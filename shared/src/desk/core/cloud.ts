@@ -42,8 +42,10 @@ export type Resources = Readonly<{
   };
   /** A Cloud Scheduler job. */
   job: { state?: string; lastAttemptTime?: string; status?: { code?: number } };
-  /** An App Engine application (`apps/P`), or one of its services (`apps/P/services/S`), which has no status. */
-  application: { servingStatus?: string };
+  /** An App Engine application (`apps/P`), or one of its services (`apps/P/services/S`), which has only a split. */
+  application: { servingStatus?: string; split?: { allocations?: Readonly<Record<string, number>> } };
+  /** A version of an App Engine service (`apps/P/services/S/versions/V`). */
+  version: { envVariables?: Readonly<Record<string, string>> };
   /** A Cloud Run service. */
   service: {
     createTime?: string;

@@ -5,7 +5,7 @@
 import type { Clock } from '../../core/clock.ts';
 import type { Duration } from '../../core/duration.ts';
 import { duration, optional } from '../../environment/index.ts';
-import { codeOf, PermanentError, refused } from '../../core/errors.ts';
+import { codeOf, PermanentError, refused, storeUnavailable } from '../../core/errors.ts';
 import { isMongoError } from '../../core/faults.ts';
 import { oneOf } from '../../core/options.ts';
 import type { CounterStart } from '../../order/options.ts';
@@ -66,6 +66,16 @@ export type RedisState = Readonly<{
 
 /** Desk lacks a permission or an address. This does not mean that the deployment is broken. */
 export const notReadable = (text: string): PermanentError => new PermanentError('NOT_READABLE', text);
+
+/** Google responded, but an API, billing or the whole project is switched off. */
+export const switchedOff = (text: string, remedy: string): Error =>
+  Object.assign(storeUnavailable(text), { remedy });
+
+/** Returns the remedy of an error from `switchedOff`. */
+export function remedyFor(error: unknown): string | undefined {
+  const remedy = propertyOf(error, 'remedy');
+  return typeof remedy === 'string' ? remedy : undefined;
+}
 
 const PERMISSION_DENIED = 7;
 /** A Postgres error code. STORE_DENIED is too broad: it covers a wrong password, which the functions may share. */

@@ -4,13 +4,14 @@
  * Neither case stops the other checks.
  */
 import { textOf } from '../../core/errors.ts';
+import { propertyOf } from '../../core/shown-value.ts';
 import { ACCESS } from './checks/access.ts';
-import { type Checks, fail, type Judgement, ok, skipped } from './checks/check.ts';
+import { awaiting, type Checks, fail, INDEX_BUILDS, type Judgement, ok, skipped } from './checks/check.ts';
 import { MESSAGING } from './checks/messaging.ts';
 import { PROCESSES } from './checks/processes.ts';
 import { STORES } from './checks/stores.ts';
 import { askingOnce } from '../core/cloud.ts';
-import { type Deployment, functionsOf, isNotReadable } from '../core/deployment.ts';
+import { type Deployment, functionsOf, isNotReadable, remedyFor } from '../core/deployment.ts';
 import { link } from '../core/view.ts';
 import { proveWindows } from './windows.ts';
 
@@ -37,7 +38,7 @@ export const CHECKS: Checks = {
         );
     }
     if (verdict === 'fit') yield ok(`${consumer} passes all ${inequalities.length} timeout checks.`);
-    yield* unread.map(({ text, isOutage }) => (isOutage ? unanswered(text) : skipped(text)));
+    yield* unread.map(({ text, isOutage, remedy }) => (isOutage ? unanswered(text, remedy) : skipped(text)));
   },
 };
 
@@ -55,7 +56,13 @@ const FUNCTIONS_ONLY = new Set([
 export const STATUSES = ['fail', 'warn', 'skipped', 'ok'] as const;
 
 /** Checks one consumer, or all of them. Rejects only with ConfigError, if the consumer is not in the description. */
-export async function diagnose(given: Deployment, consumer?: string): Promise<Diagnosis> {
+export async function diagnose(deployment: Deployment, consumer?: string): Promise<Diagnosis> {
+  const { at, findings } = await examine(deployment, consumer);
+  return { at, findings: findings.map(({ awaits: _awaits, ...finding }) => finding) };
+}
+
+/** Like `diagnose`, but the findings keep `awaits`, which is not part of Desk's API. */
+export async function examine(given: Deployment, consumer?: string): Promise<Diagnosis> {
   const deployment = { ...given, cloud: askingOnce(given.cloud) };
   const functions = functionsOf(deployment.description, consumer);
   const judged = await Promise.all(
@@ -91,19 +98,25 @@ async function collect(check: AsyncIterable<Judgement>): Promise<readonly Judgem
   try {
     for await (const judgement of check) judgements.push(judgement);
   } catch (error) {
-    judgements.push(judgeError(error));
+    // If the index is missing and not just building, `firestore.indexes` fails too.
+    judgements.push(lacksIndex(error) ? awaiting(INDEX_BUILDS, judgeError(error)) : judgeError(error));
   }
   return judgements;
 }
 
-export const judgeError = (error: unknown): Judgement =>
-  (isNotReadable(error) ? skipped : unanswered)(textOf(error));
+/** Firestore rejects a query with this gRPC code until its index is ready. */
+const FAILED_PRECONDITION = 9;
 
-const unanswered = (why: string): Judgement =>
-  fail(
-    `A check could not run: ${why}`,
-    'Check that the service is up, and that this process has credentials and a network route to it.',
-  );
+const lacksIndex = (error: unknown): boolean =>
+  propertyOf(error, 'code') === FAILED_PRECONDITION || (error instanceof Error && lacksIndex(error.cause));
+
+export const judgeError = (error: unknown): Judgement =>
+  isNotReadable(error) ? skipped(textOf(error)) : unanswered(textOf(error), remedyFor(error));
+
+const unanswered = (
+  why: string,
+  remedy = 'Check that the service is up, and that this process has credentials and a network route to it.',
+): Judgement => fail(`A check could not run: ${why}`, remedy);
 
 /** A run that could not read the subscriptions has verified nothing, so it does not pass. */
 export const hasPassed = ({ findings }: Diagnosis): boolean =>

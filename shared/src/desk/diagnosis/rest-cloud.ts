@@ -5,7 +5,7 @@
 import { storeUnavailable } from '../../core/errors.ts';
 import { propertyOf } from '../../core/shown-value.ts';
 import type { Cloud, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
-import { idOf, notReadable } from '../core/deployment.ts';
+import { idOf, notReadable, switchedOff } from '../core/deployment.ts';
 
 /** `fetch`, with the caller's credentials where the server needs them. A body is JSON. */
 export type Send = (
@@ -28,6 +28,7 @@ const CALLS: Readonly<Record<keyof Resources, (name: string) => Call>> = {
   queue: (name) => ['GET', google('cloudtasks', `v2/${name}`)],
   job: (name) => ['GET', google('cloudscheduler', `v1/${name}`)],
   application: (name) => ['GET', google('appengine', `v1/${name}`)],
+  version: (name) => ['GET', google('appengine', `v1/${name}?view=FULL`)],
   service: (name) => ['GET', google('run', `v2/${name}`)],
   database: (name) => ['GET', google('firestore', `v1/${name}`)],
   fields: (name) => [
@@ -162,12 +163,19 @@ async function allPages(send: Send, call: Call, what: string): Promise<Body | un
 
 /**
  * Google also returns 403 for these reasons, but they are outages, not missing permissions
- * (google/api/error_reason.proto).
+ * (google/api/error_reason.proto). Each has its remedy.
  */
-const SWITCHED_OFF: readonly unknown[] = ['SERVICE_DISABLED', 'BILLING_DISABLED', 'CONSUMER_SUSPENDED'];
+const SWITCHED_OFF = new Map<unknown, string>([
+  ['SERVICE_DISABLED', 'Enable the API in the project that the error names.'],
+  ['BILLING_DISABLED', 'Enable billing for the project that the error names.'],
+  ['CONSUMER_SUSPENDED', 'Ask Google to reinstate the project that the error names.'],
+]);
+const OTHER_PROJECT =
+  'If that is only the quota project of your credentials, get roles/serviceusage.serviceUsageConsumer on the deployment’s project instead.';
 
-const isSwitchedOff = (error: unknown): boolean =>
-  [propertyOf(error, 'details')].flat().some((detail) => SWITCHED_OFF.includes(propertyOf(detail, 'reason')));
+/** The `google.rpc.ErrorInfo` reasons in the `error` of a response. */
+export const reasonsOf = (error: unknown): readonly unknown[] =>
+  [propertyOf(error, 'details')].flat().map((detail) => propertyOf(detail, 'reason'));
 
 async function onePage(send: Send, [method, url, body]: Call, what: string): Promise<Body | undefined> {
   const response = await send(url, {
@@ -180,7 +188,8 @@ async function onePage(send: Send, [method, url, body]: Call, what: string): Pro
   const said = propertyOf(error, 'message');
   const why = typeof said === 'string' ? said : `HTTP ${response.status}`;
   if (response.status === 404) return undefined;
-  if (response.status === 403 && !isSwitchedOff(error))
-    throw notReadable(`No permission to read ${what}: ${why}`);
+  const [remedy] = reasonsOf(error).flatMap((reason) => SWITCHED_OFF.get(reason) ?? []);
+  if (remedy !== undefined) throw switchedOff(`Could not read ${what}: ${why}`, `${remedy} ${OTHER_PROJECT}`);
+  if (response.status === 403) throw notReadable(`No permission to read ${what}: ${why}`);
   throw response.status === 501 ? notReadable(why) : storeUnavailable(`Could not read ${what}: ${why}`);
 }

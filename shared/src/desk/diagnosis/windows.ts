@@ -12,7 +12,14 @@ import { textOf } from '../../core/errors.ts';
 import { LEDGER_TIMES } from '../../schedules/ledger.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Cloud, millisecondsOf, type SeriesName } from '../core/cloud.ts';
-import { type Deployment, idOf, isNotReadable, notReadable, settingOf } from '../core/deployment.ts';
+import {
+  type Deployment,
+  idOf,
+  isNotReadable,
+  remedyFor,
+  notReadable,
+  settingOf,
+} from '../core/deployment.ts';
 import { pointsOf } from '../core/traffic.ts';
 
 type Value = Readonly<{ name: string; value: string; from: string }>;
@@ -33,7 +40,7 @@ export type Proof = Readonly<{
   verdict: 'fit' | 'broken' | 'unknown';
   inequalities: readonly Inequality[];
   /** The settings that could not be read, and so were not checked. */
-  unread: readonly Readonly<{ text: string; isOutage: boolean }>[];
+  unread: readonly Readonly<{ text: string; isOutage: boolean; remedy?: string }>[];
 }>;
 
 const RETENTION_OPTION = /\b[Tt]he (?:deduplication )?retention\b/g;
@@ -213,8 +220,10 @@ async function readLive(deployment: Deployment, described: DescribedFunction) {
   const { cloud, storesOf } = deployment;
   const { source, sourceTopic, deadLetterSubscription, claims } = described;
   const unread: Proof['unread'][number][] = [];
-  const note = (error: unknown): undefined =>
-    void unread.push({ text: textOf(error), isOutage: !isNotReadable(error) });
+  const note = (error: unknown): undefined => {
+    const remedy = remedyFor(error);
+    unread.push({ text: textOf(error), isOutage: !isNotReadable(error), ...(remedy && { remedy }) });
+  };
   const worstMs = async (series: SeriesName): Promise<number | undefined> => {
     const points = await pointsOf(deployment, described, series, '1h');
     return points.length === 0 ? undefined : Math.ceil(Math.max(...points.map(([, value]) => value))) * 1_000;

@@ -14,6 +14,8 @@ export type Judgement = Readonly<{
   incident?: string;
   /** The Desk action to use after the remedy. */
   next?: Link;
+  /** Set if the problem is normal just after a deployment. Completes the sentence "Waiting for …". */
+  awaits?: string;
 }>;
 
 /**
@@ -42,6 +44,9 @@ export const fail = (text: string, remedy: string | Remedy, next?: Link): Judgem
   ...(next && { next }),
 });
 export const skipped = (text: string): Judgement => ({ status: 'skipped', text });
+
+export const awaiting = (awaits: string, judgement: Judgement): Judgement => ({ ...judgement, awaits });
+export const INDEX_BUILDS = 'indexes to build';
 
 export const DEPLOY_AGAIN = 'Apply the deployment again.';
 

@@ -13,6 +13,7 @@ import { type Cloud, millisecondsOf } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
 import { presentValue } from '../../core/traffic.ts';
 import {
+  awaiting,
   type Checks,
   command,
   DEPLOY_AGAIN,
@@ -110,6 +111,24 @@ export const PROCESSES: Checks = {
       );
   },
 
+  async *'republisher.traffic'({ delays }, { cloud, description }) {
+    const service = description.republisher?.service;
+    if (delays === undefined || !service?.startsWith('apps/')) return;
+    const { allocations = {} } = (await cloud.read('application', service))?.split ?? {};
+    for (const [version] of Object.entries(allocations).filter(([, share]) => share > 0)) {
+      const found = await cloud.read('version', `${service}/versions/${version}`);
+      const it = `Version ${version} of the App Engine service ${idOf(service)}`;
+      if (found === undefined) yield skipped(`${it} was deleted during the check.`);
+      else if (REPUBLISHER_VARIABLES.every((name) => found.envVariables?.[name]))
+        yield ok(`${it} is a republisher.`);
+      else
+        yield fail(
+          `${it} gets traffic but is not a republisher. Each task that it accepts loses a delayed message.`,
+          'Pause the delay queues. Send all of the service’s traffic to a republisher version, then resume them. Run your own app in another service.',
+        );
+    }
+  },
+
   async *'republisher.answers'(described, deployment) {
     if (described.delays === undefined) return;
     const queues = described.delays.queues.map(idOf).join(', ');
@@ -180,14 +199,13 @@ export const PROCESSES: Checks = {
         `The sweep is ${state?.toLowerCase()}: ${effect}.`,
         state === 'PAUSED' ? toJob('resume') : DEPLOY_AGAIN,
       );
-    else if (lastAttemptTime === undefined) yield skipped(`${it} has not run yet.`);
+    else if (lastAttemptTime === undefined) yield awaiting(FIRST_SWEEP, skipped(`${it} has not run yet.`));
     else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + LONGEST_SWEEP_MS) {
       yield fail(`${it} has not run since ${lastAttemptTime}: ${effect}.`, toJob('run'));
     } else if (code > 0) {
-      yield fail(
-        `The sweep failed at its last run, with code ${code}.`,
-        'Search the function’s log for "sweep failed".',
-      );
+      // A sweep fails until its grants apply and its indexes are built.
+      const text = `The sweep failed at its last run, with code ${code}.`;
+      yield awaiting(FIRST_SWEEP, fail(text, 'Search the function’s log for "sweep failed".'));
     } else yield ok(`${it} is running.`);
   },
 
@@ -216,6 +234,9 @@ const OURS =
   /^(DEDUP|ORDER|DELAY|OUTBOX|HANDLER|SOURCE|COLLECTION|CONSUMER|COUNTER_|WAKE_|REPUBLISHER_|REDIS_PREFIX|POSTGRES_SCHEMA|FIRESTORE_DATABASE)/;
 /** Cloud Scheduler starts no run while one is in flight, and `HANDLER_TIMEOUT` may be 600 s. */
 const LONGEST_SWEEP_MS = 600_000;
+const FIRST_SWEEP = 'sweeps to succeed';
+/** The republisher of every release needs these variables to start. */
+const REPUBLISHER_VARIABLES = ['ALLOWED_TOPICS', 'DEAD_LETTER_TOPIC'];
 
 export const wakeQueueOf = (environment: Environment, project: string): string | undefined =>
   optional(environment, 'WAKE_QUEUE') && taskQueue(environment, project, 'WAKE_QUEUE');
@@ -245,5 +266,5 @@ async function serving(cloud: Cloud, service: string): Promise<Judgement> {
   }
   return state === 'CONDITION_FAILED'
     ? fail(`${it} is not ready: ${message}`, 'Search its log for "cannot start".')
-    : warn(`${it} is being deployed.`, 'Check again in a minute.');
+    : awaiting('services to start', warn(`${it} is being deployed.`, 'Check again in a minute.'));
 }

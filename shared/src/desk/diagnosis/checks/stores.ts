@@ -7,7 +7,7 @@ import { findUnmigrated } from '../../../core/unmigrated.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf, usesLatest } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
-import { type Checks, fail, type Judgement, locationOf, ok, warn, withSteps } from './check.ts';
+import { type Checks, fail, INDEX_BUILDS, type Judgement, locationOf, ok, warn, withSteps } from './check.ts';
 
 type Suffix = keyof typeof COLLECTIONS;
 
@@ -73,25 +73,26 @@ export const STORES: Checks = {
     for (const suffix of collectionsOf(described)) {
       const { collection, field } = await fieldsOf(described, deployment, suffix);
       // A field without a setting has that of its collection, and a collection without one indexes everything.
-      const isIndexed = (name: string, order = 'ASCENDING'): boolean => {
+      const isIndexed = (name: string, order = 'ASCENDING', states = ['READY']): boolean => {
         const setting = field(name) ?? field('*');
         return (
           setting === undefined ||
           (setting.indexConfig?.indexes ?? []).some(
-            ({ state, queryScope, fields }) =>
-              state === 'READY' && queryScope === 'COLLECTION' && fields?.[0]?.order === order,
+            ({ state = '', queryScope, fields }) =>
+              states.includes(state) && queryScope === 'COLLECTION' && fields?.[0]?.order === order,
           )
         );
       };
-      const missing = Object.entries<readonly string[]>(COLLECTIONS[suffix].indexed)
-        .filter(([name, orders]) => !orders.every((order) => isIndexed(name, order)))
-        .map(([name]) => name);
-      if (missing.length > 0)
-        yield fail(
-          `${collection} has no ready index on ${missing.join(', ')}, so its queries fail.`,
-          APPLY_STORE,
-        );
-      else if (isIndexed('*'))
+      const fieldsWithout = (...states: string[]): readonly string[] =>
+        Object.entries<readonly string[]>(COLLECTIONS[suffix].indexed)
+          .filter(([name, orders]) => !orders.every((order) => isIndexed(name, order, states)))
+          .map(([name]) => name);
+      const missing = fieldsWithout('READY');
+      if (missing.length > 0) {
+        const text = `${collection} has no ready index on ${missing.join(', ')}, so its queries fail.`;
+        const isBuilding = fieldsWithout('READY', 'CREATING').length === 0;
+        yield { ...fail(text, APPLY_STORE), ...(isBuilding && { awaits: INDEX_BUILDS }) };
+      } else if (isIndexed('*'))
         yield warn(
           `${collection} indexes every field, which limits it to 500 writes per second.`,
           APPLY_STORE,
@@ -103,12 +104,11 @@ export const STORES: Checks = {
   async *'firestore.ttl'(described, deployment) {
     for (const suffix of collectionsOf(described).filter((each) => COLLECTIONS[each].hasTtl)) {
       const { collection, field } = await fieldsOf(described, deployment, suffix);
-      yield field(TTL_FIELD)?.ttlConfig?.state === 'ACTIVE'
+      const state = field(TTL_FIELD)?.ttlConfig?.state;
+      const text = `${collection} has no active TTL policy, so expired documents are never deleted.`;
+      yield state === 'ACTIVE'
         ? ok(`${collection} has an active TTL policy.`)
-        : warn(
-            `${collection} has no active TTL policy, so expired documents are never deleted.`,
-            APPLY_STORE,
-          );
+        : { ...warn(text, APPLY_STORE), ...(state === 'CREATING' && { awaits: 'TTL policies to build' }) };
     }
   },
 

@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { judgeError } from './doctor.ts';
+import { sendWithQuotaProject } from './quota-project.ts';
+import { googleCloud } from './rest-cloud.ts';
+
+/** Reads from the project `shop`. `denials` has Google's reason for each quota project that it rejects. */
+async function read(login: string | undefined, denials: Readonly<Record<string, string>> = {}) {
+  const charged: string[] = [];
+  const send = sendWithQuotaProject(
+    'shop',
+    async () => new Headers(login === undefined ? {} : { 'x-goog-user-project': login }),
+    async (_, { headers }) => {
+      const project = new Headers(headers).get('x-goog-user-project') ?? 'none';
+      charged.push(project);
+      const reason = denials[project];
+      const error = { message: `${reason} in ${project}`, details: [{ reason }] };
+      return reason === undefined ? Response.json({}) : Response.json({ error }, { status: 403 });
+    },
+  );
+  const { status, text, remedy } = await googleCloud(send)
+    .read('policy', 'projects/shop')
+    .then(() => ({ status: 'ok', text: '', remedy: '' }), judgeError);
+  return { outcome: `${charged.join(', ')}: ${status}`, report: `${text} ${remedy}` };
+}
+
+test("charges the deployment's project instead of the login's", async () => {
+  assert.equal((await read('other', { other: 'SERVICE_DISABLED' })).outcome, 'shop: ok');
+});
+
+test("uses the login's project if the deployment's project is rejected", async () => {
+  for (const shop of ['USER_PROJECT_DENIED', 'SERVICE_DISABLED'])
+    assert.equal((await read('other', { shop })).outcome, 'shop, other: ok');
+});
+
+test('names no project for a service account, unless its own project is rejected', async () => {
+  assert.equal((await read(undefined, { shop: 'USER_PROJECT_DENIED' })).outcome, 'none: ok');
+  assert.equal((await read(undefined, { none: 'SERVICE_DISABLED' })).outcome, 'none, shop: ok');
+});
+
+test('reports the error that the caller can act on if both projects are rejected', async () => {
+  const viewer = await read('other', { shop: 'USER_PROJECT_DENIED', other: 'SERVICE_DISABLED' });
+  assert.equal(viewer.outcome, 'shop, other: fail');
+  assert.match(viewer.report, /SERVICE_DISABLED in other Enable the API .* quota project/);
+  const denied = await read('other', { shop: 'IAM_PERMISSION_DENIED', other: 'SERVICE_DISABLED' });
+  assert.equal(denied.outcome, 'shop, other: skipped');
+  const desk = await read(undefined, { none: 'IAM_PERMISSION_DENIED', shop: 'USER_PROJECT_DENIED' });
+  assert.match(desk.report, /^No permission .* IAM_PERMISSION_DENIED/);
+});

@@ -1,0 +1,41 @@
+/**
+ * Chooses the quota project of Desk's reads. Some APIs must be enabled in that project, and a login names whichever
+ * project was active in gcloud: https://cloud.google.com/docs/quotas/quota-project
+ */
+import { unlessAborted } from '../../async/time-limit.ts';
+import { propertyOf } from '../../core/shown-value.ts';
+import { reasonsOf, type Send } from './rest-cloud.ts';
+
+const QUOTA_PROJECT = 'x-goog-user-project';
+
+/**
+ * Sends a request with the caller's credentials, and with `project` in place of their quota project. Naming a project
+ * requires `serviceusage.services.use` on it, which viewers may lack, so a 403 is retried with the credentials' own
+ * choice. Credentials that name no project, such as Desk's service account, try the two in the opposite order.
+ */
+export function sendWithQuotaProject(
+  project: string,
+  getHeaders: (url: string) => Promise<Headers>,
+  fetchUrl: (url: string, request: RequestInit) => Promise<Response> = fetch,
+): Send {
+  return async (url, request) => {
+    const own = new Headers(await unlessAborted(request.signal, () => getHeaders(url)));
+    if (request.body !== undefined) own.set('content-type', 'application/json');
+    const named = new Headers(own);
+    named.set(QUOTA_PROJECT, project);
+    const send = (headers: Headers): Promise<Response> => fetchUrl(url, { ...request, headers });
+
+    const isNamedFirst = own.has(QUOTA_PROJECT);
+    const first = await send(isNamedFirst ? named : own);
+    if (first.status !== 403 || own.get(QUOTA_PROJECT) === project) return first;
+    const second = await send(isNamedFirst ? own : named);
+    if (second.status !== 403) return second;
+    // Both were denied. The error about the deployment's project is more useful, unless the caller may not name it.
+    const [ofNamed, ofOwn] = isNamedFirst ? [first, second] : [second, first];
+    const body: unknown = await ofNamed
+      .clone()
+      .json()
+      .catch(() => ({}));
+    return reasonsOf(propertyOf(body, 'error')).includes('USER_PROJECT_DENIED') ? ofOwn : ofNamed;
+  };
+}
