@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Description, parseDescription } from '../desk/core/description.ts';
+import type { Desk } from '../desk/core/desk.ts';
 import { type Environment, optional } from '../environment/index.ts';
 import { ConfigError, textOf } from '../core/errors.ts';
 import {
@@ -17,9 +18,10 @@ import {
   readText,
 } from '../input/index.ts';
 import type { Command } from './command.ts';
+import { doctorAfterDeploy } from './deploy-doctor.ts';
 import { type DeskLine, deskCommands } from './desk-command.ts';
 import { readDevEnvironment } from './pubsub-target.ts';
-import { runDesk } from './run-desk.ts';
+import { type Output, runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
 
 const DEFAULT_FILE = 'guarantees.json';
@@ -31,17 +33,28 @@ export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFi
  * during a retry throws an error that cannot be caught.
  */
 async function runInFirestore(line: DeskLine): Promise<number> {
-  const { stdout } = process;
-  const environment = await chooseEnvironment(line.config);
-  const description = await readDescription(line.config, environment);
-  const { openDesk } = await import('../desk/firestore.ts');
-  const desk = openDesk(description, { environment, clock: await clockOf(description.localStack) });
   const name = `${userName()}@${hostname()}`;
-  return runDesk(desk, { name, how: 'command line', role: 'editor' }, line, {
-    isTerminal: stdout.isTTY,
-    write: (content) => void stdout.write(content),
-    progress: (text) => void process.stderr.write(`${text}\n`),
-  });
+  return runDesk(await open(line.config), { name, how: 'command line', role: 'editor' }, line, OUTPUT);
+}
+
+/** Checks the guarantees.json that `deploy` wrote. Like a command, it returns the exit code and leaves its clients open. */
+export async function runDeployDoctor(descriptionFile: string): Promise<number> {
+  // Google's clients read these variables themselves, and would check an emulator instead of the deployed project.
+  for (const name of Object.keys(process.env)) if (name.endsWith('_EMULATOR_HOST')) delete process.env[name];
+  return doctorAfterDeploy(await open(descriptionFile), OUTPUT);
+}
+
+const OUTPUT: Output = {
+  isTerminal: process.stdout.isTTY,
+  write: (content) => void process.stdout.write(content),
+  progress: (text) => void process.stderr.write(`${text}\n`),
+};
+
+async function open(file: string | undefined): Promise<Desk> {
+  const environment = await chooseEnvironment(file);
+  const description = await readDescription(file, environment);
+  const { openDesk } = await import('../desk/firestore.ts');
+  return openDesk(description, { environment, clock: await clockOf(description.localStack) });
 }
 
 /** Without any description, the running `dev` replaces the shell's variables, which may name real databases. */

@@ -2,25 +2,14 @@
 import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
 import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
-import { parseCommandLine } from './parser.ts';
 
 const CONFIG = p.custom('the config file (default: pubsub-guarantees.yaml)', (path) => path, 'FILE');
 
 const runInEmulator = (name: 'runDev' | 'runDeploy' | 'runPackage') => async (options: object) =>
   (await import('./emulator-package.ts')).callEmulatorPackage(name, options);
 
-/** Runs `desk doctor` on a guarantees.json and returns its exit code. */
-async function runDoctor(descriptionFile: string): Promise<number> {
-  // Google's clients read these variables themselves, and would check an emulator instead of the deployed project.
-  for (const name of Object.keys(process.env)) if (name.endsWith('_EMULATOR_HOST')) delete process.env[name];
-  const { DESK_COMMANDS } = await import('./firestore-desk.ts');
-  const parsed = parseCommandLine(
-    DESK_COMMANDS,
-    ['desk', 'doctor', `--config=${descriptionFile}`],
-    process.env,
-  );
-  return typeof parsed === 'string' ? 1 : Number(await parsed.command.run(parsed.request));
-}
+const runDoctor = async (descriptionFile: string): Promise<number> =>
+  (await import('./firestore-desk.ts')).runDeployDoctor(descriptionFile);
 
 export const INIT_COMMAND: Command = command({
   name: 'init',

@@ -18,13 +18,18 @@ export type Output = Readonly<{
 
 /** Returns the exit code. */
 export async function runDesk(desk: Desk, actor: Actor, line: DeskLine, output: Output): Promise<number> {
-  const print = (lines: readonly string[]): void => output.write(`${lines.map(shown).join('\n')}\n`);
   const { result, view, download, exitCode } = await performLine(desk, actor, line, output);
-  if (download === undefined) print(line.json ? [JSON.stringify(result)] : linesOf(view));
-  else if (output.isTerminal) print(Buffer.from(download.bytes).toString().split(/\r?\n/));
+  if (download === undefined) print(output, line.json ? [JSON.stringify(result)] : linesOf(view));
+  else if (output.isTerminal) print(output, Buffer.from(download.bytes).toString().split(/\r?\n/));
   else output.write(download.bytes);
   return exitCode;
 }
+
+const print = (output: Pick<Output, 'write'>, lines: readonly string[]): void =>
+  output.write(`${lines.map(shown).join('\n')}\n`);
+
+export const printView = (output: Pick<Output, 'write'>, view: readonly Block[]): void =>
+  print(output, linesOf(view));
 
 async function performLine(
   desk: Desk,

@@ -1,0 +1,43 @@
+/** The doctor that `deploy` runs. Parts of a new deployment start late, so it waits for them before it reports. */
+import { sleep } from '../core/clock.ts';
+import { doctor } from '../desk/actions/diagnosis.ts';
+import type { Deployment } from '../desk/core/deployment.ts';
+import { examine, hasPassed } from '../desk/diagnosis/doctor.ts';
+import { type Output, printView } from './run-desk.ts';
+
+/** A new IAM grant can take seven minutes to apply: https://cloud.google.com/iam/docs/access-change-propagation */
+const MAX_WAIT_MINUTES = 10;
+const POLL_INTERVAL_MS = 20_000;
+
+/**
+ * Repeats the checks until nothing is pending, another check fails or the time is up. Prints the last report and returns
+ * the exit code that `desk doctor` gives it. A TTL policy that is still building therefore passes, but an index does not.
+ */
+export async function doctorAfterDeploy(
+  deployment: Deployment,
+  output: Pick<Output, 'write' | 'progress'>,
+): Promise<number> {
+  const { clock } = deployment;
+  const deadline = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
+  for (let previous = ''; ; await sleep(clock, POLL_INTERVAL_MS)) {
+    const diagnosis = await examine(deployment);
+    const { at, findings } = diagnosis;
+    const pending = [...new Set(findings.flatMap(({ awaits }) => awaits ?? []))].toSorted().join(', ');
+    const hasFault = !hasPassed({ at, findings: findings.filter(({ awaits }) => awaits === undefined) });
+    const isWaiting = pending !== '' && !hasFault;
+    if (!isWaiting || clock.monotonic() >= deadline) {
+      printView(output, [
+        ...doctor.view(diagnosis, { all: false }).filter((block) => typeof block === 'object'),
+        ...(isWaiting ? [{ kind: 'text', text: timeoutText(pending) } as const] : []),
+      ]);
+      return hasPassed(diagnosis) ? 0 : 1;
+    }
+    if (previous === '')
+      output.progress(`Not ready yet. Checking again for up to ${MAX_WAIT_MINUTES} minutes. Ctrl-C is safe.`);
+    if (pending !== previous) output.progress(`Waiting for ${pending}.`);
+    previous = pending;
+  }
+}
+
+const timeoutText = (pending: string): string =>
+  `Still not ready after ${MAX_WAIT_MINUTES} minutes: waiting for ${pending}. Run "desk doctor" again later.`;
