@@ -1,0 +1,131 @@
+/**
+ * A stateful stand-in for the Google APIs that a deployment uses. It enforces documented rules that a deployment can
+ * break, and returns resources with the server's defaults. It checks no permissions.
+ */
+import { addApp, appEngine } from './app-engine.ts';
+import { type Call, failure, lastPart, listOf, notFound, type Reply, stringOf } from './call.ts';
+import { type Api, Cloud, type Options, type Request } from './cloud.ts';
+import { firestore } from './firestore.ts';
+import { cloudFunctions, cloudRun } from './functions.ts';
+import { iam } from './iam.ts';
+import { handleLocation } from './locations.ts';
+import { cloudScheduler, cloudTasks, pubsub } from './messaging.ts';
+import {
+  addNewProject,
+  addProject,
+  billing,
+  enableService,
+  PROJECT,
+  PROJECT_NUMBER,
+  rejectDisabledApi,
+  resourceManager,
+  serviceUsage,
+} from './projects.ts';
+import { iamPolicy, standardMethod } from './standard-methods.ts';
+import { storage } from './storage.ts';
+import { cloudSql, compute, redis, secretManager, serviceNetworking } from './stores.ts';
+
+const monitoring: Api = {
+  complete: (_, resource) =>
+    'conditions' in resource
+      ? {
+          ...resource,
+          conditions: listOf(resource['conditions']).map((condition, index) => ({
+            ...condition,
+            name: `${stringOf(resource['name'])}/conditions/${index + 1}`,
+          })),
+        }
+      : { ...resource, etag: 'ACAB' },
+};
+
+/** By the first label of the API's host name. */
+export const APIS: Readonly<Record<string, Api>> = {
+  appengine: appEngine,
+  artifactregistry: { hasOperations: true },
+  cloudbilling: billing,
+  cloudbuild: {},
+  cloudfunctions: cloudFunctions,
+  cloudresourcemanager: resourceManager,
+  cloudscheduler: cloudScheduler,
+  cloudtasks: cloudTasks,
+  compute,
+  eventarc: { hasOperations: true },
+  firestore,
+  iam,
+  // The resources of Identity-Aware Proxy exist implicitly, and have only a policy.
+  iap: { handle: iamPolicy },
+  monitoring,
+  pubsub,
+  redis,
+  run: cloudRun,
+  secretmanager: secretManager,
+  servicenetworking: serviceNetworking,
+  serviceusage: serviceUsage,
+  sqladmin: cloudSql,
+  storage,
+};
+
+export function createCloud(options: Options): Cloud {
+  const cloud = new Cloud(options);
+  if (options.newProject) {
+    addNewProject(cloud, PROJECT, PROJECT_NUMBER);
+    return cloud;
+  }
+  addProject(cloud, PROJECT, PROJECT_NUMBER);
+  enableService(cloud, PROJECT, 'appengine.googleapis.com', 0);
+  addApp(cloud, PROJECT, { locationId: 'europe-west' });
+  const name = `apps/${PROJECT}/services/default`;
+  cloud.resources.set(`appengine/${name}`, { name, id: 'default' });
+  return cloud;
+}
+
+export function handle(cloud: Cloud, call: Call): Reply {
+  cloud.finishDueOperations();
+  const request = parse(cloud, call);
+  const { kind, key, path, project } = request;
+  const operation = kind.endsWith('operations') ? cloud.operation(lastPart(path)) : undefined;
+  if (operation !== undefined) return [200, operation];
+  if (project !== '' && !cloud.resources.has(`cloudresourcemanager/projects/${project}`)) return notFound();
+  if (call.path.startsWith('projects/-/serviceAccounts/') && !cloud.resources.has(key)) {
+    // Without a project in the path, Google does not reveal whether the account exists.
+    const message = "Permission 'iam.serviceAccounts.get' denied on resource (or it may not exist).";
+    return failure(403, 'PERMISSION_DENIED', message);
+  }
+  const api = APIS[call.api] ?? {};
+  return (
+    rejectDisabledApi(cloud, request) ??
+    handleLocation(request) ??
+    api.handle?.(cloud, request) ??
+    standardMethod(cloud, api, request)
+  );
+}
+
+function parse(cloud: Cloud, call: Call): Request {
+  const [, name = '', verb] = /^(.*?)\/?(?::(\w+))?$/s.exec(call.path) ?? [];
+  const parts = name.split('/');
+  const project = findProject(cloud, call, parts);
+  if (parts[0] === 'projects' && parts.length > 1) parts[1] = project;
+  const path = parts.join('/');
+  return {
+    ...call,
+    path,
+    project,
+    action: verb ?? call.method,
+    key: `${call.api}/${path}`,
+    kind: parts.filter((_, index) => index % 2 === 0).join('/'),
+    // Collections and IDs alternate, but the name of a storage object may contain slashes.
+    isCollection: parts.length % 2 === 1 && !/^b\/[^/]+\/o\//.test(path),
+  };
+}
+
+function findProject(cloud: Cloud, { query, body }: Call, [root, id, , account]: readonly string[]): string {
+  if (root === 'b') return query.get('project') ?? '';
+  if (root === 'apps') return id ?? stringOf(body['id']);
+  if ((root !== 'projects' && root !== 'namespaces') || id === undefined) return '';
+  if (id === '-')
+    return /([^@]+)(?:@appspot|\.iam)\.gserviceaccount\.com$/.exec(account ?? '')?.[1] ?? PROJECT;
+  const numbered = cloud
+    .children('cloudresourcemanager/projects')
+    .find((each) => each['projectNumber'] === id);
+  return numbered === undefined ? id : stringOf(numbered['projectId']);
+}

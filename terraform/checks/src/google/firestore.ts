@@ -1,0 +1,62 @@
+/** Firestore's admin API: databases, and the index and TTL settings of fields. It stores no documents. */
+import {
+  failedPrecondition,
+  firstParts,
+  invalid,
+  listOf,
+  notFound,
+  objectOf,
+  patched,
+  stringOf,
+} from './call.ts';
+import type { Api } from './cloud.ts';
+import { FIRESTORE_LOCATIONS } from './locations.ts';
+import { save } from './standard-methods.ts';
+
+export const firestore: Api = {
+  hasOperations: true,
+  handle(cloud, request) {
+    const { action, body, key, kind, path, query } = request;
+    const database = cloud.resources.get(firstParts(key, 5));
+    if (kind === 'projects/databases') {
+      if (action === 'POST') {
+        const location = stringOf(body['locationId']);
+        if (!FIRESTORE_LOCATIONS.includes(location))
+          return invalid(`The location "${location}" is not valid.`);
+        // The name of the operation contains the database.
+        const name = `${path}/${query.get('databaseId')}`;
+        return cloud.resources.has(`firestore/${name}`)
+          ? undefined
+          : save(cloud, firestore, { ...request, path: name }, name, { ...body, name });
+      }
+      return action === 'DELETE' && database?.['deleteProtectionState'] === 'DELETE_PROTECTION_ENABLED'
+        ? failedPrecondition('The database cannot be deleted because delete protection is enabled.')
+        : undefined;
+    }
+    if (database === undefined) return notFound();
+    if (!kind.endsWith('/fields') || request.isCollection) return undefined;
+    // Every field exists implicitly.
+    const field = cloud.resources.get(key) ?? { name: path, indexConfig: { usesAncestorConfig: true } };
+    if (action !== 'PATCH') return [200, field];
+    return save(cloud, firestore, request, path, { ...patched(field, request), name: path });
+  },
+  complete(_, resource, { kind }) {
+    if (kind === 'projects/databases') {
+      return {
+        concurrencyMode: 'PESSIMISTIC',
+        databaseEdition: 'STANDARD',
+        appEngineIntegrationMode: 'DISABLED',
+        deleteProtectionState: 'DELETE_PROTECTION_DISABLED',
+        pointInTimeRecoveryEnablement: 'POINT_IN_TIME_RECOVERY_DISABLED',
+        ...resource,
+      };
+    }
+    const config = objectOf(resource['indexConfig'] ?? { usesAncestorConfig: true });
+    const indexes = listOf(config['indexes']).map((index) => ({ ...index, state: 'READY' }));
+    return {
+      ...resource,
+      indexConfig: { ...config, ...(indexes.length > 0 && { indexes }) },
+      ...('ttlConfig' in resource && { ttlConfig: { state: 'ACTIVE' } }),
+    };
+  },
+};

@@ -1,0 +1,40 @@
+/** The regions in which each API exists. */
+import { firstParts, invalid, notFound, type Reply } from './call.ts';
+import type { Request } from './cloud.ts';
+
+const APP_ENGINE_REGIONS = `asia-east1 asia-east2 asia-northeast1 asia-northeast2 asia-northeast3 asia-south1
+  asia-southeast1 asia-southeast2 australia-southeast1 europe-central2 europe-west1 europe-west2 europe-west3
+  europe-west6 northamerica-northeast1 southamerica-east1 us-central1 us-east1 us-east4 us-west1 us-west2 us-west3
+  us-west4`.split(/\s+/);
+/** Google has more. A few are enough to test with. */
+const ALL_REGIONS = [...APP_ENGINE_REGIONS, 'europe-north1', 'europe-west4', 'europe-west9', 'us-south1'];
+
+/** App Engine names two regions without their number. */
+export const APP_ENGINE_LOCATIONS = APP_ENGINE_REGIONS.map((id) =>
+  id.replace(/^(europe-west|us-central)1$/, '$1'),
+);
+
+export const FIRESTORE_LOCATIONS = [...ALL_REGIONS, 'eur3', 'nam5'];
+
+const LOCATIONS: Readonly<Record<string, readonly string[]>> = {
+  appengine: APP_ENGINE_LOCATIONS,
+  cloudfunctions: ALL_REGIONS,
+  cloudscheduler: [...APP_ENGINE_REGIONS, 'us-south1'],
+  cloudtasks: APP_ENGINE_REGIONS,
+  eventarc: FIRESTORE_LOCATIONS,
+  firestore: FIRESTORE_LOCATIONS,
+  run: ALL_REGIONS,
+};
+
+/** Serves ListLocations and GetLocation, and rejects every other call to a region that the API lacks. */
+export function handleLocation({ api, path }: Request): Reply | undefined {
+  const [, , collection, id, below] = path.split('/');
+  const ids = LOCATIONS[api];
+  if (collection !== 'locations' || ids === undefined || id === '-') return undefined;
+  const describe = (locationId: string) => ({ name: `${firstParts(path, 3)}/${locationId}`, locationId });
+  if (id === undefined) return [200, { locations: ids.map(describe) }];
+  if (below === undefined) return ids.includes(id) ? [200, describe(id)] : notFound();
+  return ids.includes(id)
+    ? undefined
+    : invalid(`Location '${id}' is not a valid location. Use ListLocations to list valid locations.`);
+}

@@ -1,0 +1,103 @@
+/** The methods that all of Google's APIs share: get, list, create, update, delete and IAM policies. */
+import type { JsonObject } from '../module.ts';
+import {
+  alreadyExists,
+  failure,
+  invalid,
+  lastPart,
+  listOf,
+  notFound,
+  objectOf,
+  patched,
+  type Reply,
+  withoutZeroValues,
+} from './call.ts';
+import type { Api, Cloud, Request } from './cloud.ts';
+
+const LIST_FIELDS: Readonly<Record<string, string>> = { serviceAccounts: 'accounts', b: 'items' };
+
+export function standardMethod(cloud: Cloud, api: Api, request: Request): Reply {
+  const { action, key, path } = request;
+  if (request.isCollection && action === 'GET') {
+    return listReply(LIST_FIELDS[lastPart(path)] ?? lastPart(path), cloud.children(key));
+  }
+  if (request.isCollection && action === 'POST') {
+    return create(cloud, api, request, `${path}/${requestedId(request) ?? cloud.nextId()}`, request.body);
+  }
+  const found = cloud.resources.get(key);
+  if (found === undefined) return notFound();
+  switch (action) {
+    case 'GET':
+      return [200, found];
+    case 'PATCH':
+      return save(cloud, api, request, path, { ...patched(found, request), name: found['name'] ?? path });
+    case 'DELETE':
+      return change(cloud, api, request, () => {
+        cloud.remove(key);
+        return {};
+      });
+    case 'getIamPolicy':
+    case 'setIamPolicy':
+      return iamPolicy(cloud, request);
+    default:
+      return failure(400, 'UNIMPLEMENTED', `The stand-in has no ${action} for ${key}.`);
+  }
+}
+
+/** Google omits an empty list. */
+export const listReply = (field: string, items: readonly JsonObject[] | readonly string[]): Reply => [
+  200,
+  items.length === 0 ? {} : { [field]: items },
+];
+
+function requestedId({ query, body }: Request): string | undefined {
+  const id = [...query].find(([field]) => field.endsWith('Id'))?.[1] ?? body['name'];
+  return typeof id === 'string' && id !== '' ? lastPart(id) : undefined;
+}
+
+export function create(cloud: Cloud, api: Api, request: Request, name: string, fields: JsonObject): Reply {
+  if (cloud.resources.has(`${request.api}/${name}`)) return alreadyExists();
+  return save(cloud, api, request, name, { ...fields, name });
+}
+
+/** Stores a new or changed resource as Google would return it. */
+export function save(cloud: Cloud, api: Api, request: Request, name: string, fields: JsonObject): Reply {
+  return change(cloud, api, request, () => {
+    const given = withoutZeroValues(fields);
+    const resource = api.complete?.(cloud, given, request) ?? given;
+    cloud.resources.set(`${request.api}/${name}`, resource);
+    return resource;
+  });
+}
+
+const change = (cloud: Cloud, api: Api, request: Request, work: () => JsonObject): Reply =>
+  api.hasOperations ? cloud.startOperation(request, work) : [200, work()];
+
+export function iamPolicy(cloud: Cloud, { action, key, body }: Request): Reply {
+  const read = (): JsonObject => cloud.resources.get(`${key}:policy`) ?? {};
+  const membersOf = (bindings: readonly JsonObject[]) =>
+    bindings.flatMap(({ members }) => (members ?? []) as readonly string[]);
+  if (action === 'setIamPolicy') {
+    const bindings = listOf(objectOf(body['policy'] ?? body)['bindings']).filter(
+      (binding) => membersOf([binding]).length > 0,
+    );
+    const before = membersOf(listOf(read()['bindings']));
+    const unknown = membersOf(bindings).find(
+      (member) => !before.includes(member) && isMissing(cloud, member),
+    );
+    if (unknown !== undefined) return invalid(`Service account ${unknown.split(':')[1]} does not exist.`);
+    cloud.resources.set(`${key}:policy`, { bindings });
+  }
+  const version = listOf(read()['bindings']).some((binding) => 'condition' in binding) ? 3 : 1;
+  return [200, { version, etag: 'ACAB', ...withoutZeroValues(read()) }];
+}
+
+/** Only the accounts of the stand-in's projects can be missing. Google's service agents always exist here. */
+function isMissing({ resources }: Cloud, member: string): boolean {
+  const [, email, local, domain] = /^serviceAccount:((.+)@(.+)\.gserviceaccount\.com)$/.exec(member) ?? [];
+  const project = domain === 'appspot' ? local : domain?.replace(/\.iam$/, '');
+  return (
+    resources.has(`cloudresourcemanager/projects/${project}`) &&
+    !resources.has(`iam/projects/${project}/serviceAccounts/${email}`)
+  );
+}
