@@ -27,12 +27,19 @@ export type Subscribers = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** `run` scopes the claims: a store that outlives the run must not remember an earlier one. */
-export function subscribe({ client, publisher, store, clock }: Ports, run: string): Subscribers {
+/**
+ * `run` scopes the claims: a store that outlives the run must not remember an earlier one. `timeOf` returns the time
+ * to record for an arrival.
+ */
+export function subscribe(
+  { client, publisher, store, clock }: Ports,
+  run: string,
+  timeOf: (message: Message) => number = () => clock.now(),
+): Subscribers {
   const arrivals: Recorded[] = [];
   const deadLettered = new Map<string, DeadLetter>();
   const receivers = LANES.map((lane) => {
-    const { observe, handler } = recorder(lane.target, arrivals, clock);
+    const { observe, handler } = recorder(lane.target, arrivals, timeOf);
     const gate = [observe, deadLettering(publisher, DEAD_LETTERS.topic), dedup(store, { clock })];
     return receive(client.subscription(lane.subscription), compose(handler, gate), {
       consumer: `demo-${run}-${lane.target}`,
@@ -68,7 +75,7 @@ type Recorded = { -readonly [Name in keyof Arrival]: Arrival[Name] };
 function recorder(
   topic: string,
   arrivals: Recorded[],
-  clock: Clock,
+  timeOf: (message: Message) => number,
 ): Readonly<{ observe: Middleware; handler: Handler }> {
   const latest = new Map<string, Recorded>();
   const arrivalOf = (message: Message): Recorded => ({
@@ -77,7 +84,7 @@ function recorder(
     data: message.data,
     attributes: message.attributes,
     ...(message.orderingKey !== undefined && { orderingKey: message.orderingKey }),
-    atMs: clock.now(),
+    atMs: timeOf(message),
     effect: false,
   });
   return {

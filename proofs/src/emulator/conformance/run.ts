@@ -50,12 +50,16 @@ export async function runOfficial<Own extends World>(
   return cases.flatMap((each) => outcomes.get(each) ?? []);
 }
 
-async function outcomeOf<Own extends World>(each: Case<Own>, open: () => Promise<Own>): Promise<Outcome> {
+export async function outcomeOf<Own extends World>(
+  each: Case<Own>,
+  open: () => Promise<Own>,
+  limitMs = CASE_LIMIT_MS,
+): Promise<Outcome> {
   const { feature, title, source } = each;
   let world: Own | undefined;
   try {
     world = await open();
-    await limited(each.run(world));
+    await limited(each.run(world), limitMs);
     return { feature, title, source, verdict: 'as documented', seen: '' };
   } catch (error) {
     return { feature, title, source, verdict: 'differs', seen: oneLine(error) };
@@ -68,10 +72,10 @@ function notAsked<Own>({ feature, title, source, embeddedOnly = '' }: Case<Own>)
   return { feature, title, source, verdict: 'not asked', seen: embeddedOnly };
 }
 
-async function limited(run: Promise<void>): Promise<void> {
+async function limited(run: Promise<void>, limitMs: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no end within ${CASE_LIMIT_MS / 1_000} s`)), CASE_LIMIT_MS);
+    timer = setTimeout(() => reject(new Error(`no end within ${limitMs / 1_000} s`)), limitMs);
   });
   try {
     await Promise.race([run, late]);

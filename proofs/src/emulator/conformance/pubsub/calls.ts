@@ -6,6 +6,7 @@ import {
   credentials,
   makeGenericClientConstructor,
   type ServiceDefinition,
+  status,
 } from '@grpc/grpc-js';
 import { pubsubServiceDefinitions } from '../../../../../emulator/src/edge/protos.ts';
 import type {
@@ -48,7 +49,29 @@ const ANY_SIZE = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message
 
 const definitions = (): readonly ServiceDefinition[] => Object.values(pubsubServiceDefinitions());
 
-export function connect(address: string, project: string): Calls & Readonly<{ close(): Promise<void> }> {
+export type Connection = Calls & Readonly<{ close(): Promise<void> }>;
+
+/** Makes unary calls with the endpoint and credentials of a client, which stays open. */
+export function throughClient(pubsub: PubSub): Connection {
+  const call: Calls['call'] = (name, request) =>
+    new Promise((resolve, reject) => {
+      const client = name in pubsubServiceDefinitions().publisher ? 'PublisherClient' : 'SubscriberClient';
+      const method = name.replace(/^./, (first) => first.toLowerCase());
+      // With returnImmediately, the service often returns no messages although it has some.
+      const reqOpts = name === 'Pull' ? { ...request, returnImmediately: false } : request;
+      pubsub.request<Answer>({ client, method, reqOpts }, (error, answer) => {
+        if (name === 'Pull' && error?.code === status.DEADLINE_EXCEEDED) resolve({ receivedMessages: [] });
+        else if (error) reject(error);
+        else resolve(answer ?? {});
+      });
+    });
+  const stream = (): never => {
+    throw new Error('A client makes no plain streaming calls.');
+  };
+  return { pubsub, call, stream, close: async () => {} };
+}
+
+export function connect(address: string, project: string): Connection {
   // Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const pubsub = new PubSub({ apiEndpoint: address, projectId: project });

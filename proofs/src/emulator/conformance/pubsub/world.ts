@@ -9,7 +9,7 @@ import { manualClock } from '../../../../../emulator/src/manual-clock.ts';
 import { startPubsub } from '../../../../../emulator/src/pubsub/index.ts';
 import type { ReceivedMessage } from '../../../../../emulator/src/pubsub/wire.ts';
 import type { World } from '../case.ts';
-import { connect, type Calls } from './calls.ts';
+import { type Calls, connect, type Connection, throughClient } from './calls.ts';
 import { startEndpoint, type Answering, type Endpoint } from './endpoint.ts';
 
 /** A request with any of its fields; the proto loader checks them. */
@@ -70,19 +70,20 @@ export async function embeddedWorld(): Promise<PubsubWorld> {
     await wait(5);
   };
   const time = { now: clock.now, pass, keys: () => signer.jwks() };
-  return world(server.address, 'test-project', time, () => {
+  return world(connect(server.address, 'test-project'), 'test-project', time, () => {
     clearInterval(passing);
     return server.close();
   });
 }
 
+const REAL_TIME = {
+  now: Date.now,
+  pass: (milliseconds: number) => wait(milliseconds),
+  keys: () => ({ keys: [] }),
+};
+
 export async function officialWorld(address: string, project: string): Promise<PubsubWorld> {
-  const time = {
-    now: Date.now,
-    pass: (milliseconds: number) => wait(milliseconds),
-    keys: () => ({ keys: [] }),
-  };
-  const made = world(address, project, time, async () => {
+  const made = world(connect(address, project), project, REAL_TIME, async () => {
     // It would push to endpoints that are gone, for ever.
     const { subscriptions } = await made.call('ListSubscriptions', { project: `projects/${project}` });
     for (const { name } of subscriptions as readonly { name: string }[]) {
@@ -92,16 +93,23 @@ export async function officialWorld(address: string, project: string): Promise<P
   return made;
 }
 
+/**
+ * A world in a real project, for cases that only create, publish, pull and acknowledge. Cases share the project, so
+ * their topics and subscriptions start with `prefix`.
+ */
+export const serviceWorld = (pubsub: PubSub, project: string, prefix: string): PubsubWorld =>
+  world(throughClient(pubsub), project, REAL_TIME, async () => {}, prefix);
+
 function world(
-  address: string,
+  { close, ...connected }: Connection,
   project: string,
   time: Pick<PubsubWorld, 'now' | 'pass' | 'keys'>,
   end: () => Promise<void>,
+  prefix = '',
 ): PubsubWorld {
-  const { close, ...connected } = connect(address, project);
   const { call } = connected;
   const endpoints: Endpoint[] = [];
-  const name = (kind: string) => (id: string) => `projects/${project}/${kind}/${id}`;
+  const name = (kind: string) => (id: string) => `projects/${project}/${kind}/${prefix}${id}`;
   const [topic, subscription, snapshot] = [name('topics'), name('subscriptions'), name('snapshots')];
   const pull = async (id: string, maxMessages = 100): Promise<ReceivedMessage[]> => {
     const request = { subscription: subscription(id), maxMessages, returnImmediately: true };
