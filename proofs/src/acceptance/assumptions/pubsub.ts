@@ -1,0 +1,65 @@
+/** Assumptions about Pub/Sub. */
+import assert from 'node:assert/strict';
+import type { Message } from '@google-cloud/pubsub';
+import { ordering } from '../../emulator/conformance/pubsub/cases/ordering.ts';
+import { publishing } from '../../emulator/conformance/pubsub/cases/publish.ts';
+import { serviceWorld } from '../../emulator/conformance/pubsub/world.ts';
+import type { Clients } from '../clients.ts';
+import { MINUTE_MS, poll } from '../poll.ts';
+import { type Assumption, findCase } from './assumption.ts';
+
+const service = 'Pub/Sub';
+
+function conformance(prefix: string, title: string): Assumption['run'] {
+  const found = findCase([...publishing, ...ordering], title);
+  return async ({ pubsub, config }) => found.run(serviceWorld(pubsub, config.project, prefix));
+}
+
+/** Uses the deployed subscriber's subscription, because counting and forwarding depend on the roles that `deploy` grants. */
+async function forwardDeadLetter({ pubsub }: Clients): Promise<string> {
+  const subscription = pubsub.subscription('billing');
+  const [{ deadLetterPolicy = null, retryPolicy = null }] = await subscription.getMetadata();
+  const second = { seconds: 1 };
+  // The deployed policies would take hours.
+  await subscription.setMetadata({
+    deadLetterPolicy: { ...deadLetterPolicy, maxDeliveryAttempts: 5 },
+    retryPolicy: { minimumBackoff: second, maximumBackoff: second },
+  });
+  const attempts: number[] = [];
+  let deadLetter: Message | undefined;
+  subscription.on('message', (message) => {
+    attempts.push(message.deliveryAttempt);
+    message.nack();
+  });
+  const deadLetters = pubsub.subscription('billing-dead-letters').on('message', (message) => {
+    deadLetter = message;
+    message.ack();
+  });
+  try {
+    await pubsub.topic('orders').publishMessage({ data: Buffer.from('poison') });
+    const awaited = (): string => `the dead letter, after the attempts [${attempts.join(', ')}].`;
+    const { data } = await poll(awaited, () => deadLetter, { limitMs: 10 * MINUTE_MS });
+    assert.equal(data.toString(), 'poison');
+    // Google documents the count as approximate.
+    const counted = `With a limit of 5, the attempts were ${attempts.join(', ')}.`;
+    assert.ok(attempts[0] === 1 && Math.max(...attempts) >= 4, counted);
+    return counted;
+  } finally {
+    await Promise.all([subscription.close(), deadLetters.close()]);
+    await subscription.setMetadata({ deadLetterPolicy, retryPolicy });
+  }
+}
+
+export const PUBSUB: readonly Assumption[] = [
+  {
+    service,
+    title: 'A rejected batch stores nothing',
+    run: conformance('batch-', 'When one message of a request is refused, none is stored'),
+  },
+  {
+    service,
+    title: 'One key keeps its order',
+    run: conformance('key-', 'Messages of a key are pulled in the order of publishing'),
+  },
+  { service, title: 'Delivery attempts are counted, and dead letters are forwarded', run: forwardDeadLetter },
+];

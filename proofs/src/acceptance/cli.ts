@@ -1,0 +1,111 @@
+/**
+ * `npm run accept`: proves the product in a scratch project on Google Cloud, and writes a report. The exit code is 0 if
+ * the run passed, 2 if it did not start, and 1 otherwise.
+ */
+import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { parseArgs } from 'node:util';
+import { Deployment } from './deployment.ts';
+import { Google } from './google.ts';
+import { checkPrerequisites } from './prerequisites.ts';
+import { hasPassed, renderReport, verdictOf } from './report.ts';
+import { type Run, runAcceptance } from './run.ts';
+import { ScratchProject } from './scratch-project.ts';
+
+const USAGE = `Usage: npm run accept -- --billing-account ID [--region REGION] [--keep]
+
+  --billing-account ID  The account that pays, such as 012345-6789AB-CDEF01.
+  --region REGION       The region to deploy to (default: us-central1).
+  --keep                Do not delete the project at the end.`;
+
+const projectId = `pubsub-accept-${randomBytes(6).toString('hex')}`;
+const folder = resolve('build/acceptance', projectId);
+const stop = new AbortController();
+
+/** Returns undefined for --help. Throws if the run cannot start. */
+async function prepare(): Promise<Run | undefined> {
+  const { values } = parseArgs({
+    options: {
+      'billing-account': { type: 'string', default: '' },
+      region: { type: 'string', default: 'us-central1' },
+      keep: { type: 'boolean', default: false },
+      help: { type: 'boolean', short: 'h', default: false },
+    },
+  });
+  if (values.help) return undefined;
+  const { region, keep } = values;
+  const billingAccount = values['billing-account'].toUpperCase();
+  if (!/^[0-9A-F]{6}(-[0-9A-F]{6}){2}$/.test(billingAccount)) {
+    throw new Error(`--billing-account needs an ID from \`gcloud billing accounts list\`.\n\n${USAGE}`);
+  }
+  if (!/^[a-z]+-[a-z]+\d+$/.test(region)) throw new Error('--region needs a name such as europe-west1.');
+  const google = new Google(projectId);
+  const deployment = new Deployment(
+    { project: projectId, region, folder },
+    google.standIn !== undefined,
+    stop.signal,
+  );
+  await checkPrerequisites(google, deployment, billingAccount);
+
+  console.log(`This run creates the project ${projectId} ${google.isCloud ? 'on Google Cloud' : 'in a local stand-in'}, billed to ${billingAccount}.
+It deploys six functions, an App Engine app, a Firestore database, topics, queues and alerts to ${region}.
+Expect one to two hours and a cost of less than US$2. It changes no other project.
+${keep ? 'The project is kept, and billed until you delete it.' : 'The project is deleted at the end, also after a failure or Ctrl-C.'}`);
+  if (!(await confirm())) throw new Error('Cancelled. Nothing was created.');
+  const project = new ScratchProject(projectId, google);
+  return { google, project, deployment, billingAccount, keep, signal: stop.signal, print: console.log };
+}
+
+async function confirm(): Promise<boolean> {
+  process.stdout.write('Continue? [y/N] ');
+  for await (const line of createInterface({ input: process.stdin })) return /^y(es)?$/i.test(line.trim());
+  return false;
+}
+
+/** From here on, nothing but SIGKILL ends the process before it has deleted the project. */
+function trapInterruptions(): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.on(signal, () => {
+      if (!stop.signal.aborted) console.log('\nStopping. Please wait for the cleanup.');
+      stop.abort(new Error(`Stopped by ${signal}.`));
+    });
+  }
+  process.on('uncaughtException', (error) => stop.abort(new Error(`Unexpected error: ${error.stack}`)));
+  // Ctrl-C also ends the reader of a pipe, such as tee.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+}
+
+async function main(): Promise<number> {
+  const run = await prepare().catch((error: unknown) => {
+    rmSync(folder, { recursive: true, force: true });
+    throw error;
+  });
+  if (run === undefined) {
+    console.log(USAGE);
+    return 0;
+  }
+  trapInterruptions();
+  const git = spawnSync('git', ['describe', '--always', '--dirty'], {
+    cwd: import.meta.dirname,
+    encoding: 'utf8',
+  });
+  const commit = git.status === 0 ? git.stdout.trim() : 'unknown';
+  const facts = { project: projectId, region: run.deployment.config.region, commit, startedAt: new Date() };
+  const results = await runAcceptance(run);
+  const file = join(folder, 'report.md');
+  writeFileSync(file, renderReport(results, run.google, facts));
+  console.log(`\n${verdictOf(results, run.google)}. Report: ${file}`);
+  return hasPassed(results) ? 0 : 1;
+}
+
+// The credentials come from a file, so the clients need not look for a metadata server.
+process.env['METADATA_SERVER_DETECTION'] = 'none';
+const code = await main().catch((error: Error) => {
+  console.error(`accept: ${error.message}`);
+  return 2;
+});
+// Google's clients are still open. Exit when the output is written.
+process.stdout.write('', () => process.exit(code));

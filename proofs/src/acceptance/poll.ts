@@ -1,0 +1,21 @@
+/** Bounded waiting for the cloud. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+export const MINUTE_MS = 60_000;
+
+type Limits = Readonly<{ limitMs?: number; intervalMs?: number; signal?: AbortSignal }>;
+
+/** Resolves to the first result of `read` that is neither undefined nor false. Rejects if `read` does. */
+export async function poll<T>(
+  awaited: string | (() => string),
+  read: () => Promise<T | undefined | false> | T | undefined | false,
+  { limitMs = 3 * MINUTE_MS, intervalMs = 1_000, signal }: Limits = {},
+): Promise<T> {
+  for (const deadline = performance.now() + limitMs; performance.now() < deadline; ) {
+    signal?.throwIfAborted();
+    const result = await read();
+    if (result !== undefined && result !== false) return result;
+    await sleep(intervalMs, undefined, { signal });
+  }
+  throw new Error(`Waited ${limitMs / 1_000} s for ${typeof awaited === 'string' ? awaited : awaited()}`);
+}

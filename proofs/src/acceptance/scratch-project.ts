@@ -1,0 +1,118 @@
+/** Creates and deletes the run's own project. It deletes the project only if this run created it. */
+import { randomUUID } from 'node:crypto';
+import { ApiError, type Google } from './google.ts';
+import { MINUTE_MS, poll } from './poll.ts';
+
+type Operation = Readonly<{ name: string; done?: boolean; error?: { code?: number; message?: string } }>;
+type Project = Readonly<{ labels?: Readonly<Record<string, string>> }>;
+
+const MANAGER = 'cloudresourcemanager/v1';
+/** These need no billing. `deploy` enables all other APIs, as it does for a user. */
+const FIRST_APIS = ['cloudbilling', 'cloudresourcemanager', 'serviceusage'];
+const LABEL = 'acceptance-run';
+
+const hasStatus = (error: unknown, ...statuses: readonly number[]): error is ApiError =>
+  error instanceof ApiError && statuses.includes(error.status);
+
+export class ScratchProject {
+  readonly id: string;
+  readonly #google: Google;
+  readonly #label = randomUUID();
+  /** `unknown`: the creation was requested, and Google has neither confirmed nor rejected it. */
+  #state: 'absent' | 'unknown' | 'created' = 'absent';
+  #creation: Promise<void> | undefined;
+
+  constructor(id: string, google: Google) {
+    this.id = id;
+    this.#google = google;
+  }
+
+  get mayExist(): boolean {
+    return this.#state !== 'absent';
+  }
+
+  async create(billingAccount: string, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    this.#creation = this.#request();
+    await this.#creation;
+    const serviceIds = FIRST_APIS.map((api) => `${api}.googleapis.com`);
+    const enable = `serviceusage/v1/projects/${this.id}/services:batchEnable`;
+    const enabling = await this.#callWhenReady<Operation>('POST', enable, { serviceIds }, signal);
+    const { error } = await this.#finish('serviceusage/v1', enabling);
+    if (error !== undefined) throw new Error(`Cannot enable ${serviceIds.join(', ')}: ${error.message}`);
+
+    // The Billing API must be enabled in the project that pays the quota, and only this project is ours to change.
+    const { billingEnabled } = await this.#callWhenReady<{ billingEnabled?: boolean }>(
+      'PUT',
+      `cloudbilling/v1/projects/${this.id}/billingInfo`,
+      { billingAccountName: `billingAccounts/${billingAccount}` },
+      signal,
+      this.id,
+    );
+    if (billingEnabled !== true) throw new Error(`The billing account ${billingAccount} is closed.`);
+    // `deploy` starts with this call, and does not wait for a new project.
+    await this.#callWhenReady('GET', `${MANAGER}/projects/${this.id}`, undefined, signal, this.id);
+  }
+
+  /** Waits for a creation in flight. Resolves to false if there was no project to delete. */
+  async delete(): Promise<boolean> {
+    await this.#creation?.catch(() => {});
+    if (this.#state === 'absent') return false;
+    const path = `${MANAGER}/projects/${this.id}`;
+    if (this.#state === 'unknown') {
+      const { labels } = await this.#callWhenReady<Project>('GET', path);
+      if (labels?.[LABEL] !== this.#label) return false;
+    }
+    await this.#callWhenReady('DELETE', path);
+    return true;
+  }
+
+  async #request(): Promise<void> {
+    const project = { projectId: this.id, name: 'Pub-Sub acceptance run', labels: { [LABEL]: this.#label } };
+    this.#state = 'unknown';
+    const started = await this.#google
+      .call<Operation>('POST', `${MANAGER}/projects`, project)
+      .catch((error: unknown) => {
+        if (hasStatus(error, 400, 401, 403, 409, 429)) this.#state = 'absent';
+        throw error;
+      });
+    const { error } = await this.#finish(MANAGER, started);
+    this.#state = error === undefined ? 'created' : 'absent';
+    if (error === undefined) return;
+
+    throw new Error(`Cannot create the project ${this.id}: ${error.message}`);
+  }
+
+  async #finish(api: string, started: Operation): Promise<Operation> {
+    if (started.done === true) return started;
+    const read = async (): Promise<Operation | false> => {
+      const operation = await this.#google.call<Operation>('GET', `${api}/${started.name}`);
+      return operation.done === true && operation;
+    };
+    return poll(`the operation ${started.name}.`, read, { limitMs: 10 * MINUTE_MS, intervalMs: 2_000 });
+  }
+
+  /** For some minutes, Google can report that a new project, its owner's role or an enabled API does not exist. */
+  async #callWhenReady<T>(
+    method: string,
+    address: string,
+    body?: object,
+    signal?: AbortSignal,
+    quotaProject?: string,
+  ): Promise<T> {
+    let last = '';
+    const attempt = async (): Promise<T | undefined> =>
+      this.#google.call<T>(method, address, body, quotaProject).catch((error: unknown) => {
+        const isEarly =
+          hasStatus(error, 403, 404) || (hasStatus(error, 400) && error.reason === NOT_YET_USABLE);
+        if (!isEarly) throw error;
+        last = error.message;
+        return undefined;
+      });
+    const limits = { limitMs: 5 * MINUTE_MS, intervalMs: 3_000, ...(signal && { signal }) };
+    return poll(() => `the new project. ${last}`, attempt, limits);
+  }
+}
+
+/** The reason that Google gives for a quota project that it does not know. */
+const NOT_YET_USABLE = 'USER_PROJECT_DENIED';

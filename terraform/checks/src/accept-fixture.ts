@@ -1,0 +1,119 @@
+/** Runs `npm run accept` against the stand-in, which also has the unrelated project `demo-project`. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync, readFileSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { type Call, objectOf, type Reply } from './google/call.ts';
+import type { Options, Resources } from './google/cloud.ts';
+import { PROJECT, PROJECT_NUMBER } from './google/projects.ts';
+import { type GoogleApis, googleApis } from './google/server.ts';
+
+const CLI = join(import.meta.dirname, '../../../proofs/src/acceptance/cli.ts');
+const ACCOUNT = '012345-6789AB-CDEF01';
+
+type Setup = Readonly<{
+  args?: readonly string[];
+  answer?: string;
+  /** A script in place of Terraform. */
+  terraform?: string;
+  variables?: NodeJS.ProcessEnv;
+  /** A module that Node loads before the command. */
+  preload?: string;
+  intercept?: (call: Call) => Reply | undefined;
+  options?: Options;
+}>;
+
+type Ended = Readonly<{
+  code: number | null;
+  output: string;
+  /** Empty if none was written. */
+  report: string;
+  /** The IDs of the projects that the run asked to create and to delete. */
+  created: readonly unknown[];
+  deleted: readonly string[];
+}>;
+
+export type Acceptance = Readonly<{
+  apis: GoogleApis;
+  folder: string;
+  /** Signals the process group, as a terminal does. */
+  signal(name: NodeJS.Signals): void;
+  /** Rejects if a request went to another host or named the other project. */
+  ended: Promise<Ended>;
+}>;
+
+export async function startAcceptance(t: TestContext, setup: Setup = {}): Promise<Acceptance> {
+  const { args = [], answer = 'y', terraform, preload } = setup;
+  const apis: GoogleApis = await googleApis(
+    (call) => setup.intercept?.(call) ?? imitateRunningProject(call, apis.resources),
+    setup.options,
+  );
+  const folder = await mkdtemp(join(tmpdir(), 'accept '));
+  // The modules wait for grants with `sleep`.
+  await writeFile(join(folder, 'sleep'), '#!/bin/sh\n', { mode: 0o755 });
+  if (terraform !== undefined) await writeFile(join(folder, 'terraform'), terraform, { mode: 0o755 });
+  const node = ['--conditions=source', ...(preload === undefined ? [] : ['--import', preload])];
+  const child = spawn(process.execPath, [...node, CLI, '--billing-account', ACCOUNT, ...args], {
+    cwd: folder,
+    env: { ...apis.environment, PATH: `${folder}${delimiter}${process.env['PATH']}`, ...setup.variables },
+    detached: true,
+  });
+  child.stdin.on('error', () => {}).end(`${answer}\n`);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (chunk: Buffer) => (output += String(chunk)));
+  const closed = once(child, 'close');
+  t.after(async () => {
+    child.kill('SIGTERM');
+    await closed;
+    await apis.close();
+    await rm(folder, { recursive: true });
+  });
+  const ended = closed.then((): Ended => {
+    assert.deepEqual(apis.strays, []);
+    const named = new RegExp(`${PROJECT}|${PROJECT_NUMBER}`);
+    const foreign = apis.calls.filter(({ path, query, body }) =>
+      named.test(JSON.stringify([path, [...query], body])),
+    );
+    assert.deepEqual(foreign, []);
+    const manager = apis.calls.filter(({ api }) => api === 'cloudresourcemanager');
+    const [report] = globSync('build/acceptance/*/report.md', { cwd: folder });
+    return {
+      code: child.exitCode,
+      output,
+      report: report === undefined ? '' : readFileSync(join(folder, report), 'utf8'),
+      created: manager.filter(isCreation).map(({ body }) => body['projectId']),
+      deleted: manager
+        .filter(({ method }) => method === 'DELETE')
+        .map(({ path }) => path.replace('projects/', '')),
+    };
+  });
+  return { apis, folder, signal: (name) => void process.kill(-(child.pid ?? Number.NaN), name), ended };
+}
+
+export const isCreation = ({ method, path }: Call): boolean => method === 'POST' && path === 'projects';
+
+/** The stand-in stores settings and runs nothing. This adds the replies of a project in which things have happened. */
+function imitateRunningProject({ api, method, path }: Call, resources: Resources): Reply | undefined {
+  if (method !== 'GET') return undefined;
+  if (path === `billingAccounts/${ACCOUNT}`) return [200, { name: path, open: true }];
+  if (api === 'monitoring' && path.endsWith('/alerts')) {
+    const policies = [...resources].filter(([key]) => key.includes('/alertPolicies/'));
+    return [200, { alerts: policies.map(([, policy]) => ({ state: 'OPEN', policy })) }];
+  }
+  const resource = resources.get(`${api}/${path}`);
+  if (resource === undefined) return undefined;
+  if (api === 'cloudscheduler')
+    return [200, { ...resource, lastAttemptTime: new Date().toISOString(), status: {} }];
+  if (api !== 'run') return undefined;
+  const deployed = resources.get(`cloudfunctions/${path.replace('/services/', '/functions/')}`);
+  const isInternal = objectOf(deployed?.['serviceConfig'])['ingressSettings'] === 'ALLOW_INTERNAL_ONLY';
+  return [
+    200,
+    { ...resource, ingress: isInternal ? 'INGRESS_TRAFFIC_INTERNAL_ONLY' : 'INGRESS_TRAFFIC_ALL' },
+  ];
+}

@@ -1,0 +1,61 @@
+/** Complete runs of `npm run accept`: the real provider deploys to the stand-in, and the local stack handles messages. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { until } from 'pubsub-guarantees-emulator';
+import { startAcceptance } from './accept-fixture.ts';
+import { fullOnly } from './deploy-command/user-project.ts';
+import { needsProvider } from './google/server.ts';
+
+const ASSUMPTIONS = new URL('../../../proofs/src/acceptance/assumptions/index.ts', import.meta.url).href;
+
+const PLANTED = `
+import { ASSUMPTIONS } from ${JSON.stringify(ASSUMPTIONS)};
+ASSUMPTIONS.unshift({
+  service: 'Firestore',
+  title: 'A second create succeeds',
+  async run({ firestore }) {
+    for (const attempt of [1, 2]) await firestore.doc('planted/a').create({ attempt });
+  },
+});`;
+
+describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, concurrency: true }, () => {
+  test('passes, and its report does not claim Google Cloud', async (t) => {
+    const options = { enableDelayMs: 1_000, operationMs: 200 };
+    const { code, output, report, created, deleted } = await (await startAcceptance(t, { options })).ended;
+    assert.equal(code, 0, `${report}\n${output.slice(-3_000)}`);
+    t.diagnostic(report);
+    assert.match(report, /^# Acceptance run: PASSED against local stand-ins, NOT on Google Cloud\n/);
+    assert.match(report, /^- Endpoints: 127\.0\.0\.1$/m);
+    assert.match(report, /\| 11 passed, 0 failed, 4 not checked\. \|/);
+    assert.match(report, /opens an incident \| not checked \|/);
+    assert.match(report, /\d commits\/s/);
+    assert.match(report, /\| all three \| 90 \| 68 \| 68 \| 0 \| 0 \| 0 \| 0 \| \d+ \| \d+ \| \d+ \|/);
+    assert.equal(created.length, 1);
+    assert.deepEqual(deleted, created);
+  });
+
+  test('fails if an assumption is wrong, and still deletes its project', async (t) => {
+    const preload = `data:text/javascript,${encodeURIComponent(PLANTED)}`;
+    const { code, report, created, deleted } = await (await startAcceptance(t, { preload })).ended;
+    assert.equal(code, 1);
+    assert.match(report, /^# Acceptance run: FAILED/);
+    assert.match(report, /A second create succeeds \| FAILED \| \d+ \| 6 ALREADY_EXISTS/);
+    assert.match(report, /\| 11 passed, 1 failed, 4 not checked\. \|/);
+    assert.deepEqual(deleted, created);
+  });
+
+  test('stops the real Terraform on Ctrl-C before it deletes its project', async (t) => {
+    const { apis, signal, ended } = await startAcceptance(t);
+    await until(
+      () => apis.calls.some(({ api, method }) => api === 'pubsub' && method === 'PUT'),
+      'a topic',
+      200,
+    );
+    signal('SIGINT');
+    const { code, report, created, deleted } = await ended;
+    assert.equal(code, 1);
+    assert.match(report, /\| Deploy \| FAILED \| \d+ \| Stopped by SIGINT\. \|/);
+    assert.deepEqual(deleted, created);
+    assert.equal(apis.calls.at(-1)?.path, `projects/${deleted[0]}`);
+  });
+});
