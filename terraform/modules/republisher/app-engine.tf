@@ -14,6 +14,9 @@ resource "google_app_engine_application" "app" {
 
   project     = var.project_id
   location_id = var.app_engine.location
+
+  # A new app takes the name (default) for a Datastore-mode database, unless that database already exists.
+  depends_on = [var.firestore]
 }
 
 resource "google_storage_bucket_object" "source" {
