@@ -141,6 +141,7 @@ resource "google_project_iam_custom_role" "doctor" {
   permissions = [
     "appengine.applications.get",
     "appengine.services.get",
+    "appengine.versions.get",
     "cloudscheduler.jobs.get",
     "cloudtasks.queues.get",
     "cloudtasks.queues.getIamPolicy",
