@@ -48,6 +48,8 @@ is_transient() { # the command
     return 1
   fi
   if [[ "$text" == *'eventarc service agent'* ]]; then return 0; fi
+  # Firestore blocks the ID of a deleted database for about five minutes.
+  if matches "$text" 'database id .* is not available.*retry in'; then return 0; fi
   # A build fails until its account's roles take effect.
   if [ "${3:-}" = deploy ] && matches "$text" 'permission|denied|not have .*access|unable to retrieve|build failed'; then return 0; fi
   # IAM reports an unknown account as 400, 403 ("or it may not exist") or 404, not always with its address.

@@ -84,6 +84,16 @@ undo() { # a command of the deployment
     'gcloud storage buckets add-iam-policy-binding '*'@appspot.gserviceaccount.com '*)
       kept+=("the role of the App Engine default account on $5, because other services may need it for builds.")
       ;;
+    'gcloud projects add-iam-policy-binding '*'@appspot.gserviceaccount.com '*)
+      kept+=("the role ${6#--role=} of the App Engine default account, because other services may need it for builds.")
+      ;;
+    'gcloud projects add-iam-policy-binding '*' --condition=title=builds,'*)
+      words=("${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}")
+      gone "${words[@]}"
+      # A grant is identified by its condition, and an earlier release may have left one with fewer buckets.
+      words[6]="--condition=title=builds,expression=$(in_buckets gcf-v2-sources- run-sources-)"
+      gone "${words[@]}"
+      ;;
     'gcloud iam service-accounts add-iam-policy-binding '*)
       gone_with_account "$5" "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}"
       ;;
@@ -127,7 +137,7 @@ undo() { # a command of the deployment
     'gcloud iam roles create '*) kept+=("the role $5, because deleting a role blocks its ID for weeks. This deployment's grants of it are removed.") ;;
     'gcloud services enable '*) kept+=('the enabled APIs, because other services may use them.') ;;
     # Part of what was undone above.
-    'gcloud tasks queues create '* | 'gcloud firestore '* | 'gcloud beta services identity create '*) ;;
+    'gcloud tasks queues create '* | 'gcloud firestore '* | 'gcloud run services update-traffic '* | 'gcloud beta services identity create '*) ;;
     *) stop "deploy/destroy.bash has no undo step for this command, which is a bug in the script: $*" ;;
   esac
 }

@@ -4,11 +4,12 @@
 # Deploys a function with the caller's `settings` and `reaches`, lets Pub/Sub call it, and sets `uri`.
 serve() { # name, entry point, IDs of the accounts that run and that push, most instances
   local name=$1
+  # After a rollback, traffic stays on the chosen revision unless a deployment moves it.
   run gcloud functions deploy "$name" --gen2 --project="$project" --region="$region" --runtime="$runtime" \
     --source="$packages/functions" --entry-point="$2" --trigger-http --no-allow-unauthenticated --quiet --format=none \
     --service-account="$3@$domain" --build-service-account="projects/$project/serviceAccounts/$build_account" \
     --ingress-settings=internal-only --cpu=1 --memory=512Mi --concurrency=80 --min-instances=0 --max-instances="$5" \
-    --timeout="${function_timeout}s" --set-env-vars="^;^$(joined ';' "${settings[@]}")" "${reaches[@]}"
+    --serve-all-traffic-latest-revision --timeout="${function_timeout}s" --set-env-vars="^;^$(joined ';' "${settings[@]}")" "${reaches[@]}"
   invoker "$name" "$4"
   run gcloud iam service-accounts add-iam-policy-binding "$4@$domain" --project="$project" \
     --member="$agent" --role=roles/iam.serviceAccountTokenCreator --format=none
@@ -106,7 +107,7 @@ deploy_function() { # name, kind, source, target
     settings+=("${more[@]}")
   fi
 
-  serve "$name" "$kind" "$name-run" "$name-push" 20
+  serve "$name" "$kind" "$name-run" "$name-push" "${max_instances[$name]:-20}"
   local limits=(
     --push-endpoint="$uri" --push-auth-service-account="$name-push@$domain" --push-auth-token-audience="$uri"
     --ack-deadline="$ack_deadline" --message-retention-duration="${message_retention}s" --expiration-period=never

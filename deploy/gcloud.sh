@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Deploys the resources of terraform/examples/complete using only gcloud. Existing resources are updated or left as they
-# are, so an interrupted run can be repeated. All checks run before the first change. Only --destroy deletes anything.
+# are, so an interrupted run can be repeated. All checks run before the first change. Without --destroy, it deletes only
+# old App Engine versions of the republisher.
 # shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 
@@ -31,6 +32,7 @@ joined() { # delimiter, words
 source "$here/options.bash"
 source "$here/policies.bash"
 source "$here/commands.bash"
+source "$here/app-engine.bash"
 source "$here/preflight.bash"
 source "$here/resources.bash"
 source "$here/desk.bash"
@@ -58,9 +60,8 @@ accounts+=("${agent#*:}")
 
 if [ -z "$build_account" ]; then
   account guarantees-build 'Builds the functions of pubsub-guarantees'
-  build_grants guarantees-build
-  project_grant guarantees-build roles/storage.objectViewer builds \
-    'resource.name.startsWith("projects/_/buckets/gcf-v2-sources-") || resource.name.startsWith("projects/_/buckets/run-sources-")'
+  build_grants "guarantees-build@$domain"
+  project_grant guarantees-build roles/storage.objectViewer builds "$(in_buckets gcf-v2-sources- gcf-v2-uploads- run-sources-)"
   build_account=guarantees-build@$domain
 fi
 

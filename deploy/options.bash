@@ -23,7 +23,8 @@ usage: deploy/gcloud.sh --project P --region R --function NAME:KIND:SOURCE:TARGE
   --outbox NAME:TOPIC,TOPIC           Let the function NAME publish pending outbox rows to these topics.
   --outbox-trigger NAME               Notify NAME of each new outbox row through Eventarc. NAME needs --outbox or the kind saga.
   --env NAME:VARIABLE=VALUE           Set an environment variable of the function NAME (repeatable). See docs/variables.md.
-  --runtime R                         nodejs22 or nodejs24 (default: nodejs22).
+  --max-instances NAME:N              Run at most N instances of the function NAME (repeatable, default: 20).
+  --runtime R                         nodejs22 or nodejs24 (default: nodejs24).
   --notification-channels A,B         The full names of the notification channels for alerts.
   --desk                              Deploy the worker function of Desk, the operator console, and the return topics.
   --job-alerts                        Add alerts for job workers that export metrics to Cloud Monitoring.
@@ -38,15 +39,15 @@ TEXT
 }
 
 project='' region='' packages=build queues=delay wake_queue=wake republisher=app-engine service=republisher
-database=pubsub-guarantees prefix=pubsub-guarantees runtime=nodejs22 build_account='' channels=''
+database=pubsub-guarantees prefix=pubsub-guarantees runtime=nodejs24 build_account='' channels=''
 new_database=yes new_topics=yes monitoring=yes jobs='' enable='' dry='' redis='' destroy='' desk='' describe=''
-functions=() outboxes=() triggers=() variables=()
+functions=() outboxes=() triggers=() variables=() instance_limits=()
 
 while [ $# -gt 0 ]; do
   case "$1" in --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
   case "$1" in
     --project | --region | --function | --packages | --queues | --wake-queue | --republisher | --app-engine-service | --database | \
-      --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env)
+      --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env | --max-instances)
       # A value that looks like an option means that the real value is missing. It must not swallow --dry-run.
       case "${2:-}" in '' | --*) stop "$1 needs a value." ;; esac
       case "$1" in
@@ -67,6 +68,7 @@ while [ $# -gt 0 ]; do
         --outbox) outboxes+=("$2") ;;
         --outbox-trigger) triggers+=("$2") ;;
         --env) variables+=("$2") ;;
+        --max-instances) instance_limits+=("$2") ;;
       esac
       shift 2
       ;;
@@ -104,7 +106,7 @@ matches "$queues" '^[^,]{1,100}(,[^,]{1,100})*$' || stop "--queues is $queues. E
 [ -z "$redis" ] || matches "$redis" '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--redis is $redis. Expected: NETWORK:SUBNETWORK."
 
 names=() topics=() targets=() delayed='' streams=() sagas=() on_redis=''
-declare -A kinds=() outbox=() environment=()
+declare -A kinds=() outbox=() environment=() max_instances=()
 # The file with the definitions of sagas; --env NAME:SAGA_MODULE=FILE names another one.
 definitions=sagas.js
 unique() { # of the words given, in order
@@ -178,6 +180,12 @@ for each in "${outboxes[@]}"; do
 done
 for name in "${triggers[@]}"; do
   [ -n "${outbox[$name]:-}" ] || stop "--outbox-trigger is $name. Expected: the name of a function with --outbox, or of kind saga."
+done
+for each in "${instance_limits[@]}"; do
+  if ! matches "$each" '^[a-z][a-z0-9-]*:[1-9][0-9]*$' || [ -z "${kinds[${each%:*}]:-}" ]; then
+    stop "--max-instances is $each. Expected: NAME:N with the name of a --function and a positive integer."
+  fi
+  max_instances[${each%:*}]=${each#*:}
 done
 ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL RETURN_SUBSCRIPTION RETURN_TOPIC SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
 accepts() { # variable, the kind of its function: its kinds of function, and its values

@@ -106,6 +106,21 @@ check_permissions() {
   [ ${#lacking[@]} -eq 0 ] || stop "You lack permissions on $project: ${lacking[*]}. See docs/deploy.md for the required roles."
 }
 
+require_location() { # product, command group
+  if ! retry gcloud "$2" locations list --project="$project" --format='value(locationId)'; then
+    warn "Cannot check whether $1 is available in $region: ${failure%%$'\n'*}"
+  elif [[ $'\n'"$output"$'\n' != *$'\n'"$region"$'\n'* ]]; then
+    stop "These functions need $1, which is not available in $region. Use one of these regions: ${output//$'\n'/, }"
+  fi
+}
+
+# Some regions have functions and Firestore, but lack these products.
+check_region() {
+  local needs_queues=$delayed${streams[*]}
+  [ -z "$needs_queues" ] || require_location 'Cloud Tasks' tasks
+  [ -z "$needs_queues$desk${outbox[*]}" ] || require_location 'Cloud Scheduler' scheduler
+}
+
 check_required_resources() {
   if [ -n "$delayed" ] && [ "$republisher" = app-engine ]; then
     location=$(value gcloud app describe --project="$project" --format='value(locationId)')
@@ -118,6 +133,7 @@ check_required_resources() {
       exists gcloud app services describe default --project="$project" ||
         stop "The App Engine app has no service yet, and its first service must be named default. Use --app-engine-service default."
     fi
+    check_service_is_ours
   fi
   if [ -z "$new_database" ]; then
     exists gcloud firestore databases describe --database="$database" --project="$project" || stop "The database $database does not exist. Remove --existing-database to create it."
@@ -149,6 +165,10 @@ check_existing_resources() {
     '' | FIRESTORE_NATIVE | 'FIRESTORE_NATIVE '*STANDARD | 'FIRESTORE_NATIVE ') ;;
     *) stop "The database $database is $mode, but it must use Native mode and the Standard edition. Use another --database." ;;
   esac
+  if [ -n "$new_database" ] && [ -n "$mode" ]; then
+    location=$(value gcloud firestore databases describe --database="$database" --project="$project" --format='value(locationId)')
+    [ "$location" = "$region" ] || warn "The database $database is in $location, not $region, which slows every message. If it is empty, delete it or use another database."
+  fi
   for function in "${functions[@]}"; do
     IFS=: read -r name kind source target <<<"$function"
     same_topic "$name-push" "$source"
@@ -174,6 +194,7 @@ preflight() {
   # The only change before the checks end: the remaining checks need the APIs.
   enable_services
   check_permissions
+  check_region
   check_required_resources
   check_existing_resources
   list_accounts

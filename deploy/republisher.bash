@@ -1,20 +1,6 @@
 # shellcheck shell=bash
 # Deploys the queues and the republisher.
 
-# App Engine builds in its staging bucket, as the version's account and as the App Engine default account.
-staging_grants() {
-  local bucket member default_account=$dotted_project@appspot.gserviceaccount.com
-  bucket=$(live_value gcloud app describe --project="$project" --format='value(codeBucket)')
-  for member in "republisher-run@$domain" "$default_account"; do
-    if [ "$member" = "$default_account" ] && [ -z "$dry" ] && ! has_account "$member"; then
-      warn "The App Engine default account $member does not exist, so it gets no access to the staging bucket."
-      continue
-    fi
-    run gcloud storage buckets add-iam-policy-binding "gs://${bucket:-staging.$project.appspot.com}" --project="$project" \
-      --member="serviceAccount:$member" --role=roles/storage.admin --condition=None --format=none
-  done
-}
-
 # This queue gives up after five attempts, because the sweep makes up for a lost task.
 if [ ${#streams[@]} -gt 0 ]; then
   queue "$wake_queue" --max-dispatches-per-second=500 --max-concurrent-dispatches=100 --max-attempts=5 \
@@ -49,8 +35,7 @@ if [ -n "$delayed" ]; then
       run gcloud iam roles create republisher_tasks --project="$project" --title='Makes tasks for the republisher' \
         --permissions=appengine.applications.get --format=none
     caller_grants republisher-run
-    build_grants republisher-run
-    staging_grants
+    app_engine_build_grants
     # App Engine reads variables only from app.yaml, so they are added to a copy of the packaged folder.
     if [ -n "$dry" ]; then
       copy=REPUBLISHER_COPY
@@ -75,6 +60,7 @@ if [ -n "$delayed" ]; then
       run gcloud app deploy "$copy/app.yaml" --project="$project" --version="$version" --promote --no-stop-previous-version --quiet \
         --service-account="republisher-run@$domain"
     fi
+    [ -n "$dry" ] || delete_old_versions
   else
     account republisher-caller 'Cloud Tasks calls the republisher as this account'
     caller_grants republisher-run
@@ -84,6 +70,8 @@ if [ -n "$delayed" ]; then
       --service-account="republisher-run@$domain" --no-allow-unauthenticated --ingress=internal \
       --concurrency=80 --cpu=1 --memory=512Mi --min-instances=0 --max-instances=10 --timeout=120s \
       --set-custom-audiences="$republisher_url" --set-env-vars="^;^$(joined ';' "${settings[@]}")"
+    # After a rollback, a new revision gets no traffic by itself.
+    run gcloud run services update-traffic republisher --project="$project" --region="$region" --to-latest --format=none
     invoker republisher republisher-caller
   fi
   describe_republisher "${settings[@]}"

@@ -18,9 +18,18 @@ project_grant() { # account's ID, role, perhaps the title and expression of a co
   run gcloud projects add-iam-policy-binding "$project" --member="serviceAccount:$1@$domain" --role="$2" --condition="$condition" --format=none
 }
 
-build_grants() { # account's ID
-  project_grant "$1" roles/artifactregistry.writer
-  project_grant "$1" roles/logging.logWriter
+build_grants() { # account's address
+  local role
+  for role in roles/artifactregistry.writer roles/logging.logWriter; do
+    run gcloud projects add-iam-policy-binding "$project" --member="serviceAccount:$1" --role="$role" --condition=None --format=none
+  done
+}
+
+# Prints an IAM condition that matches the buckets with these prefixes.
+in_buckets() {
+  local expression
+  printf -v expression ' || resource.name.startsWith("projects/_/buckets/%s")' "$@"
+  printf '%s' "${expression# || }"
 }
 
 database_grant() { # account's ID, first part of the title

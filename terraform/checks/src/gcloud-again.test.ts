@@ -48,6 +48,29 @@ test('a setting that was changed by hand is set back', async () => {
   assert.match(of('alpha monitoring policies update'), /--set-notification-channels=projects\/p\/notif/);
 });
 
+test('a deployment moves traffic to the new revisions, and does not wait for Firestore fields', async () => {
+  const { out } = await run([...PIPE, '--republisher=cloud-run', '--dry-run']);
+  assert.match(out, /^gcloud functions deploy pay .* --serve-all-traffic-latest-revision /m);
+  assert.match(
+    out,
+    /^gcloud run deploy republisher .*\ngcloud run services update-traffic republisher .* --to-latest/m,
+  );
+  const fields = out.match(/^gcloud firestore (indexes )?fields .*/gm) ?? [];
+  assert.ok(fields.length > 40);
+  assert.deepEqual(
+    fields.filter((line) => !line.includes(' --async')),
+    [],
+  );
+});
+
+test('a database that an earlier run created in another region causes a warning', async () => {
+  const first = await run(REDIS);
+  assert.doesNotMatch(first.err, /warning: The database/);
+  const { code, err } = await run([...REDIS, '--region=us-east1'], { state: first.state });
+  assert.equal(code, 0, err);
+  assert.match(err, /warning: The database pubsub-guarantees is in europe-west1, not us-east1/);
+});
+
 const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[] = [
   [
     'a subscription of another topic',
@@ -63,6 +86,16 @@ const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[]
     'a function of the first generation',
     { ASKED: 'functions describe pay', ANSWER: 'GEN_1' },
     /first-generation function named pay already exists/,
+  ],
+  [
+    'a region without Cloud Tasks',
+    { ASKED: 'tasks locations list', ANSWER: 'us-east1\nus-west1' },
+    /need Cloud Tasks, which is not available in europe-west1\. Use one of these regions: us-east1, us-west1/,
+  ],
+  [
+    'a region without Cloud Scheduler',
+    { ASKED: 'scheduler locations list', ANSWER: 'us-east1' },
+    /need Cloud Scheduler, which is not available in europe-west1/,
   ],
   ['Redis without TLS', { ASKED: 'redis instances describe', ANSWER: 'DISABLED net' }, /needs "SERVER_AUTH/],
   [
@@ -106,6 +139,8 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
   [[...PIPE, '--env', 'pay:ORDER_START=first'], /Expected: a value that matches/],
   [[...PIPE, '--env', 'pay=x'], /Expected: NAME:VARIABLE=VALUE/],
   [[...PIPE, '--env', 'you:LOG_LEVEL=debug'], /there is no --function you/],
+  [[...PIPE, '--max-instances', 'pay:0'], /--max-instances is pay:0\. Expected: NAME:N/],
+  [[...PIPE, '--max-instances', 'you:3'], /--max-instances is you:3\. Expected: NAME:N/],
   [[...PIPE, '--outbox', 'you:topic'], /with the name of a --function/],
 ];
 for (const [args, says] of REFUSED) {

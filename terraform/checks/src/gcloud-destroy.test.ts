@@ -2,6 +2,8 @@
  * `deploy/gcloud.sh --destroy`: takes away what runs, keeps what holds messages, can be broken off, and be undone.
  */
 import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/kinds.ts';
 import { contents, type Projects, projects, type Ran } from './gcloud-project/project.ts';
@@ -21,8 +23,11 @@ const sameAs = async (one: Ran, other: Ran, what: string): Promise<void> => {
 const destroy = async (from: Ran, more: Parameters<Projects['run']>[1] = {}): Promise<Ran> =>
   all.run([...EVERYTHING, '--destroy'], { state: from.state, ...more });
 
-const DEFAULT_ACCOUNT_GRANT =
-  'grant storage buckets on gs:||staging.demo-project.appspot.com roles|storage.admin serviceAccount:demo-project@appspot.gserviceaccount.com None';
+const DEFAULT_ACCOUNT_GRANTS = [
+  'projects on demo-project roles|artifactregistry.writer',
+  'projects on demo-project roles|logging.logWriter',
+  'storage buckets on gs:||staging.demo-project.appspot.com roles|storage.admin',
+].map((grant) => `grant ${grant} serviceAccount:demo-project@appspot.gserviceaccount.com None`);
 
 const gone = await destroy(whole);
 
@@ -33,7 +38,7 @@ test('--destroy takes away what runs and every right, and keeps, stopped, what h
   const kinds = Object.keys(left).filter((name) => !/^(indexes|fields|value|app$)/.test(name));
   assert.deepEqual(kinds, [
     'database pubsub-guarantees',
-    DEFAULT_ACCOUNT_GRANT,
+    ...DEFAULT_ACCOUNT_GRANTS,
     'pubsub subscriptions orders-once-dead-letters',
     'pubsub subscriptions orders-once-dead-letters-store',
     'pubsub subscriptions orders-once-push',
@@ -74,6 +79,18 @@ test('a deployment after --destroy comes to the same as before', async () => {
   await sameAs(again, whole, 'deployed again');
 });
 
+test('--destroy removes the grant for builds whose condition lacks the upload buckets', async () => {
+  const args = ['--function', 'once:dedup:orders:unique', '--enable-services'];
+  const { state } = await all.run(args, { state: empty });
+  const isForBuilds = (name: string) => name.endsWith('title=builds');
+  const file = join(state, Object.keys(await contents(state)).find(isForBuilds) ?? '');
+  const condition = await readFile(file, 'utf8');
+  assert.match(condition, /buckets\/gcf-v2-uploads-/);
+  await writeFile(file, condition.replace(/ \|\| \S+gcf-v2-uploads-"\)/, ''));
+  const destroyed = await all.run([...args, '--destroy'], { state });
+  assert.deepEqual(Object.keys(await contents(destroyed.state)).filter(isForBuilds), []);
+});
+
 describe('--destroy that breaks off is run again, and comes to the same:', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(gone.changes, IS_DEEP)) {
     test(`at ${number}, ${command.slice(0, 60)}`, async () => {
@@ -110,7 +127,7 @@ test('an orchestrator of sagas is taken away like the others, with its topics ke
   assert.equal(code, 0, err);
   const own = Object.keys(await contents(state)).filter((name) => /order-sagas|topics|grant/.test(name));
   assert.deepEqual(own, [
-    DEFAULT_ACCOUNT_GRANT,
+    ...DEFAULT_ACCOUNT_GRANTS,
     'pubsub subscriptions order-sagas-dead-letters',
     'pubsub subscriptions order-sagas-push',
     'pubsub topics couriers',

@@ -45,6 +45,14 @@ const DELAYS: readonly (readonly [command: string, error: string])[] = [
     "PERMISSION_DENIED: Permission 'iam.serviceAccounts.getIamPolicy' denied on resource (or it may not exist).",
   ],
   ['projects add-iam-policy-binding', 'ABORTED: There were concurrent policy changes.'],
+  [
+    'iam service-accounts create',
+    'RESOURCE_EXHAUSTED: A quota has been reached for project number 123: Service accounts created per minute per project.',
+  ],
+  [
+    'firestore databases create',
+    "FAILED_PRECONDITION: Database ID 'pubsub-guarantees' is not available in project 'demo-project'. Please retry in 134 seconds.",
+  ],
 ];
 for (const [ASKED, REFUSAL] of DELAYS) {
   test(`${ASKED} is retried while a change propagates`, async () => {

@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { EVERYTHING, WITH_APP } from './gcloud-project/kinds.ts';
 import { projects } from './gcloud-project/project.ts';
-import { googleApis, needsGcloud } from './gcloud-project/server.ts';
+import { googleApis, needsGcloud } from './google/server.ts';
 
 /** Prints each line that the parser refuses. */
 const PARSES = `

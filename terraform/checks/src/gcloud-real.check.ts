@@ -5,10 +5,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { factsOfDryRun } from './facts/of-commands.ts';
-import { APP_ACCOUNT, failure, type Resources, STAGING_BUCKET } from './gcloud-project/apis.ts';
 import { WITH_APIS } from './gcloud-project/kinds.ts';
 import { type Projects, projects } from './gcloud-project/project.ts';
-import { type GoogleApis, googleApis, needsGcloud } from './gcloud-project/server.ts';
+import { failure } from './google/call.ts';
+import type { Resources } from './google/cloud.ts';
+import { type GoogleApis, googleApis, needsGcloud } from './google/server.ts';
+
+const APP_ACCOUNT = 'demo-project@appspot.gserviceaccount.com';
+const STAGING_BUCKET = 'staging.demo-project.appspot.com';
 
 /** The display names of the stored alert policies and dashboards. */
 const monitoringTitles = (resources: Resources): readonly string[] =>
@@ -52,6 +56,39 @@ test('a new project gets every alert and the dashboard, and only once', needsGcl
     assert.equal(code, 0, err);
     assert.deepEqual(monitoringTitles(apis.resources), expected, `${run} run`);
   }
+  assert.deepEqual(apis.strays, []);
+});
+
+test('gcloud lists and deletes App Engine versions as the script expects', needsGcloud, async (t) => {
+  const [all, apis] = await Promise.all([projects(), googleApis()]);
+  t.after(async () => Promise.all([all.close(), apis.close()]));
+  const service = 'apps/demo-project/services/republisher';
+  // From the oldest to the newest.
+  for (const [day, id] of ['serving', 'site', 'c', 'e', 'a', 'd', 'b'].entries()) {
+    const name = `${service}/versions/${id}`;
+    const envVariables = id === 'site' ? {} : { ALLOWED_TOPICS: 'due', DELAY_QUEUES: 'delay' };
+    apis.resources.set(`appengine/${name}`, {
+      id,
+      name,
+      createTime: `2026-01-1${day}T00:00:00Z`,
+      envVariables,
+    });
+  }
+  apis.resources.set(`appengine/${service}`, {
+    id: 'republisher',
+    name: service,
+    split: { allocations: { serving: 1 } },
+  });
+  const { code, err } = await all.run(['--function=later:delay:orders:due', '--no-monitoring'], {
+    state: await all.project(WITH_APIS),
+    faults: { REAL: '^app versions ' },
+    environment: apis.environment,
+  });
+  assert.equal(code, 0, err);
+  assert.deepEqual(
+    keys(apis, /\/versions\//).map((key) => key.split('/').at(-1)),
+    ['a', 'b', 'd', 'e', 'serving', 'site'],
+  );
   assert.deepEqual(apis.strays, []);
 });
 
@@ -151,7 +188,13 @@ test('the life cycle of a deployment', { ...lifeCycle, concurrency: 2 }, async (
         keys(project, /^monitoring|^run|\/(functions|jobs|triggers|versions)\/|\.iam\.gserviceaccount/),
         [],
       );
-      assert.deepEqual(grants(project.resources), [STAGING_GRANT + APP_ACCOUNT]);
+      assert.deepEqual(grants(project.resources), [
+        ...['artifactregistry.writer', 'logging.logWriter'].map(
+          (role) =>
+            `cloudresourcemanager/projects/demo-project:policy roles/${role} serviceAccount:${APP_ACCOUNT}`,
+        ),
+        STAGING_GRANT + APP_ACCOUNT,
+      ]);
       assert.deepEqual(queueStates(project), ['PAUSED', 'PAUSED']);
     });
   }

@@ -13,8 +13,8 @@ import { factsOfDryRun } from './facts/of-commands.ts';
 import { factsOfPlan } from './facts/of-plan.ts';
 import { WITH_APIS } from './gcloud-project/kinds.ts';
 import { type Projects, projects, SCRIPT } from './gcloud-project/project.ts';
+import { PROJECT_NUMBER } from './google/projects.ts';
 import { readPlan } from './plans.ts';
-import { PROJECT_NUMBER } from './stand-in/outputs.ts';
 
 const IN_PROJECT = ['--project', 'demo-project', '--region', 'europe-west1'];
 const FUNCTIONS = [
@@ -274,7 +274,7 @@ describe('with a gcloud', () => {
 
   test('App Engine gets the republisher with its variables', async () => {
     assert.deepEqual((await readFile(join(whole.state, 'app service later'), 'utf8')).split('\n'), [
-      'runtime: nodejs22',
+      'runtime: nodejs24',
       'service: later',
       'env_variables:',
       '  ALLOWED_TOPICS: "payments,reminders-due"',

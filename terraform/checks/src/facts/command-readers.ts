@@ -40,6 +40,8 @@ const displayNameOf = (json: string): string => (JSON.parse(json) as { displayNa
 export const COMMANDS: readonly CommandReader[] = [
   // The provider makes Pub/Sub's account with the first topic; its resource for it is in google-beta alone.
   { prefix: 'beta services identity create', read: () => [] },
+  // Cloud Run's resource in Terraform has this setting by default.
+  { prefix: 'run services update-traffic', read: () => [] },
   {
     prefix: 'services enable',
     read: (names) => names.split(' ').map((name) => [`service ${name}`, {}] as const),

@@ -1,7 +1,7 @@
 /**
  * The same facts, read out of what `deploy/gcloud.sh --dry-run` prints.
  */
-import { PROJECT_NUMBER } from '../stand-in/outputs.ts';
+import { PROJECT_NUMBER } from '../google/projects.ts';
 import { type AppYaml, COMMANDS } from './command-readers.ts';
 import type { Fact, Facts } from './facts.ts';
 

@@ -32,10 +32,13 @@ function factOf({ type, values, address }: Planned): readonly Fact[] {
   return of(values);
 }
 
+/** Terraform adds this condition so that it never removes a user's own grant. The script keeps such grants instead. */
+const ALWAYS_TRUE = 'request.time > timestamp("2000-01-01T00:00:00Z")';
+
 const grant = (on: string, values: JsonObject): readonly Fact[] => [
   [
     `grant on ${on}: ${text(values['role'])} to ${text(values['member'])}`,
-    { condition: text(at(values, 'condition', 'expression')) },
+    { condition: text(at(values, 'condition', 'expression')).replace(ALWAYS_TRUE, '') },
   ],
 ];
 

@@ -97,7 +97,12 @@ gcloud() {
     'compute networks subnets describe'*) return ;;
     'iam service-accounts list'*)
       [ ! -f "$STATE/app" ] || printf 'demo-project@appspot.gserviceaccount.com\n'
-      for api in "$STATE"/account\ *; do [ ! -f "$api" ] || printf '%s@demo-project.iam.gserviceaccount.com\n' "${api##*/account }"; done
+      for api in "$STATE"/account\ *; do
+        [ -f "$api" ] || continue
+        word=''
+        [[ "$all" != *displayName* ]] || word=$'\t'$(sed -n 's/^--display-name=//p' "$api")
+        printf '%s@demo-project.iam.gserviceaccount.com%s\n' "${api##*/account }" "$word"
+      done
       return
       ;;
     'iam service-accounts create'*) ;;
@@ -123,8 +128,14 @@ gcloud() {
     *' policies list'*) titles alert projects/p/alertPolicies && return ;;
     *' dashboards list'*) titles dashboard projects/p/dashboards && return ;;
     'functions list'*--format=json* | pubsub*' list '*--format=json*) list_json "$1" "$2" && return ;;
-    'scheduler jobs list'*)
-      for api in "$STATE"/job\ *; do [ ! -f "$api" ] || printf '%s\n' "${api##*/job }"; done
+    'scheduler jobs list'*) stored_ids job && return ;;
+    'tasks queues list'*) stored_ids 'tasks queues' && return ;;
+    'firestore databases list'*) stored_ids database && return ;;
+    'iam roles list'*) stored_ids role && return ;;
+    *' locations list'*) printf 'europe-west1\nus-east1\n' && return ;;
+    'app versions list'*) stored_versions && return ;;
+    'projects get-iam-policy'*)
+      stored_ids 'grant projects on demo-project' | while read -r word named _; do printf '%s\t%s\n' "${word//|//}" "$named"; done
       return
       ;;
     'functions list'*)
@@ -139,6 +150,9 @@ gcloud() {
           if [ -f "$STATE/state of $named" ]; then printf 'PAUSED '; else printf 'RUNNING '; fi
           sed -n 's/^--max-doublings=//p' "$STATE/$named"
           ;;
+        'app versions describe'*) sed -n 's/^  \([A-Z_]*\): "\(.*\)"/\1=\2/p' "$STATE/$named" | paste -sd';' ;;
+        'firestore databases describe'*locationId*) sed -n 's/^--location=//p' "$STATE/$named" ;;
+        'firestore databases describe'*type,*) printf 'FIRESTORE_NATIVE STANDARD\n' ;;
         'functions describe'*serviceConfig*) printf 'https://%s.example\n' "$3" ;;
         'pubsub subscriptions describe'*'value(topic'*) topic_of "$STATE/$named" && printf '%s\n' "${topic#*=}" ;;
       esac
@@ -173,6 +187,21 @@ list_json() { # the first two words of the command
   printf '[%s]\n' "${entries#,}"
 }
 
+stored_ids() { # kind
+  local file
+  for file in "$STATE/$1 "*; do [ ! -f "$file" ] || printf '%s\n' "${file##*/"$1" }"; done
+}
+
+# A version's file starts with a number that orders it by age. The file "app traffic SERVICE" names the serving version.
+stored_versions() {
+  local id service=${option[--service]} serving=''
+  [ ! -f "$STATE/app traffic $service" ] || read -r serving <"$STATE/app traffic $service"
+  for id in $(stored_ids "app version $service"); do
+    case "${option[--filter]:-}" in *'>0') [ "$id" = "$serving" ] ;; *'=0') [ "$id" != "$serving" ] ;; esac || continue
+    printf '%s %s\n' "$(head -n1 "$STATE/app version $service $id")" "$id"
+  done | sort -rn | cut -d' ' -f2
+}
+
 titles() { # kind, parent
   local file
   for file in "$STATE/$1 "*; do
@@ -187,8 +216,8 @@ thing() {
   local id=''
   case "$*" in
     'firestore databases '*) named="database ${option[--database]:-}" ;;
-    'app versions '*) named="app version ${words[3]}" ;;
-    'app deploy '*) named="app version ${option[--version]:-}" ;;
+    'app versions '*) named="app version ${option[--service]} ${words[3]}" ;;
+    'app deploy '*) named="app service $(sed -n 's/^service: //p' "$3")" ;;
     'app services '*) named="app service ${words[3]}" ;;
     'scheduler jobs create http'* | 'scheduler jobs update http'*) named="job ${words[4]}" ;;
     'scheduler jobs '*) named="job ${words[3]}" ;;
@@ -219,6 +248,15 @@ change() {
       return
       ;;
     'beta services identity'*) return ;;
+    'app versions delete'*)
+      for api in "${words[@]:3}"; do command rm "$STATE/app version ${option[--service]} $api"; done
+      return
+      ;;
+    'app services set-traffic'*) printf '%s\n' "${option[--splits]%=1}" >"$STATE/app traffic $4" && return ;;
+    'projects remove-iam-policy-binding'*' --all'*)
+      command rm "$STATE/grant projects on $3 ${option[--role]//\//|} ${option[--member]} "*
+      return
+      ;;
     *add-iam-policy-binding* | *remove-iam-policy-binding*)
       for api in "$@"; do
         case "$api" in -*) ;; *-iam-policy-binding) grant+=' on' ;; *) grant+=" $api" ;; esac
@@ -257,7 +295,7 @@ change() {
       command rm "$STATE/$named"
       # What it alone had goes with it.
       case "$named" in
-        'app service'*) command rm -f "$STATE/app version"* ;;
+        'app service'*) command rm -f "$STATE/app version $4 "* "$STATE/app traffic $4" ;;
         functions*) command rm -f "$STATE/grant run services on ${named#* } "* ;;
       esac
       ;;
@@ -278,10 +316,14 @@ change() {
     *' update '*)
       [ -f "$STATE/$named" ] || { fail "NOT_FOUND: $named: it is not there"; return; }
       ;;
-    *' deploy '*)
-      printf '%s\n' "${flags[@]}" >"$STATE/$named"
-      [ "$1" != app ] || command cat "$3" >"$STATE/app service $(sed -n 's/^service: //p' "$3")"
+    'app deploy '*)
+      command cat "$3" >"$STATE/$named"
+      named=${named#app service }
+      api=$(stored_ids "app version $named" | wc -l)
+      printf '%s\n' "$api" "${flags[@]}" "$(<"$3")" >"$STATE/app version $named ${option[--version]}"
+      printf '%s\n' "${option[--version]}" >"$STATE/app traffic $named"
       ;;
+    *' deploy '*) printf '%s\n' "${flags[@]}" >"$STATE/$named" ;;
   esac
 }
 

@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { sha256sum } from '../stand-in/sha256sum.ts';
+import { sha256sum } from './sha256sum.ts';
 
 export const SCRIPT = fileURLToPath(new URL('../../../../deploy/gcloud.sh', import.meta.url));
 export const STAND_IN = fileURLToPath(new URL('gcloud.bash', import.meta.url));
@@ -89,6 +89,23 @@ export async function projects(): Promise<Projects> {
     },
     close: async () => rm(folder, { recursive: true }),
   };
+}
+
+/** Adds an App Engine version to a project. A version with a higher `age` is older. */
+export async function addVersion(
+  state: string,
+  version: Readonly<{
+    service: string;
+    id: string;
+    variables: readonly string[];
+    age?: number;
+    serves?: boolean;
+  }>,
+): Promise<void> {
+  const { service, id, variables, age = 1, serves = false } = version;
+  const lines = [-age, ...variables.map((name) => `  ${name}: "1"`)];
+  await writeFile(join(state, `app version ${service} ${id}`), `${lines.join('\n')}\n`);
+  if (serves) await writeFile(join(state, `app traffic ${service}`), `${id}\n`);
 }
 
 const linesOf = (file: string): readonly string[] => readFileSync(file, 'utf8').split('\n').slice(0, -1);

@@ -1,0 +1,62 @@
+# shellcheck shell=bash
+# Prepares App Engine for the republisher, and tells the republisher's versions from those of other programs.
+
+# App Engine builds in its staging bucket, as the version's account or as the App Engine default account. In
+# organizations created since May 2024, the default account starts without any role.
+app_engine_build_grants() {
+  local bucket member default_account=$dotted_project@appspot.gserviceaccount.com
+  bucket=$(live_value gcloud app describe --project="$project" --format='value(codeBucket)')
+  for member in "republisher-run@$domain" "$default_account"; do
+    if [ "$member" = "$default_account" ] && [ -z "$dry" ] && ! has_account "$member"; then
+      warn "The App Engine default account $member does not exist, so it gets no roles for builds."
+      continue
+    fi
+    build_grants "$member"
+    run gcloud storage buckets add-iam-policy-binding "gs://${bucket:-staging.$project.appspot.com}" --project="$project" \
+      --member="serviceAccount:$member" --role=roles/storage.admin --condition=None --format=none
+  done
+}
+
+# Prints the IDs of the service's versions, newest first. Prints nothing if the service does not exist.
+list_versions() { # filter
+  value gcloud app versions list --service="$service" --project="$project" --filter="$1" --sort-by=~version.createTime --format='value(id)'
+}
+
+# Prints republisher, stub or other. The stub is the placeholder that Terraform deploys as a new app's default service.
+kind_of_version() { # ID
+  local found
+  # A list of versions omits their variables.
+  found=";$(value gcloud app versions describe "$1" --service="$service" --project="$project" --format='value(envVariables)');"
+  if [[ "$found" == *';ALLOWED_TOPICS='* && "$found" == *';DELAY_QUEUES='* ]]; then
+    printf republisher
+  elif [[ "$found" == *';PUBSUB_GUARANTEES_STUB=1;'* ]]; then
+    printf stub
+  else
+    printf other
+  fi
+}
+
+# A deployment moves all of the service's traffic to the republisher.
+check_service_is_ours() {
+  local ids id kind
+  ids=$(list_versions 'traffic_split>0')
+  for id in $ids; do
+    kind=$(kind_of_version "$id")
+    [ "$kind" != other ] || stop "The App Engine service $service runs another program (version $id), and the republisher would take its traffic. Choose another --app-engine-service."
+  done
+}
+
+# An app can have at most 210 versions. A few are kept for a rollback.
+delete_old_versions() {
+  local ids id kind idle=() spare=4
+  ids=$(list_versions 'traffic_split=0')
+  [ "$(wc -w <<<"$ids")" -gt "$spare" ] || return 0
+  for id in $ids; do
+    kind=$(kind_of_version "$id")
+    [ "$kind" != republisher ] || idle+=("$id")
+  done
+  [ ${#idle[@]} -gt "$spare" ] || return 0
+  set -- gcloud app versions delete "${idle[@]:spare}" --service="$service" --project="$project" --quiet
+  shown "$@"
+  retry "$@" || warn "Cannot delete old versions of the republisher: ${failure%%$'\n'*}"
+}

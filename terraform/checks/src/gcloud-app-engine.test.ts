@@ -1,0 +1,57 @@
+/** `deploy/gcloud.sh` changes only the App Engine versions of the republisher. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { WITH_APIS } from './gcloud-project/kinds.ts';
+import { addVersion, contents, projects, type Ran } from './gcloud-project/project.ts';
+
+const ARGS = ['--function=later:delay:orders:due', '--app-engine-service=default', '--no-monitoring'];
+const REPUBLISHER = ['ALLOWED_TOPICS', 'DELAY_QUEUES'];
+const service = 'default';
+
+const all = await projects();
+after(async () => all.close());
+
+async function deployOver(variables: readonly string[]): Promise<Ran> {
+  const state = await all.project(WITH_APIS);
+  await addVersion(state, { service, id: 'live', variables, serves: true });
+  return all.run(ARGS, { state });
+}
+
+test('a service that runs another program is not taken over', async () => {
+  // A subscriber that delays messages has this variable too.
+  const { code, err, changes } = await deployOver(['DELAY_QUEUES']);
+  assert.deepEqual([code, changes], [1, []]);
+  assert.match(err, /service default runs another program \(version live\)/);
+});
+
+test('the stub is replaced, and the republisher gets its traffic back after a rollback', async () => {
+  const first = await deployOver(['PUBSUB_GUARANTEES_STUB']);
+  assert.equal(first.code, 0, first.err);
+  const traffic = async ({ state }: Ran) => (await contents(state))['app traffic default'] ?? '';
+  const deployed = await traffic(first);
+  assert.match(deployed, /v[0-9a-f]{12}/);
+  await addVersion(first.state, { service, id: 'older', variables: REPUBLISHER, serves: true });
+  assert.equal(await traffic(await all.run(ARGS, { state: first.state })), deployed);
+});
+
+test('only the four newest idle versions of the republisher stay, and other versions are not touched', async () => {
+  const state = await all.project(WITH_APIS);
+  for (const [index, id] of ['f', 'b', 'e', 'a', 'd', 'c'].entries()) {
+    await addVersion(state, { service, id, variables: REPUBLISHER, age: index + 2, serves: id === 'f' });
+  }
+  await addVersion(state, { service, id: 'new-site', variables: [], age: 1 });
+  await addVersion(state, { service, id: 'old-site', variables: [], age: 9 });
+  const ran = await all.run(ARGS, { state });
+  assert.equal(ran.code, 0, ran.err);
+  const left = Object.keys(await contents(ran.state)).flatMap(
+    (name) => /^app version default (.*)/.exec(name)?.[1] ?? [],
+  );
+  assert.match(left.join(), /^a,b,e,f,new-site,old-site,v[0-9a-f]{12}$/);
+
+  const denied = await all.run(ARGS, {
+    state,
+    faults: { ASKED: 'app versions delete', REFUSAL: 'PERMISSION_DENIED' },
+  });
+  assert.equal(denied.code, 0, denied.err);
+  assert.match(denied.err, /warning: Cannot delete old versions/);
+});
