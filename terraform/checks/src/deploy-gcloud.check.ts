@@ -1,12 +1,12 @@
-/** `pubsub-guarantees deploy --with gcloud`, against the fake gcloud and, with TEST_DEPLOY=full, the real one on loopback. */
+/** `pubsub-guarantees deploy --with gcloud`, against the fake gcloud. gcloud-life-cycle.check.ts uses the real one. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { fullOnly, type UserProject, userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
 import { WITH_APP } from './gcloud-project/kinds.ts';
-import { projects, STAND_IN } from './gcloud-project/project.ts';
-import { googleApis, needsGcloud } from './gcloud-project/server.ts';
-import { sha256sum } from './stand-in/sha256sum.ts';
+import { addVersion, projects, STAND_IN } from './gcloud-project/project.ts';
+import { sha256sum } from './gcloud-project/sha256sum.ts';
 
 const PLACE = 'project: demo-project\nregion: europe-west1\nalerts: false\n';
 const DEPLOYED = `${PLACE}functions:
@@ -17,9 +17,32 @@ const UNSAFE = `${PLACE}functions:
   mover: { kind: dedup, from: sales, to: unique }
 `;
 const YES = { with: 'gcloud', yes: true } as const;
+const DRY_RUN = { with: 'gcloud', dryRun: true } as const;
+const DESTROY = { with: 'gcloud', destroy: true, input: 'demo-project\n' } as const;
 
-/** `list` returns the names of the project's resources. */
-async function deployChangeAndRetire(project: UserProject, list: () => string): Promise<void> {
+/** `list` returns the names of the project's resources, which are files in `state`. */
+async function withFakeGcloud(
+  t: TestContext,
+): Promise<readonly [UserProject, list: () => string, state: string]> {
+  const all = await projects();
+  const state = await all.project(WITH_APP);
+  const project = await userProject(
+    {
+      BASH_ENV: STAND_IN,
+      STATE: state,
+      CHANGED: `${state} changes`,
+      CALLED: `${state} calls`,
+      CLOUDSDK_AUTH_ACCESS_TOKEN: 'made-up-token',
+    },
+    // Bash defines the fake as a function before it runs this script.
+    { ...sha256sum(), gcloud: '#!/usr/bin/env bash\ngcloud "$@"\n' },
+  );
+  t.after(async () => Promise.all([project.close(), all.close()]));
+  return [project, () => readdirSync(state).join('\n'), state];
+}
+
+test('a deployment stops at unsafe changes until they are retired', async (t) => {
+  const [project, list] = await withFakeGcloud(t);
   const first = await project.deploy(DEPLOYED, YES, WITH_DOCTOR);
   assert.equal(first.code, 0, first.output);
   assert.match(first.output, /create {2}function ledger \(fifo\).*doctor: demo-project.*PUBSUB_GUARANTEES=/s);
@@ -36,28 +59,6 @@ async function deployChangeAndRetire(project: UserProject, list: () => string): 
   assert.equal(retired.code, 0, retired.output);
   assert.doesNotMatch(list(), /(subscriptions.ledger-push|functions.ledger|jobs?.ledger-sweep)$/m);
   assert.match(list(), /subscriptions.ledger-dead-letters$/m);
-}
-
-async function withFakeGcloud(t: TestContext): Promise<readonly [UserProject, () => string]> {
-  const all = await projects();
-  const state = await all.project(WITH_APP);
-  const project = await userProject(
-    {
-      BASH_ENV: STAND_IN,
-      STATE: state,
-      CHANGED: `${state} changes`,
-      CALLED: `${state} calls`,
-      CLOUDSDK_AUTH_ACCESS_TOKEN: 'made-up-token',
-    },
-    // Bash defines the fake as a function before it runs this script.
-    { ...sha256sum(), gcloud: '#!/usr/bin/env bash\ngcloud "$@"\n' },
-  );
-  t.after(async () => Promise.all([project.close(), all.close()]));
-  return [project, () => readdirSync(state).join('\n')];
-}
-
-test('a deployment stops at unsafe changes until they are retired', async (t) => {
-  await deployChangeAndRetire(...(await withFakeGcloud(t)));
 });
 
 test('a function gains a policy, and loses its return topic only with --retire', fullOnly, async (t) => {
@@ -108,10 +109,126 @@ test('kind, target, republisher, region, database and prefix are compared too', 
   }
 });
 
-test('the real gcloud behaves like the fake', { skip: fullOnly.skip || needsGcloud.skip }, async (t) => {
-  const apis = await googleApis();
-  const project = await userProject(apis.environment);
-  t.after(async () => Promise.all([project.close(), apis.close()]));
-  await deployChangeAndRetire(project, () => [...apis.resources.keys()].join('\n'));
-  assert.deepEqual(apis.strays, []);
+test('only subscriptions tie a file to its project and region', async (t) => {
+  const [project, list, state] = await withFakeGcloud(t);
+  const config = `${PLACE}functions:\n  ledger: { kind: fifo, from: orders, to: ordered, maxInstances: 3 }\n`;
+  const unavailable = await project.deploy(config.replace('europe-west1', 'europe-west4'), YES);
+  assert.match(unavailable.output, /:2: this file needs Cloud Tasks.*europe-west4 does not have/);
+  assert.equal(list(), WITH_APP.join('\n'));
+
+  const fault = { ASKED: 'pubsub subscriptions create ledger-push', REFUSAL: 'UNAVAILABLE' };
+  assert.equal((await project.deploy(config, YES, fault)).code, 1);
+  const moved = config.replace('europe-west1', 'us-east1');
+  const second = await project.deploy(moved, YES);
+  assert.equal(second.code, 0, second.output);
+  assert.match(second.output, /delete {2}function ledger in europe-west1/);
+  assert.match(
+    readFileSync(join(state, 'functions ledger'), 'utf8'),
+    /--region=us-east1.*--max-instances=3\n/s,
+  );
+
+  rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
+  const stopped = await project.deploy(moved.replace('demo-project', 'other-project'), YES);
+  assert.equal(stopped.code, 1);
+  assert.match(
+    stopped.output,
+    /:1: The project changes from "demo-project" to "other-project".*delete pubsub-guarantees\.gcloud\.json/s,
+  );
+});
+
+test("the plan rejects a user's App Engine service, and warns before the quota of accounts", async (t) => {
+  const [project, , state] = await withFakeGcloud(t);
+  const config = `${PLACE}functions:\n  later: { kind: delay, from: orders, to: due }\n`;
+  await addVersion(state, { service: 'default', id: 'site', variables: [], serves: true });
+  const stopped = await project.deploy(`${config}republisher: { service: default }`, DRY_RUN);
+  assert.equal(stopped.code, 1);
+  assert.match(stopped.output, /:6: the App Engine service "default" runs another program \(version site\)/);
+
+  writeFileSync(join(state, 'api iam'), '0');
+  for (let count = 0; count < 95; count++) writeFileSync(join(state, `account own-${count}`), '');
+  const { code, output } = await project.deploy(config, DRY_RUN);
+  assert.equal(code, 0, output);
+  assert.match(output, /Warning: demo-project would have 101 service accounts/);
+});
+
+/** The resources in a project, without APIs, Firestore fields and the states of queues. */
+const resourcesIn = (list: string): readonly string[] =>
+  list.split('\n').filter((name) => !/^(api|indexes|fields|state of) /.test(name));
+
+test('--destroy deletes what it lists, including retired parts, and continues after a failure', async (t) => {
+  const [project, list, state] = await withFakeGcloud(t);
+  const config = `project: demo-project
+region: europe-west1
+topics: { orders: { existing: true } }
+functions:
+  once: { kind: dedup, from: orders, to: unique }
+`;
+  writeFileSync(join(state, 'api pubsub'), '0');
+  writeFileSync(join(state, 'pubsub topics orders'), '');
+  for (const [text, retire] of [
+    [`${config}  later: { kind: delay, from: orders, to: unique }\ndesk: true\n`, []],
+    [config, ['later', 'republisher']],
+  ] as const) {
+    const { code, output } = await project.deploy(text, { ...YES, retire });
+    assert.equal(code, 0, output);
+  }
+  writeFileSync(join(state, 'pubsub subscriptions mine'), '--topic=unique\n');
+  const deployed = list();
+  const renamed = await project.deploy(config.replace('once', 'other'), DESTROY);
+  assert.match(renamed.output, /The file differs from the deployment/);
+  assert.deepEqual([renamed.code, list()], [1, deployed]);
+
+  const stopped = await project.deploy(config, DESTROY, {
+    ASKED: 'pubsub topics delete',
+    REFUSAL: 'UNAVAILABLE',
+  });
+  assert.equal(stopped.code, 1);
+  for (const line of [
+    /subscription later-dead-letters: its dead letters/,
+    /queue delay: its delayed messages/,
+    /database pubsub-guarantees: every document/,
+    /topic unique: .*\(mine\)/,
+    /function desk-worker/,
+    /App Engine service republisher/,
+    /Kept:.*the topic orders.*repeat the command/s,
+  ]) {
+    assert.match(stopped.output, line);
+  }
+  assert.match(readFileSync(`${state} changes`, 'utf8'), /^tasks queues purge delay /m);
+
+  const finished = await project.deploy(config, DESTROY);
+  assert.equal(finished.code, 0, finished.output);
+  assert.doesNotMatch(finished.output, /subscription later|function once|database pubsub-guarantees/);
+  assert.deepEqual(
+    // Google deletes the grants on a resource with the resource, but the fake does not.
+    resourcesIn(list()).filter((name) => !/^grant (?!projects)|@appspot/.test(name)),
+    [
+      'app',
+      'pubsub subscriptions mine',
+      'pubsub topics orders',
+      'role republisher_tasks',
+      'tasks queues delay',
+    ],
+  );
+  assert.ok(!existsSync(join(project.folder, 'pubsub-guarantees.gcloud.json')));
+  assert.match((await project.deploy(config, DESTROY)).output, /Nothing was found to remove/);
+});
+
+test('--destroy keeps a database with another name and a shared service, and rejects Terraform', async (t) => {
+  const [project, list, state] = await withFakeGcloud(t);
+  const config = `${PLACE}database: { name: shop }\nfunctions:\n  later: { kind: delay, from: orders, to: due }\n`;
+  assert.equal((await project.deploy(config, YES)).code, 0);
+  await addVersion(state, { service: 'republisher', id: 'site', variables: [] });
+  const deployed = list();
+  const ANSWER = JSON.stringify([
+    { name: 'later-push', topic: 'orders', labels: { 'goog-terraform-provisioned': 'true' } },
+  ]);
+  const managed = await project.deploy(config, DESTROY, { ASKED: 'pubsub subscriptions list', ANSWER });
+  assert.match(managed.output, /Terraform manages the subscription "later-push"/);
+  assert.deepEqual([managed.code, list()], [1, deployed]);
+
+  const { code, output } = await project.deploy(config, DESTROY);
+  assert.equal(code, 0, output);
+  assert.match(output, /Kept:.*the database shop.*the App Engine service republisher, because/s);
+  assert.match(list(), /^app version republisher site$.*^database shop$/ms);
 });

@@ -64,6 +64,11 @@ const ownVariables = (
     ([variable]) => variable === 'SAGA_MODULE' || variable in (config.functions[name]?.env ?? {}),
   );
 
+function instanceLimit(config: Config, name: string): readonly string[] {
+  const limit = config.functions[name]?.maxInstances;
+  return limit === undefined ? [] : [`--max-instances=${name}:${limit}`];
+}
+
 /** `packages` is the folder that `package` wrote. Throws like `checkGcloudSupport`. */
 export function gcloudArguments(config: Config, packages: string): string[] {
   checkGcloudSupport(config);
@@ -85,6 +90,7 @@ export function gcloudArguments(config: Config, packages: string): string[] {
     ...functions.flatMap((each) => [
       `--function=${each.name}:${each.kind}:${each.from}:${each.targets.join(',')}`,
       ...(each.outboxTopics === undefined ? [] : [`--outbox=${each.name}:${each.outboxTopics.join(',')}`]),
+      ...instanceLimit(config, each.name),
       ...ownVariables(config, each)
         .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED))
         .map(([variable, value]) => `--env=${each.name}:${variable}=${value}`),

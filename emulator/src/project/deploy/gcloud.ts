@@ -1,11 +1,27 @@
 /** Deploys with deploy/gcloud.sh. There is no state, so the config is compared with the deployed resources. */
 import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { deriveTopology, type Topology } from '../../config/index.ts';
+import { deriveTopology } from '../../config/index.ts';
 import { hasGcloudCredentials } from './credentials.ts';
 import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
 import { checkGcloudSupport, gcloudArguments } from './gcloud-arguments.ts';
-import { compareLayouts, type Layout } from './losses.ts';
+import {
+  type CloudFunction,
+  deployedLayout,
+  EMPTY,
+  hasSubscriptions,
+  type Inventory,
+  layoutOf,
+  listAccounts,
+  readInventory,
+  regionOf,
+  rejectTerraform,
+} from './gcloud-inventory.ts';
+import { checkPlace, recordPlace } from './gcloud-place.ts';
+import { GcloudProject } from './gcloud-project.ts';
+import { proposeRemoval } from './gcloud-removal.ts';
+import { compareLayouts } from './losses.ts';
+import { checkRegion, type ListLocations } from './regions.ts';
 import { print, runTool } from './tool.ts';
 
 export const GCLOUD: Deployer = {
@@ -13,47 +29,32 @@ export const GCLOUD: Deployer = {
   login: 'Run `gcloud auth login`, or set CLOUDSDK_AUTH_ACCESS_TOKEN.',
   check: checkGcloudSupport,
   propose,
+  proposeRemoval,
 };
-
-type Gcloud = (...args: readonly string[]) => Promise<string>;
-
-type CloudFunction = Readonly<{
-  name: string;
-  labels?: Readonly<Record<string, string>>;
-  buildConfig?: Readonly<{ entryPoint?: string }>;
-  serviceConfig?: Readonly<{ environmentVariables?: Readonly<Record<string, string>> }>;
-}>;
-
-type Inventory = Readonly<{
-  /** Only the functions of this toolkit. */
-  functions: readonly CloudFunction[];
-  /** The topic of each subscription. */
-  subscriptions: ReadonlyMap<string, string>;
-}>;
-
-const variablesOf = (each: CloudFunction) => each.serviceConfig?.environmentVariables ?? {};
-const regionOf = (each: CloudFunction) => each.name.split('/')[3] ?? '';
 
 async function propose({ config, folder, offline, writePackages }: Target): Promise<Proposal> {
   const topology = deriveTopology(config);
-  // The script requires the active project to be the target. The variable overrides it for this run only.
-  const env = { ...process.env, CLOUDSDK_CORE_PROJECT: config.project, CLOUDSDK_CORE_DISABLE_PROMPTS: '1' };
-  const gcloud: Gcloud = async (...args) =>
-    runTool('gcloud', [...args, `--project=${config.project}`], { env });
-  const inventory = offline
-    ? { functions: [], subscriptions: new Map() }
-    : await readInventory(gcloud, config);
+  const project = new GcloudProject(config.project);
+  const { env } = project;
+  const inventory = offline ? EMPTY : await inspect(project, config);
+  const isNew = !hasSubscriptions(inventory, config);
+  if (isNew) await checkRegion(config, offline ? undefined : locationsOf(project));
+  // A first deployment that failed in another region may have left a function, which has never received a message.
+  const abandoned = inventory.functions.filter((each) => isNew && regionOf(each) !== config.region);
+  const functions = inventory.functions.filter((each) => !abandoned.includes(each));
   const wanted = layoutOf(config, topology);
-  const deployed = deployedLayout(inventory, wanted);
+  const deployed = deployedLayout({ ...inventory, functions }, wanted);
 
   const packages = await writePackages();
   const script = [packages.script, ...gcloudArguments(config, packages.folder)];
   const details = join(folder, 'gcloud-commands.txt');
-  writeFileSync(details, await runTool('bash', [...script, '--dry-run'], { env }));
+  const commands = await runTool('bash', [...script, '--dry-run'], { env });
+  writeFileSync(details, commands);
+  const notes = offline ? [] : await checkAccountQuota(project, commands);
 
-  const removed = inventory.functions.filter(({ name }) => !Object.hasOwn(wanted.functions, basename(name)));
+  const removed = functions.filter(({ name }) => !Object.hasOwn(wanted.functions, basename(name)));
   const moved = topology.functions.filter(
-    ({ subscription, from }) => (inventory.subscriptions.get(subscription) ?? from) !== from,
+    ({ subscription, from }) => (inventory.subscriptions.get(subscription)?.topic ?? from) !== from,
   );
   const summary = [
     ...topology.functions.map(({ name, kind, from, targets }) => {
@@ -61,6 +62,7 @@ async function propose({ config, folder, offline, writePackages }: Target): Prom
       return `  ${verb}  function ${name} (${kind}): ${from} → ${targets.join(', ')}`;
     }),
     ...moved.map(({ subscription }) => `  replace subscription ${subscription}`),
+    ...abandoned.map((each) => `  delete  function ${basename(each.name)} in ${regionOf(each)}`),
     ...removed.map(
       ({ name }) => `  delete  function ${basename(name)} and its subscriptions, except the dead letters`,
     ),
@@ -68,129 +70,80 @@ async function propose({ config, folder, offline, writePackages }: Target): Prom
     `  create or update their topics, subscriptions, accounts, APIs${config.alerts === false ? '' : ', alerts'} and the database ${wanted.database}`,
   ];
   const apply = async (): Promise<Deployed> => {
-    for (const { subscription } of moved) await gcloud('pubsub', 'subscriptions', 'delete', subscription);
+    recordPlace(config);
+    for (const each of abandoned) await deleteFunction(project, each, inventory);
+    for (const { subscription } of moved)
+      await project.run('pubsub', 'subscriptions', 'delete', subscription);
     await runTool('bash', script, { env, visible: true }).catch((cause: unknown) => {
       throw new Error('The deployment stopped. Fix the error above and deploy again to continue.', { cause });
     });
-    for (const each of removed) await deleteFunction(gcloud, each, inventory);
+    for (const each of removed) await deleteFunction(project, each, inventory);
     return {
       environment: { GOOGLE_CLOUD_PROJECT: config.project, PUBSUB_GUARANTEES: JSON.stringify(topology.app) },
       description: await runTool('bash', [...script, '--describe'], { env }),
     };
   };
-  return { summary, losses: compareLayouts(deployed, wanted), details, apply };
+  return { summary, losses: compareLayouts(deployed, wanted), notes, details, apply };
 }
 
-async function readInventory(gcloud: Gcloud, config: Target['config']): Promise<Inventory> {
-  const apis = (await gcloud('services', 'list', '--enabled', '--format=value(config.name)')).split(/\s+/);
-  // A new project has its APIs disabled, and therefore nothing to list.
-  const list = async <T>(api: string, ...command: readonly string[]): Promise<readonly T[]> =>
-    apis.includes(`${api}.googleapis.com`)
-      ? (JSON.parse(await gcloud(...command, '--format=json')) as T[])
-      : [];
-  const [allFunctions, subscriptions, topics] = await Promise.all([
-    list<CloudFunction>('cloudfunctions', 'functions', 'list', '--v2'),
-    list<{ name: string; topic: string }>('pubsub', 'pubsub', 'subscriptions', 'list'),
-    list<{ name: string }>('pubsub', 'pubsub', 'topics', 'list'),
-  ]);
-  const functions = allFunctions.filter(
-    (each) => variablesOf(each)['SOURCE_SUBSCRIPTION'] === `${basename(each.name)}-push`,
-  );
-  const managed = functions.find(({ labels }) => labels?.['goog-terraform-provisioned'] === 'true');
-  if (managed !== undefined) {
-    throw new Error(
-      `Terraform manages the function "${basename(managed.name)}". Deploy without --with gcloud.`,
-    );
-  }
+/** Returns the project's inventory. Throws if the file cannot be deployed there. */
+async function inspect(project: GcloudProject, config: Target['config']): Promise<Inventory> {
+  await checkPlace(config);
+  const inventory = await readInventory(project);
+  rejectTerraform('function', inventory.functions);
   for (const [name, { existing }] of Object.entries(config.topics)) {
-    if (!existing || topics.some((topic) => basename(topic.name) === name)) continue;
+    if (!existing || inventory.topics.has(name)) continue;
     throw new Error(
       `${config.locate(['topics', name])}: the topic "${name}" does not exist. Create it, or remove \`existing\`.`,
     );
   }
-  return {
-    functions,
-    subscriptions: new Map(subscriptions.map(({ name, topic }) => [basename(name), basename(topic)])),
-  };
-}
-
-function layoutOf(config: Target['config'], { functions, republisher }: Topology): Layout {
-  return {
-    project: config.project,
-    region: config.region,
-    database: config.database.name,
-    prefix: config.database.prefix,
-    republisher: republisher === undefined ? null : `App Engine service ${republisher.service}`,
-    functions: Object.fromEntries(
-      functions.map(({ name, kind, from, targets, variables }) => [
-        name,
-        { kind, from, to: targets[0] ?? null, ...returnsOf(variables) },
-      ]),
-    ),
-    subscribers: {},
-  };
-}
-
-const returnsOf = (variables: Readonly<Record<string, string>>) => ({
-  returns: 'RETURN_TOPIC' in variables,
-  debounces: 'DEBOUNCE_KEY' in variables,
-});
-
-/** A shared setting has the wanted value unless a deployed function has another one. */
-function deployedLayout({ functions, subscriptions }: Inventory, wanted: Layout): Layout {
-  const differing = (read: (each: CloudFunction) => string | undefined, value: string | null) =>
-    functions.map(read).find((found) => found !== undefined && found !== value);
-  const entries = new Map<string, Layout['functions'][string]>();
-  // A subscription outlives its function after `gcloud.sh --destroy`, and still holds messages.
-  for (const [name, each] of Object.entries(wanted.functions)) {
-    const from = subscriptions.get(`${name}-push`);
-    if (from !== undefined) entries.set(name, { ...each, from });
+  const service = deriveTopology(config).republisher?.service;
+  const serving = service === undefined ? [] : await project.appVersions(service, 'serving');
+  const foreign = serving.find(({ isOurs }) => !isOurs);
+  if (foreign !== undefined) {
+    throw new Error(
+      `${config.locate(['republisher'])}: the App Engine service "${service}" runs another program (version ${foreign.id}), and the republisher would take its traffic. Set \`republisher: { service: NAME }\` to an unused name.`,
+    );
   }
-  for (const each of functions) {
-    const name = basename(each.name);
-    const { DEDUP_STORE: store = 'firestore', TARGET_TOPIC: to = null } = variablesOf(each);
-    entries.set(name, {
-      kind: `${each.buildConfig?.entryPoint}${store === 'firestore' ? '' : ` on ${store}`}`,
-      from: subscriptions.get(`${name}-push`) ?? wanted.functions[name]?.from ?? '',
-      to,
-      ...returnsOf(variablesOf(each)),
-    });
-  }
-  return {
-    ...wanted,
-    region: differing(regionOf, wanted.region) ?? wanted.region,
-    database:
-      differing((each) => variablesOf(each)['FIRESTORE_DATABASE'], wanted.database) ?? wanted.database,
-    prefix: differing((each) => variablesOf(each)['COLLECTION_PREFIX'], wanted.prefix) ?? wanted.prefix,
-    republisher: differing(republisherOf, wanted.republisher) ?? wanted.republisher,
-    functions: Object.fromEntries(entries),
-  };
+  return inventory;
 }
 
-/** Also names queues other than `delay`, because the new republisher would reject their tasks. */
-function republisherOf(each: CloudFunction): string | undefined {
-  const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(each);
-  if (queues === undefined) return undefined;
-  const ids = queues.split(',').map((queue) => basename(queue));
-  const place = service === undefined ? 'Cloud Run' : `App Engine service ${service}`;
-  return ids.join() === 'delay' ? place : `${place}, queues ${ids.join(', ')}`;
+const MAX_SERVICE_ACCOUNTS = 100;
+
+/** Returns a warning if the script's `commands` would exceed the default quota. The project may have a higher one. */
+async function checkAccountQuota(project: GcloudProject, commands: string): Promise<readonly string[]> {
+  const existing = await listAccounts(project);
+  const wanted = commands.match(/(?<=^gcloud iam service-accounts create )\S+/gm) ?? [];
+  const total = new Set([...existing.keys(), ...wanted]).size;
+  if (total === existing.size || total <= MAX_SERVICE_ACCOUNTS) return [];
+  return [
+    `Warning: ${project.id} would have ${total} service accounts, and Google's default quota is ${MAX_SERVICE_ACCOUNTS}. Request a higher "Service Account Count" quota before you apply this plan.`,
+  ];
 }
+
+const LOCATION_COMMANDS = {
+  // The script needs an existing app, so only the app's location matters.
+  appengine: ['app', 'describe'],
+  cloudscheduler: ['scheduler', 'locations', 'list'],
+  cloudtasks: ['tasks', 'locations', 'list'],
+} as const;
+
+const locationsOf =
+  (project: GcloudProject): ListLocations =>
+  async (api) =>
+    (await project.rows(api, 'locationId', ...LOCATION_COMMANDS[api])).flat();
 
 /** The function goes last, so that an interrupted run still finds it and can be repeated. */
 async function deleteFunction(
-  gcloud: Gcloud,
+  project: GcloudProject,
   each: CloudFunction,
   { subscriptions }: Inventory,
 ): Promise<void> {
   const name = basename(each.name);
-  const location = `--location=${regionOf(each)}`;
   print(`Deleting the function ${name}…`);
   for (const subscription of [`${name}-push`, `${name}-return`]) {
-    if (subscriptions.has(subscription)) await gcloud('pubsub', 'subscriptions', 'delete', subscription);
+    if (subscriptions.has(subscription)) await project.run('pubsub', 'subscriptions', 'delete', subscription);
   }
-  const jobs = await gcloud('scheduler', 'jobs', 'list', location, '--format=value(name.basename())');
-  if (jobs.split(/\s+/).includes(`${name}-sweep`)) {
-    await gcloud('scheduler', 'jobs', 'delete', `${name}-sweep`, location);
-  }
-  await gcloud('functions', 'delete', name, '--gen2', `--region=${regionOf(each)}`);
+  await project.runIfPresent('scheduler', 'jobs', 'delete', `${name}-sweep`, `--location=${regionOf(each)}`);
+  await project.run('functions', 'delete', name, '--gen2', `--region=${regionOf(each)}`);
 }

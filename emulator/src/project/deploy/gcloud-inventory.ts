@@ -1,0 +1,146 @@
+/** Finds a deployment of deploy/gcloud.sh in a project, and reconstructs its layout. */
+import { basename } from 'node:path';
+import type { Topology } from '../../config/index.ts';
+import type { Target } from './deployer.ts';
+import type { GcloudProject } from './gcloud-project.ts';
+import type { Layout } from './losses.ts';
+
+type Resource = Readonly<{ name: string; labels?: Readonly<Record<string, string>> }>;
+type Subscription = Resource & Readonly<{ topic: string }>;
+
+export type CloudFunction = Resource &
+  Readonly<{
+    buildConfig?: Readonly<{ entryPoint?: string }>;
+    serviceConfig?: Readonly<{ environmentVariables?: Readonly<Record<string, string>> }>;
+  }>;
+
+export type Inventory = Readonly<{
+  /** The functions of this toolkit that a config file can declare. */
+  functions: readonly CloudFunction[];
+  /** Desk's worker and the user's own functions. */
+  otherFunctions: readonly CloudFunction[];
+  /** By ID. `topic` is an ID too. */
+  subscriptions: ReadonlyMap<string, Subscription>;
+  /** By ID. */
+  topics: ReadonlyMap<string, Resource>;
+}>;
+
+export const EMPTY: Inventory = {
+  functions: [],
+  otherFunctions: [],
+  subscriptions: new Map(),
+  topics: new Map(),
+};
+
+export const variablesOf = (each: CloudFunction) => each.serviceConfig?.environmentVariables ?? {};
+export const regionOf = (each: CloudFunction) => each.name.split('/')[3] ?? '';
+
+export async function readInventory(project: GcloudProject): Promise<Inventory> {
+  const [functions, subscriptions, topics] = await Promise.all([
+    project.list<CloudFunction>('cloudfunctions', 'functions', 'list', '--v2'),
+    project.list<Subscription>('pubsub', 'pubsub', 'subscriptions', 'list'),
+    project.list<Resource>('pubsub', 'pubsub', 'topics', 'list'),
+  ]);
+  const isOurs = (each: CloudFunction) =>
+    variablesOf(each)['SOURCE_SUBSCRIPTION'] === `${basename(each.name)}-push`;
+  return {
+    functions: functions.filter(isOurs),
+    otherFunctions: functions.filter((each) => !isOurs(each)),
+    subscriptions: new Map(
+      subscriptions.map((each) => [basename(each.name), { ...each, topic: basename(each.topic) }]),
+    ),
+    topics: new Map(topics.map((each) => [basename(each.name), each])),
+  };
+}
+
+/** Whether a function has its subscription. Until then, the deployment has received no message and stored no record. */
+export const hasSubscriptions = (
+  { functions, subscriptions }: Inventory,
+  config: Target['config'],
+): boolean =>
+  [...Object.keys(config.functions), ...functions.map(({ name }) => basename(name))].some((name) =>
+    subscriptions.has(`${name}-push`),
+  );
+
+export function rejectTerraform(
+  noun: string,
+  resources: readonly (Resource | undefined)[],
+  remedy = 'Deploy without --with gcloud.',
+): void {
+  const managed = resources.find((each) => each?.labels?.['goog-terraform-provisioned'] === 'true');
+  if (managed !== undefined)
+    throw new Error(`Terraform manages the ${noun} "${basename(managed.name)}". ${remedy}`);
+}
+
+export function layoutOf(config: Target['config'], { functions, republisher }: Topology): Layout {
+  return {
+    project: config.project,
+    region: config.region,
+    database: config.database.name,
+    prefix: config.database.prefix,
+    republisher: republisher === undefined ? null : `App Engine service ${republisher.service}`,
+    functions: Object.fromEntries(
+      functions.map(({ name, kind, from, targets, variables }) => [
+        name,
+        { kind, from, to: targets[0] ?? null, ...returnsOf(variables) },
+      ]),
+    ),
+    subscribers: {},
+  };
+}
+
+const returnsOf = (variables: Readonly<Record<string, string>>) => ({
+  returns: 'RETURN_TOPIC' in variables,
+  debounces: 'DEBOUNCE_KEY' in variables,
+});
+
+/** A shared setting has the wanted value unless a deployed function has another one. */
+export function deployedLayout(
+  { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
+  wanted: Layout,
+): Layout {
+  const differing = (read: (each: CloudFunction) => string | undefined, value: string | null) =>
+    functions.map(read).find((found) => found !== undefined && found !== value);
+  const entries = new Map<string, Layout['functions'][string]>();
+  // A subscription outlives its function after `gcloud.sh --destroy`, and still holds messages.
+  for (const [name, each] of Object.entries(wanted.functions)) {
+    const from = subscriptions.get(`${name}-push`)?.topic;
+    if (from !== undefined) entries.set(name, { ...each, from });
+  }
+  for (const each of functions) {
+    const name = basename(each.name);
+    const { DEDUP_STORE: store = 'firestore', TARGET_TOPIC: to = null } = variablesOf(each);
+    entries.set(name, {
+      kind: `${each.buildConfig?.entryPoint}${store === 'firestore' ? '' : ` on ${store}`}`,
+      from: subscriptions.get(`${name}-push`)?.topic ?? wanted.functions[name]?.from ?? '',
+      to,
+      ...returnsOf(variablesOf(each)),
+    });
+  }
+  return {
+    ...wanted,
+    region: differing(regionOf, wanted.region) ?? wanted.region,
+    database:
+      differing((each) => variablesOf(each)['FIRESTORE_DATABASE'], wanted.database) ?? wanted.database,
+    prefix: differing((each) => variablesOf(each)['COLLECTION_PREFIX'], wanted.prefix) ?? wanted.prefix,
+    republisher: differing(republisherOf, wanted.republisher) ?? wanted.republisher,
+    functions: Object.fromEntries(entries),
+  };
+}
+
+/** Also names queues other than `delay`, because the new republisher would reject their tasks. */
+function republisherOf(each: CloudFunction): string | undefined {
+  const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(each);
+  if (queues === undefined) return undefined;
+  const ids = queues.split(',').map((queue) => basename(queue));
+  const place = service === undefined ? 'Cloud Run' : `App Engine service ${service}`;
+  return ids.join() === 'delay' ? place : `${place}, queues ${ids.join(', ')}`;
+}
+
+/** By the part of the address before the @. */
+export type Accounts = ReadonlyMap<string, Readonly<{ email: string; title: string }>>;
+
+export async function listAccounts(project: GcloudProject): Promise<Accounts> {
+  const rows = await project.rows('iam', 'email,displayName', 'iam', 'service-accounts', 'list');
+  return new Map(rows.map(([email = '', title = '']) => [email.replace(/@.*/, ''), { email, title }]));
+}

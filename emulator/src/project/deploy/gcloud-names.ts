@@ -1,0 +1,60 @@
+/** Derives the names of the resources that deploy/gcloud.sh has created for a config file, now or earlier. */
+import { type Config, deriveTopology } from '../../config/index.ts';
+import type { Accounts } from './gcloud-inventory.ts';
+
+export const BUILD_ACCOUNT = 'guarantees-build';
+
+/** The names that the deployment's resources have, whether or not they exist. */
+export type Names = Readonly<{
+  /** Includes retired functions and Desk's worker. */
+  functions: readonly string[];
+  /** The accounts that run a function come last, because they are the only trace of a retired function. */
+  accounts: readonly string[];
+  subscriptions: readonly string[];
+  /** Only the dead-letter and return topics. */
+  topics: readonly string[];
+  hasDesk: boolean;
+  hasRepublisher: boolean;
+}>;
+
+/** Accounts outlive a part that is removed from the file, so their display names reveal it. */
+export function namesOf(config: Config, accounts: Accounts): Names {
+  const retired = [...accounts].flatMap(([id, { title }]) => {
+    const name = id.replace(/-run$/, '');
+    return title === `Runs the function ${name}` ? [name] : [];
+  });
+  const functions = [...new Set([...Object.keys(config.functions), ...retired])];
+  const hasDesk = config.desk || accounts.get('desk-worker')?.title === 'Runs desk-worker';
+  const hasRepublisher =
+    deriveTopology(config).republisher !== undefined ||
+    accounts.get('republisher-run')?.title === 'Runs the republisher';
+  const runners = hasRepublisher ? [...functions, 'republisher'] : functions;
+  const withSuffixes = (owners: readonly string[], ...suffixes: readonly string[]) =>
+    suffixes.flatMap((suffix) => owners.map((owner) => `${owner}-${suffix}`));
+  const declared = Object.values(topicsOf(config)).flat();
+  return {
+    functions: hasDesk ? [...functions, 'desk-worker'] : functions,
+    accounts: [
+      BUILD_ACCOUNT,
+      ...withSuffixes(functions, 'push', 'sweep'),
+      ...(hasDesk ? ['desk-worker-sweep', 'desk-push', 'desk-worker'] : []),
+      ...withSuffixes(runners, 'run'),
+    ],
+    subscriptions: [
+      ...withSuffixes(functions, 'push', 'return'),
+      ...withSuffixes(runners, 'dead-letters-store', 'dead-letters'),
+    ],
+    topics: [...withSuffixes(functions, 'return'), ...withSuffixes(runners, 'dead-letters')].filter(
+      (name) => !declared.includes(name),
+    ),
+    hasDesk,
+    hasRepublisher,
+  };
+}
+
+/** The topics that the file names. `used` are those that the script creates. */
+export function topicsOf(config: Config): Readonly<Record<'used' | 'existing', readonly string[]>> {
+  const existing = Object.keys(config.topics).filter((name) => config.topics[name]?.existing);
+  const used = new Set(deriveTopology(config).functions.flatMap(({ from, targets }) => [from, ...targets]));
+  return { used: [...used].filter((name) => !existing.includes(name)), existing };
+}

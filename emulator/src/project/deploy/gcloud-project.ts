@@ -1,0 +1,78 @@
+/** Reads and changes a Google project through gcloud. */
+import { runTool } from './tool.ts';
+
+/** gcloud exits with 1 for every error, so only the text shows that a resource, or a region of an API, is missing. */
+const ABSENT = /not[ _]found|not a valid location|does not contain an App Engine application/i;
+
+export type AppVersion = Readonly<{ id: string; isOurs: boolean }>;
+
+export class GcloudProject {
+  /** The environment for gcloud and the script, which requires the active project to be its target. */
+  readonly env: NodeJS.ProcessEnv;
+  readonly id: string;
+  #apis: Promise<string> | undefined;
+
+  constructor(id: string) {
+    this.id = id;
+    this.env = { ...process.env, CLOUDSDK_CORE_PROJECT: id, CLOUDSDK_CORE_DISABLE_PROMPTS: '1' };
+  }
+
+  async run(...args: readonly string[]): Promise<string> {
+    return runTool('gcloud', [...args, `--project=${this.id}`], { env: this.env });
+  }
+
+  /** Like `run`, but returns an empty string if the resource does not exist. */
+  async runIfPresent(...args: readonly string[]): Promise<string> {
+    return this.run(...args).catch((error: unknown) => {
+      if (error instanceof Error && ABSENT.test(error.message)) return '';
+      throw error;
+    });
+  }
+
+  /** Runs a list command. A new project has its APIs disabled, and therefore nothing to list. */
+  async list<T>(api: string, ...command: readonly string[]): Promise<readonly T[]> {
+    if (!(await this.#isEnabled(api))) return [];
+    return JSON.parse(await this.run(...command, '--format=json')) as T[];
+  }
+
+  /** Like `list`, but returns the comma-separated `fields` of each resource. A missing parent has no resources. */
+  async rows(api: string, fields: string, ...command: readonly string[]): Promise<readonly string[][]> {
+    if (!(await this.#isEnabled(api))) return [];
+    const lines = (await this.runIfPresent(...command, `--format=value(${fields})`)).split('\n');
+    return lines.filter((line) => line !== '').map((line) => line.split('\t'));
+  }
+
+  /** Like `rows`, but returns the last part of each resource's name. */
+  async ids(api: string, ...command: readonly string[]): Promise<readonly string[]> {
+    return (await this.rows(api, 'name.basename()', ...command)).flat();
+  }
+
+  /** A version is ours if it is a republisher or Terraform's stub. deploy/app-engine.bash has the same rule. */
+  async appVersions(service: string, which: 'all' | 'serving'): Promise<readonly AppVersion[]> {
+    const flag = `--service=${service}`;
+    const filter = which === 'serving' ? ['--filter=traffic_split>0'] : [];
+    const versions: AppVersion[] = [];
+    for (const id of (
+      await this.rows('appengine', 'id', 'app', 'versions', 'list', flag, ...filter)
+    ).flat()) {
+      // A list of versions omits their variables.
+      const variables = await this.run(
+        'app',
+        'versions',
+        'describe',
+        id,
+        flag,
+        '--format=value(envVariables)',
+      );
+      const has = (start: string) => `;${variables.trim()};`.includes(`;${start}`);
+      const isRepublisher = ['ALLOWED_TOPICS=', 'DELAY_QUEUES='].every(has);
+      versions.push({ id, isOurs: isRepublisher || has('PUBSUB_GUARANTEES_STUB=1;') });
+    }
+    return versions;
+  }
+
+  async #isEnabled(api: string): Promise<boolean> {
+    this.#apis ??= this.run('services', 'list', '--enabled', '--format=value(config.name)');
+    return (await this.#apis).split(/\s+/).includes(`${api}.googleapis.com`);
+  }
+}

@@ -1,0 +1,266 @@
+/**
+ * `deploy --destroy --with gcloud`. `gcloud.sh --destroy` removes everything that runs. This file then deletes the data
+ * that the script keeps, and the leftovers of functions that were retired earlier. There is no state, so resources are
+ * recognized by name, and those that identify the deployment are deleted last.
+ */
+import { basename } from 'node:path';
+import { deriveTopology } from '../../config/index.ts';
+import type { Removal, Target } from './deployer.ts';
+import { KEPT } from './destroy.ts';
+import { gcloudArguments } from './gcloud-arguments.ts';
+import {
+  deployedLayout,
+  type Inventory,
+  layoutOf,
+  listAccounts,
+  readInventory,
+  regionOf,
+  rejectTerraform,
+  variablesOf,
+} from './gcloud-inventory.ts';
+import { BUILD_ACCOUNT, type Names, namesOf, topicsOf } from './gcloud-names.ts';
+import { checkPlace, forgetPlace, hasPlace } from './gcloud-place.ts';
+import { GcloudProject } from './gcloud-project.ts';
+import { compareLayouts } from './losses.ts';
+import { print, runTool } from './tool.ts';
+
+type Config = Target['config'];
+
+/** The name of the dashboard and the default database, and the prefix of the alerts. */
+const PRODUCT = 'pubsub-guarantees';
+const TASKS_ROLE = 'republisher_tasks';
+
+/** A resource without data, and the gcloud command that deletes it. */
+type Part = Readonly<{ title: string; command: readonly string[] }>;
+
+export async function proposeRemoval({ config, writePackages }: Target): Promise<Removal | undefined> {
+  await checkPlace(config);
+  const project = new GcloudProject(config.project);
+  const [inventory, accounts] = await Promise.all([readInventory(project), listAccounts(project)]);
+  const names = namesOf(config, accounts);
+  const functions = findFunctions(config, inventory, names);
+  const subscriptions = names.subscriptions.filter((name) => inventory.subscriptions.has(name));
+  const ownTopics = names.topics.filter((name) => inventory.topics.has(name));
+  // The file's topics, the database and the build account prove no deployment: Terraform may have created them.
+  const hasAccounts = names.accounts.some(
+    (id) => accounts.has(id) && (id !== BUILD_ACCOUNT || hasPlace(config)),
+  );
+  if (functions.length + subscriptions.length + ownTopics.length === 0 && !hasAccounts) return undefined;
+
+  const { used, existing } = topicsOf(config);
+  const topics = [...used.filter((name) => inventory.topics.has(name)), ...ownTopics];
+  rejectTerraform(
+    'subscription',
+    subscriptions.map((name) => inventory.subscriptions.get(name)),
+  );
+  rejectTerraform(
+    'topic',
+    topics.map((name) => inventory.topics.get(name)),
+    'Mark it with `existing: true` to keep it.',
+  );
+  const [parts, queues, database, app] = await Promise.all([
+    findParts(project, config, names),
+    findQueues(project, config, names),
+    findDatabase(project, config),
+    names.hasRepublisher ? findApp(project, config) : { parts: [], kept: [] },
+  ]);
+
+  const apply = async (): Promise<void> => {
+    const packages = await writePackages();
+    // The script would delete any other service, even one with versions that are not ours.
+    const options = {
+      ...config,
+      desk: names.hasDesk,
+      republisher: { ...config.republisher, service: 'default' },
+    };
+    print('Removing the functions, accounts and grants. This takes some minutes…');
+    await runTool('bash', [packages.script, ...gcloudArguments(options, packages.folder), '--destroy'], {
+      env: project.env,
+    });
+    print('Deleting the messages and records…');
+    for (const name of queues.emptied)
+      await project.run('tasks', 'queues', 'purge', name, `--location=${config.region}`);
+    if (database.deleted !== undefined) {
+      await project.run(
+        'firestore',
+        'databases',
+        'update',
+        `--database=${database.deleted}`,
+        '--no-delete-protection',
+      );
+      await project.run('firestore', 'databases', 'delete', `--database=${database.deleted}`);
+    }
+    for (const name of subscriptions) await project.run('pubsub', 'subscriptions', 'delete', name);
+    for (const name of topics) await project.run('pubsub', 'topics', 'delete', name);
+    await removeProjectGrants(project, names);
+    for (const { command } of [...app.parts, ...(await findParts(project, config, names))]) {
+      await project.runIfPresent(...command);
+    }
+    forgetPlace(config);
+  };
+  return {
+    subscriptions,
+    topics: topics.map((name) => ({
+      name,
+      detached: [...inventory.subscriptions]
+        .filter(([id, { topic }]) => topic === name && !subscriptions.includes(id))
+        .map(([id]) => id),
+    })),
+    queues: queues.emptied,
+    database: database.deleted,
+    others: [
+      ...functions.map((name) => `function ${name}`),
+      ...[...app.parts, ...parts].map(({ title }) => title),
+    ],
+    kept: [
+      ...queues.kept,
+      ...database.kept,
+      ...existing.filter((name) => inventory.topics.has(name)).map(KEPT.topic),
+      ...(names.functions.some((name) => name !== 'desk-worker' && !Object.hasOwn(config.functions, name))
+        ? ['any topic that only a retired function used, because the file no longer names it']
+        : []),
+      ...app.kept,
+      KEPT.apis,
+    ],
+    apply: async () =>
+      apply().catch((cause: unknown) => {
+        throw new Error(
+          `${(cause as Error).message}\nThe removal stopped. Fix this error and repeat the command to continue.`,
+          { cause },
+        );
+      }),
+  };
+}
+
+/** Throws if the file does not describe the deployed functions, because it would then name the wrong resources. */
+function findFunctions(config: Config, inventory: Inventory, names: Names): readonly string[] {
+  const namesakes = inventory.otherFunctions.filter(
+    (each) => regionOf(each) === config.region && names.functions.includes(basename(each.name)),
+  );
+  const functions = [...inventory.functions, ...namesakes];
+  rejectTerraform('function', functions);
+  const foreign = namesakes.find((each) => !('DESK_DESCRIPTION' in variablesOf(each)));
+  if (foreign !== undefined) {
+    throw new Error(
+      `The function "${basename(foreign.name)}" in ${config.project} runs another program, so nothing was removed. Check the project and the function names in the file.`,
+    );
+  }
+  const wanted = layoutOf(config, deriveTopology(config));
+  const changes = compareLayouts(deployedLayout({ ...inventory, subscriptions: new Map() }, wanted), wanted);
+  if (changes.length > 0) {
+    throw new Error(
+      [
+        'The file differs from the deployment, so nothing was removed. Restore the file that was deployed.',
+        ...changes.map(({ problem }) => `  ${problem}`),
+      ].join('\n'),
+    );
+  }
+  return functions.map(({ name }) => basename(name));
+}
+
+async function findParts(project: GcloudProject, config: Config, names: Names): Promise<readonly Part[]> {
+  const location = `--location=${config.region}`;
+  const findMonitoring = async (
+    noun: string,
+    group: readonly string[],
+    isOurs: (title: string) => boolean,
+  ) => {
+    const rows = await project
+      .rows('monitoring', 'name,displayName', ...group, 'list')
+      .catch((error: unknown) => {
+        // A deployment without alerts needs no monitoring role.
+        if (config.alerts === false && /PERMISSION_DENIED|not have permission/.test(String(error))) return [];
+        throw error;
+      });
+    return rows.flatMap(([name = '', title = '']) =>
+      isOurs(title) ? [{ title: `${noun} "${title}"`, command: [...group, 'delete', name] }] : [],
+    );
+  };
+  const [jobs, alerts, dashboards, accounts] = await Promise.all([
+    project.ids('cloudscheduler', 'scheduler', 'jobs', 'list', location),
+    findMonitoring('alert', ['alpha', 'monitoring', 'policies'], (title) => title.startsWith(`${PRODUCT}: `)),
+    findMonitoring('dashboard', ['monitoring', 'dashboards'], (title) => title === PRODUCT),
+    listAccounts(project),
+  ]);
+  return [
+    ...names.functions
+      .map((name) => `${name}-sweep`)
+      .filter((job) => jobs.includes(job))
+      .map((job) => ({
+        title: `Scheduler job ${job}`,
+        command: ['scheduler', 'jobs', 'delete', job, location],
+      })),
+    ...alerts,
+    ...dashboards,
+    ...names.accounts.flatMap((id) => {
+      const email = accounts.get(id)?.email;
+      return email === undefined
+        ? []
+        : [{ title: `service account ${id}`, command: ['iam', 'service-accounts', 'delete', email] }];
+    }),
+  ];
+}
+
+async function findQueues(project: GcloudProject, config: Config, { hasRepublisher }: Names) {
+  const found = await project.ids('cloudtasks', 'tasks', 'queues', 'list', `--location=${config.region}`);
+  const isUsed = { delay: hasRepublisher, wake: deriveTopology(config).queues.wake !== undefined };
+  const queues = (['delay', 'wake'] as const).filter((name) => found.includes(name));
+  return {
+    emptied: queues.filter((name) => isUsed[name]),
+    kept: queues
+      .filter((name) => !isUsed[name])
+      .map((name) => `the queue ${name}, which the file does not use`),
+  };
+}
+
+/** Nothing proves that the script created a database, so only a database with the default name is deleted. */
+async function findDatabase(project: GcloudProject, { database: { name, existing } }: Config) {
+  const found = await project.ids('firestore', 'firestore', 'databases', 'list');
+  if (!found.includes(name)) return { deleted: undefined, kept: [] };
+  return name === PRODUCT && !existing
+    ? { deleted: name, kept: [] }
+    : { deleted: undefined, kept: [KEPT.database(name)] };
+}
+
+async function findApp(project: GcloudProject, { republisher: { service } }: Config) {
+  const [versions, roles] = await Promise.all([
+    service === 'default' ? [] : project.appVersions(service, 'all'),
+    project.ids('iam', 'iam', 'roles', 'list'),
+  ]);
+  const isShared = versions.some(({ isOurs }) => !isOurs);
+  const part: Part = {
+    title: `App Engine service ${service}`,
+    command: ['app', 'services', 'delete', service],
+  };
+  return {
+    parts: versions.length === 0 || isShared ? [] : [part],
+    kept: [
+      ...(isShared ? [`the App Engine service ${service}, because it has versions of another program`] : []),
+      ...(roles.includes(TASKS_ROLE) ? [KEPT.role(TASKS_ROLE), KEPT.app, KEPT.defaultAccountGrants] : []),
+    ],
+  };
+}
+
+/** The script removes only the grants that today's file needs. */
+async function removeProjectGrants(project: GcloudProject, names: Names): Promise<void> {
+  // A domain-scoped project, example.com:shop, is written shop.example.com in addresses.
+  const domain = `${project.id.split(':').toReversed().join('.')}.iam.gserviceaccount.com`;
+  const emails = new Set(names.accounts.map((id) => `${id}@${domain}`));
+  const command = ['projects', 'get-iam-policy', project.id, '--flatten=bindings[].members'];
+  for (const [role, member = ''] of await project.rows(
+    'cloudresourcemanager',
+    'bindings.role,bindings.members',
+    ...command,
+  )) {
+    // IAM renames a deleted account to deleted:serviceAccount:EMAIL?uid=NUMBER.
+    if (!emails.has(/serviceAccount:([^?]+)/.exec(member)?.[1] ?? '')) continue;
+    await project.runIfPresent(
+      'projects',
+      'remove-iam-policy-binding',
+      project.id,
+      `--member=${member}`,
+      `--role=${role}`,
+      '--all',
+    );
+  }
+}
