@@ -68,6 +68,14 @@ test('fails at once on a fault, even if something else is not ready', async () =
   }
 });
 
+test('passes if a call fails only once', async () => {
+  const errors = [new Error('timeout')];
+  const failsOnce: Change = (w) =>
+    (w.claim = async () => (errors.length > 0 ? Promise.reject(errors.pop()) : undefined));
+  assert.partialDeepStrictEqual(await run(1, failsOnce), { code: 0, minutes: 0 });
+  assert.deepEqual(errors, []);
+});
+
 test('ends after ten minutes with the exit code of desk doctor', async () => {
   for (const [problem, expected] of [
     [ttlBuilding, 0],

@@ -2,7 +2,7 @@
 import { sleep } from '../core/clock.ts';
 import { doctor } from '../desk/actions/diagnosis.ts';
 import type { Deployment } from '../desk/core/deployment.ts';
-import { examine, hasPassed } from '../desk/diagnosis/doctor.ts';
+import { type Diagnosis, examine, hasPassed } from '../desk/diagnosis/doctor.ts';
 import { type Output, printView } from './run-desk.ts';
 
 /** A new IAM grant can take seven minutes to apply: https://cloud.google.com/iam/docs/access-change-propagation */
@@ -20,11 +20,12 @@ export async function doctorAfterDeploy(
   const { clock } = deployment;
   const deadline = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
   for (let previous = ''; ; await sleep(clock, POLL_INTERVAL_MS)) {
-    const diagnosis = await examine(deployment);
-    const { at, findings } = diagnosis;
+    let diagnosis = await examine(deployment);
+    // The wait makes thousands of calls, and one lost call must not fail the deployment.
+    if (hasFault(diagnosis)) diagnosis = await examine(deployment);
+    const { findings } = diagnosis;
     const pending = [...new Set(findings.flatMap(({ awaits }) => awaits ?? []))].toSorted().join(', ');
-    const hasFault = !hasPassed({ at, findings: findings.filter(({ awaits }) => awaits === undefined) });
-    const isWaiting = pending !== '' && !hasFault;
+    const isWaiting = pending !== '' && !hasFault(diagnosis);
     if (!isWaiting || clock.monotonic() >= deadline) {
       printView(output, [
         ...doctor.view(diagnosis, { all: false }).filter((block) => typeof block === 'object'),
@@ -38,6 +39,9 @@ export async function doctorAfterDeploy(
     previous = pending;
   }
 }
+
+const hasFault = ({ at, findings }: Diagnosis): boolean =>
+  !hasPassed({ at, findings: findings.filter(({ awaits }) => awaits === undefined) });
 
 const timeoutText = (pending: string): string =>
   `Still not ready after ${MAX_WAIT_MINUTES} minutes: waiting for ${pending}. Run "desk doctor" again later.`;

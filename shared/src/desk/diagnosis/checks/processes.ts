@@ -218,13 +218,16 @@ export const PROCESSES: Checks = {
         enabled === true && !validity?.code && JSON.stringify(conditions).includes(quoted),
     );
     if (watching.length === 0)
-      yield warn(`No alert watches ${idOf(source)}.`, 'Deploy the monitoring module.');
+      yield warn(
+        `No alert watches ${idOf(source)}.`,
+        'Turn on alerts in the config file, or deploy the monitoring module.',
+      );
     else if (watching.some(({ notificationChannels = [] }) => notificationChannels.length > 0))
       yield ok(`An alert with a notification channel watches ${idOf(source)}.`);
     else
       yield warn(
         `The alerts on ${idOf(source)} have no notification channel.`,
-        'Set notification_channels in the monitoring module.',
+        'Set alerts.channels in the config file, or notification_channels in the monitoring module.',
       );
   },
 };
