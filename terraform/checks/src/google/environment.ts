@@ -27,7 +27,7 @@ const PROVIDER_ENDPOINTS = {
   SECRET_MANAGER: 'secretmanager/v1',
   SERVICE_NETWORKING: 'servicenetworking/v1',
   SERVICE_USAGE: 'serviceusage/v1',
-  SQL: 'sqladmin/v1beta4',
+  SQL: 'sqladmin/sql/v1beta4',
   STORAGE: 'storage/v1',
 };
 

@@ -65,7 +65,7 @@ async function readCall(request: IncomingMessage, url: URL, address: string): Pr
     api,
     method: request.method ?? '',
     // Some of the provider's clients add the version to an endpoint that already has one.
-    path: path.replace(/^.*?\/v\d\w*\/((sql\/)?v\d\w*\/)?/, ''),
+    path: path.replace(/^.*?\/v\d\w*\/(v\d\w*\/)?/, ''),
     query: url.searchParams,
     body: parseBody(request.headers['content-type'] ?? '', content),
     origin: url.origin,
@@ -80,7 +80,8 @@ export async function googleApis(
   const cloud = createCloud(options);
   const calls: GoogleApis['calls'][number][] = [];
   const strays: string[] = [];
-  const server = createServer();
+  // No timeouts: the provider does not retry a write to a connection that the server has just closed.
+  const server = createServer({ keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   const address = `127.0.0.1:${port}`;

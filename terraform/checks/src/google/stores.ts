@@ -44,7 +44,7 @@ function olderMethod(cloud: Cloud, request: Request, isCollection: boolean, outp
     if (action === 'GET') return listReply('items', cloud.children(key));
     const created = `${key}/${stringOf(body['name'])}`;
     if (cloud.resources.has(created)) return alreadyExists();
-    cloud.resources.set(created, { ...body, ...outputs });
+    cloud.resources.set(created, { ...body, ...outputs, selfLink: `${request.origin}/${created}` });
     return done;
   }
   const found = cloud.resources.get(key);
