@@ -1,9 +1,8 @@
 /** Every part of every release's API is still there. Additions pass. cli.ts records a release. */
 import assert from 'node:assert/strict';
-import { globSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { before, describe, it } from 'node:test';
-import { readLines, RELEASES, ROOT } from './checkout.ts';
+import { readLines, RELEASES, releasesWith, ROOT } from './checkout.ts';
 import { hasBash } from './commands.ts';
 import type { Breaks } from './compare-types.ts';
 import { EXCEPTIONS } from './exceptions.ts';
@@ -12,7 +11,7 @@ import { mentionedNames } from './source-names.ts';
 import { probeSurface } from './surface.ts';
 import { isRequirement, newRequirements } from './terraform.ts';
 
-const releases = globSync('*/api', { cwd: RELEASES }).map((folder) => dirname(folder));
+const releases = releasesWith('api');
 const skipsDeployScript = !hasBash();
 
 const recorded = (release: string): string[] =>
@@ -42,7 +41,7 @@ describe('the released APIs', () => {
   });
 
   it('are recorded', () =>
-    assert.ok(releases.length >= 2, `proofs/releases has only ${releases.join(', ')}`));
+    assert.ok(releases.length >= 3, `proofs/releases has only ${releases.join(', ')}`));
 
   if (skipsDeployScript) it('include the flags of deploy/gcloud.sh', { skip: 'needs bash 4.4' });
 

@@ -1,7 +1,7 @@
 /** Finds the parts of an installed checkout by package name, so that the probes do not depend on its layout. */
-import { readFileSync, realpathSync } from 'node:fs';
+import { globSync, readFileSync, realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
@@ -23,6 +23,13 @@ type Manifest = Readonly<{
   scripts?: Readonly<Record<string, string>>;
   exports?: Readonly<Record<string, Readonly<{ source: string }>>>;
 }>;
+
+/** Returns the releases that have a record at `path`. Throws if none has, so that a test cannot pass without one. */
+export function releasesWith(path: string): string[] {
+  const found = globSync(`*/${path}`, { cwd: RELEASES });
+  if (found.length === 0) throw new Error(`No folder in ${RELEASES} has ${path}.`);
+  return found.map((record) => record.slice(0, record.indexOf(sep)));
+}
 
 export const packageFolder = (root: string, name: string): string =>
   realpathSync(join(root, 'node_modules', name));

@@ -3,8 +3,16 @@ import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { binFile, EMULATOR, ENVIRONMENT, LIBRARY, packageFolder, readManifest } from './checkout.ts';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import {
+  binFile,
+  EMULATOR,
+  ENVIRONMENT,
+  entryPoints,
+  LIBRARY,
+  packageFolder,
+  readManifest,
+} from './checkout.ts';
 import type { Outcome, Request, Run } from './run-entry.ts';
 
 /** The entries that a checkout has, and the error for each entry that was tried and rejected. */
@@ -116,12 +124,19 @@ async function spawnEach(root: string, lines: readonly Line[], folder: string): 
   return verdicts;
 }
 
+function sagaModule(root: string): string {
+  const entry = pathToFileURL(entryPoints(root, LIBRARY).get(`${LIBRARY}/sagas`) ?? '');
+  return `import { defineSaga } from ${JSON.stringify(entry)};
+    export default [defineSaga('order', { version: 1, deadline: '1d' }).pivot('charge', { topic: 'payments', do: () => 1 })];`;
+}
+
 /** Yields `run LINE` for each accepted line, and `reads SERVICE NAME` for each variable that a service read. */
 export async function probeCommands(root: string, texts: readonly string[]): Promise<Probed> {
   const folder = mkdtempSync(join(tmpdir(), 'api-commands-'));
   // The files that the command lines name.
   writeFileSync(join(folder, 'empty.json'), '{}');
   writeFileSync(join(folder, 'empty.mjs'), 'export default [];');
+  writeFileSync(join(folder, 'sagas.mjs'), sagaModule(root));
   try {
     const groups = [...Map.groupBy(texts.map(parseLine), ({ program }) => program)];
     const verdicts = await Promise.all(

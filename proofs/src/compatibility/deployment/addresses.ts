@@ -1,0 +1,97 @@
+/**
+ * Lists the Terraform addresses of the resources that hold data or an identity, and follows `moved` blocks. Terraform
+ * destroys a resource whose address disappears. The modules are only parsed, so `[*]` stands for the keys of `for_each`.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parse } from '@cdktf/hcl2json';
+
+type Block = Readonly<{ count?: unknown; for_each?: unknown; source?: string }>;
+type Blocks = Readonly<Record<string, readonly Block[]>>;
+type Move = Readonly<{ from: string; to: string }>;
+type Parsed = Readonly<{
+  resource?: Readonly<Record<string, Blocks>>;
+  module?: Blocks;
+  moved?: readonly Move[];
+}>;
+
+export type Layout = Readonly<{ addresses: readonly string[]; moves: readonly Move[] }>;
+
+const STATEFUL_TYPES = new Set([
+  'google_app_engine_application',
+  'google_cloud_tasks_queue',
+  'google_firestore_database',
+  'google_pubsub_subscription',
+  'google_pubsub_topic',
+  'google_redis_instance',
+  'google_service_account',
+  'google_sql_database',
+  'google_sql_database_instance',
+  'google_sql_user',
+  'google_storage_bucket',
+]);
+
+function instanceKey(block: Block): string {
+  if (block.for_each !== undefined) return '[*]';
+  return block.count === undefined ? '' : '[0]';
+}
+
+async function readLayout(folder: string, prefix: string): Promise<Layout> {
+  const files = readdirSync(folder).filter((file) => file.endsWith('.tf'));
+  const text = files.map((file) => readFileSync(join(folder, file), 'utf8')).join('\n');
+  const { resource = {}, module = {}, moved = [] } = (await parse('module.tf', text)) as Parsed;
+  const absolute = (reference: string): string => prefix + reference.replace(/^\$\{(.*)\}$/, '$1');
+  const moves = moved.map(({ from, to }) => ({ from: absolute(from), to: absolute(to) }));
+  const addresses = Object.entries(resource)
+    .filter(([type]) => STATEFUL_TYPES.has(type))
+    .flatMap(([type, blocks]) =>
+      Object.entries(blocks).map(([name, [block = {}]]) => `${prefix}${type}.${name}${instanceKey(block)}`),
+    );
+  for (const [name, [block = {}]] of Object.entries(module)) {
+    const child = await readLayout(
+      join(folder, block.source ?? ''),
+      `${prefix}module.${name}${instanceKey(block)}.`,
+    );
+    addresses.push(...child.addresses);
+    moves.push(...child.moves);
+  }
+  return { addresses, moves };
+}
+
+/** Users can call every module directly, so each address starts with `module.NAME` of a folder in terraform/modules. */
+export async function probeLayout(root: string): Promise<Layout> {
+  const modules = join(root, 'terraform/modules');
+  const layouts: Layout[] = [];
+  for (const name of readdirSync(modules))
+    layouts.push(await readLayout(join(modules, name), `module.${name}.`));
+  return {
+    addresses: layouts.flatMap(({ addresses }) => addresses).toSorted(),
+    moves: layouts.flatMap(({ moves }) => moves),
+  };
+}
+
+/** A move without keys applies to all instances. If either end has a key, it applies to one instance. */
+function applies({ from, to }: Move, address: string): boolean {
+  if (!address.startsWith(from)) return false;
+  const next = address.charAt(from.length);
+  return next === '' || next === '.' || (next === '[' && !from.endsWith(']') && !to.endsWith(']'));
+}
+
+function followMoves(address: string, moves: readonly Move[]): string {
+  const move = moves.find((one) => applies(one, address));
+  if (move === undefined) return address;
+  const moved = move.to.replaceAll(/\[".*?"\]/g, '[*]') + address.slice(move.from.length);
+  return followMoves(
+    moved,
+    moves.filter((one) => one !== move),
+  );
+}
+
+/** Terraform needs no `moved` block if a resource gains or loses `count`. A module does need one. */
+const withoutCount = (address: string): string => address.replace(/\[0\]$/, '');
+
+/** Returns the released addresses whose resources Terraform would destroy. */
+export function lostAddresses(released: readonly string[], { addresses, moves }: Layout): string[] {
+  const current = new Set(addresses.map(withoutCount));
+  return released.filter((address) => !current.has(withoutCount(followMoves(address, moves))));
+}
