@@ -3,15 +3,20 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { test } from 'node:test';
+import { test, type TestContext } from 'node:test';
 import { v1 } from '@google-cloud/pubsub';
 import { startStack, until } from 'pubsub-guarantees-emulator';
 import { clientOf } from '../../../servers/firestore-servers.ts';
 import { pubsubOptions, SNAPSHOT } from './backends/emulator.ts';
-import { readRecording } from './recordings.ts';
+import { type Release, RELEASES, readRecording } from './recordings.ts';
 import { PROJECT, SOURCE } from './scenario.ts';
 
-test('the local stack continues a state that release ac5f078a saved', async (t) => {
+for (const release of RELEASES) {
+  test(`the local stack continues a state that release ${release.commit} saved`, (t) =>
+    continueState(t, release));
+}
+
+async function continueState(t: TestContext, release: Release): Promise<void> {
   const dispatched: string[] = [];
   const target = createServer((request, response) => {
     void text(request).then((body) => {
@@ -21,7 +26,7 @@ test('the local stack continues a state that release ac5f078a saved', async (t) 
   });
   await once(target.listen(0, '127.0.0.1'), 'listening');
   t.after(() => target.close());
-  const state = JSON.parse(readRecording('emulator/stack.json'));
+  const state = JSON.parse(readRecording(release, 'emulator/stack.json'));
   // A stack never goes back in time, so the machine's date must be that of the recording.
   const realNow = Date.now;
   const ageMs = realNow() - state.now;
@@ -54,4 +59,4 @@ test('the local stack continues a state that release ac5f078a saved', async (t) 
   await stack.clock.advance(3_600_000);
   await until(() => dispatched.length > 0, 'the task is dispatched');
   assert.deepEqual(dispatched, ['reminder']);
-});
+}

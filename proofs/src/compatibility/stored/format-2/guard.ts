@@ -1,10 +1,14 @@
 /** The tests that every store runs on its recordings. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { readScenario } from './recordings.ts';
+import { type Release, readIndex, readScenario, scenariosOf } from './recordings.ts';
 import { type Backend, type Database, type Dump, type InTransit, type Run, startRun } from './scenario.ts';
 
-export async function guardRecordings<Stores>(t: TestContext, backend: Backend<Stores>): Promise<void> {
+export async function guardRecordings<Stores>(
+  t: TestContext,
+  release: Release,
+  backend: Backend<Stores>,
+): Promise<void> {
   async function withDatabase<Result>(
     dump: Dump | undefined,
     work: (database: Database<Stores>, run: Run) => Promise<Result>,
@@ -19,9 +23,16 @@ export async function guardRecordings<Stores>(t: TestContext, backend: Backend<S
     }
   }
 
-  for (const scenario of backend.scenarios) {
+  const scenarios = scenariosOf(release, backend);
+  assert.deepEqual(
+    scenarios.map(({ name }) => name).toSorted(),
+    Object.keys(readIndex(release, backend.name)).toSorted(),
+    'Every recording needs its scenario, and every scenario its recording.',
+  );
+
+  for (const scenario of scenarios) {
     const { name, outcome } = scenario;
-    const recorded = readScenario(backend, name);
+    const recorded = readScenario(release, backend, name);
     let recordedFields: readonly string[] = [];
     let hasMigration = false;
 

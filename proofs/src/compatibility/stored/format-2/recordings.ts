@@ -1,8 +1,22 @@
-/** Writes and reads the files in `releases/ac5f078a/stored`. */
+/** Writes and reads the files in `releases/COMMIT/stored`. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { type Backend, type Dump, type InTransit, startRun, textOf } from './scenario.ts';
+import { type Backend, type Dump, type InTransit, type Scenario, startRun, textOf } from './scenario.ts';
 
-const ROOT = new URL('../../../../releases/ac5f078a/stored/', import.meta.url);
+/** `format` numbers the releases' stored data as a whole. Each kind of record also has its own version. */
+export type Release = Readonly<{ commit: string; format: number }>;
+
+/** Format 1 is too different for these scenarios, and has its own tests. */
+export const RELEASES: readonly Release[] = [
+  { commit: 'ac5f078a', format: 2 },
+  { commit: 'cd87276a', format: 3 },
+];
+
+const fileOf = ({ commit }: Release, path: string): URL =>
+  new URL(`../../../../releases/${commit}/stored/${path}`, import.meta.url);
+
+/** Returns the scenarios that the release can write. */
+export const scenariosOf = <Stores>(release: Release, backend: Backend<Stores>): Scenario<Stores>[] =>
+  backend.scenarios.filter(({ sinceFormat = 2 }) => sinceFormat <= release.format);
 
 /** Each folder's `index.json` has one entry per scenario. Message data is UTF-8, and task bodies are base64. */
 type Entry = Readonly<{
@@ -11,27 +25,28 @@ type Entry = Readonly<{
   tasks: readonly Readonly<{ name: string; scheduleTimeMs: number; body: string }>[];
 }>;
 
-export const readRecording = (path: string): string => readFileSync(new URL(path, ROOT), 'utf8');
+export const readRecording = (release: Release, path: string): string =>
+  readFileSync(fileOf(release, path), 'utf8');
 
 /** Puts each field on its own line, so that recordings can be compared. An object with one field stays on one line. */
 function indentJson(text: string): string {
   return JSON.stringify(JSON.parse(text), null, 2).replaceAll(/\{\n +(".*)\n +\}/g, '{ $1 }');
 }
 
-export function writeRecording(path: string, text: string): void {
-  const file = new URL(path, ROOT);
+export function writeRecording(release: Release, path: string, text: string): void {
+  const file = fileOf(release, path);
   mkdirSync(new URL('.', file), { recursive: true });
   writeFileSync(file, `${path.endsWith('.json') ? indentJson(text) : text.trimEnd()}\n`);
 }
 
-export async function recordScenarios<Stores>(backend: Backend<Stores>): Promise<void> {
+export async function recordScenarios<Stores>(release: Release, backend: Backend<Stores>): Promise<void> {
   const index: Record<string, Entry> = {};
-  for (const scenario of backend.scenarios) {
+  for (const scenario of scenariosOf(release, backend)) {
     const database = await backend.open();
     const run = startRun(database.clock);
     try {
       await scenario.write(database.stores, run);
-      writeRecording(`${backend.name}/${scenario.name}.${backend.extension}`, await database.dump());
+      writeRecording(release, `${backend.name}/${scenario.name}.${backend.extension}`, await database.dump());
       index[scenario.name] = {
         recordedAt: new Date(database.clock.now()).toISOString(),
         messages: run.publisher.published.map((sent) => ({ ...sent, data: textOf(sent) })),
@@ -45,14 +60,21 @@ export async function recordScenarios<Stores>(backend: Backend<Stores>): Promise
       await database.close();
     }
   }
-  writeRecording(`${backend.name}/index.json`, JSON.stringify(index));
+  writeRecording(release, `${backend.name}/index.json`, JSON.stringify(index));
 }
 
-export function readScenario<Stores>(backend: Backend<Stores>, name: string): Dump & InTransit {
-  const entry = (JSON.parse(readRecording(`${backend.name}/index.json`)) as Record<string, Entry>)[name];
+export const readIndex = (release: Release, store: string): Record<string, Entry> =>
+  JSON.parse(readRecording(release, `${store}/index.json`));
+
+export function readScenario<Stores>(
+  release: Release,
+  backend: Backend<Stores>,
+  name: string,
+): Dump & InTransit {
+  const entry = readIndex(release, backend.name)[name];
   if (entry === undefined) throw new Error(`${backend.name}/${name} has not been recorded. Run record.ts.`);
   return {
-    text: readRecording(`${backend.name}/${name}.${backend.extension}`),
+    text: readRecording(release, `${backend.name}/${name}.${backend.extension}`),
     atMs: Date.parse(entry.recordedAt),
     messages: entry.messages.map((sent) => ({ ...sent, data: Buffer.from(sent.data) })),
     tasks: entry.tasks.map((task) => ({ ...task, body: Buffer.from(task.body, 'base64') })),

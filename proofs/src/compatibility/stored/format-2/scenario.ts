@@ -49,6 +49,11 @@ export type Scenario<Stores> = Readonly<{
   name: string;
   /** Completes the test's title. */
   outcome: string;
+  /**
+   * The first format that has these records (default 2). Load an entry point that earlier releases lack with
+   * `import()`, so that the recorder still runs for them.
+   */
+  sinceFormat?: number;
   write(stores: Stores, run: Run): Promise<void>;
   resume(stores: Stores, run: Run, inTransit: InTransit): Promise<void>;
 }>;

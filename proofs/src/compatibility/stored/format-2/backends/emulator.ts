@@ -3,7 +3,7 @@ import { v1 } from '@google-cloud/pubsub';
 import { credentials } from '@grpc/grpc-js';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
 import { freePort, seedFrom, type Stack, startStack } from 'pubsub-guarantees-emulator';
-import { writeRecording } from '../recordings.ts';
+import { type Release, writeRecording } from '../recordings.ts';
 import { PROJECT, SOURCE, topic } from '../scenario.ts';
 
 export const SNAPSHOT = `projects/${PROJECT}/snapshots/start`;
@@ -14,7 +14,7 @@ export function pubsubOptions({ addresses }: Stack) {
   return { projectId: PROJECT, servicePath, port: Number(port), sslCreds: credentials.createInsecure() };
 }
 
-export async function recordEmulator(): Promise<void> {
+export async function recordEmulator(release: Release): Promise<void> {
   const seed = seedFrom({
     project: PROJECT,
     topics: { orders: { subscriptions: { shop: {} } } },
@@ -43,7 +43,7 @@ export async function recordEmulator(): Promise<void> {
       scheduleTimeMs: stack.clock.now() + 3_600_000,
       body: Buffer.from('reminder'),
     });
-    writeRecording('emulator/stack.json', [...stack.saveAsText()].join(''));
+    writeRecording(release, 'emulator/stack.json', [...stack.saveAsText()].join(''));
   } finally {
     await Promise.all([publisher.close(), subscriber.close(), tasks.close()]);
     await stack.close();

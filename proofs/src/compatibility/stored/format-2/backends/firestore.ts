@@ -10,7 +10,7 @@ import { firestoreSagas, firestoreStepRecords, firestoreTraces } from 'pubsub-gu
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { clientOf } from '../../../../servers/firestore-servers.ts';
 import { dumpDocuments } from '../../documents.ts';
-import { recordScenarios } from '../recordings.ts';
+import { type Release, recordScenarios } from '../recordings.ts';
 import {
   type Backend,
   type Database,
@@ -18,12 +18,14 @@ import {
   type Dump,
   type TransactionalStores,
 } from '../scenario.ts';
+import { appScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { delaysScenario } from '../scenarios/delays.ts';
-import { deskScenario } from '../scenarios/desk.ts';
+import { deskScenario, editedDeadLettersScenario } from '../scenarios/desk.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
+import { debounceScenario, latestScenario } from '../scenarios/policies.ts';
 import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
-import { countersScenario, streamsScenario } from '../scenarios/streams.ts';
+import { countersScenario, fastHoldScenario, streamsScenario } from '../scenarios/streams.ts';
 
 const START_MS = Date.UTC(2026, 0, 1);
 /** Generous, so that a busy machine does not fail a scenario. */
@@ -85,9 +87,15 @@ export function firestoreBackend(): Backend<Stores> {
       sagasScenario<Transaction>(),
       tracesScenario<Transaction>(),
       deskScenario,
+      editedDeadLettersScenario,
+      fastHoldScenario,
+      debounceScenario,
+      latestScenario,
+      appScenario,
     ],
     open,
   };
 }
 
-export const recordFirestore = (): Promise<void> => recordScenarios(firestoreBackend());
+export const recordFirestore = (release: Release): Promise<void> =>
+  recordScenarios(release, firestoreBackend());

@@ -11,7 +11,7 @@ import { silent, systemClock } from 'pubsub-guarantees';
 import type { JobStore } from 'pubsub-guarantees/jobs';
 import { migrateMongodbJobs, mongodbJobs } from 'pubsub-guarantees/jobs/mongodb';
 import { startMongodb } from '../../../../servers/mongodb-server.ts';
-import { readRecording, recordScenarios, writeRecording } from '../recordings.ts';
+import { type Release, readRecording, recordScenarios, writeRecording } from '../recordings.ts';
 import type { Backend } from '../scenario.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { shiftTimes } from './shift-times.ts';
@@ -36,7 +36,10 @@ async function loadCollections(db: Db, text: string): Promise<void> {
   }
 }
 
-export function mongodbBackend(client: MongoClient): Backend<{ jobs: JobStore<ClientSession> }> {
+export function mongodbBackend(
+  release: Release,
+  client: MongoClient,
+): Backend<{ jobs: JobStore<ClientSession> }> {
   let databases = 0;
   return {
     name: 'mongodb',
@@ -44,7 +47,10 @@ export function mongodbBackend(client: MongoClient): Backend<{ jobs: JobStore<Cl
     scenarios: [jobsScenario<ClientSession>()],
     async open(dump) {
       const db = client.db(`scenario_${(databases += 1)}`);
-      await loadCollections(db, dump === undefined ? readRecording('mongodb/schema.json') : shiftTimes(dump));
+      await loadCollections(
+        db,
+        dump === undefined ? readRecording(release, 'mongodb/schema.json') : shiftTimes(dump),
+      );
       return {
         clock: systemClock(),
         stores: { jobs: mongodbJobs(db, { callTimeout: '60s', rescueAfterStart: '0s', log: silent }) },
@@ -74,10 +80,10 @@ export async function withMongodb(work: (client: MongoClient) => Promise<void>):
   }
 }
 
-export function recordMongodb(): Promise<void> {
+export function recordMongodb(release: Release): Promise<void> {
   return withMongodb(async (client) => {
     await migrateMongodbJobs(client.db());
-    writeRecording('mongodb/schema.json', await dumpCollections(client.db()));
-    await recordScenarios(mongodbBackend(client));
+    writeRecording(release, 'mongodb/schema.json', await dumpCollections(client.db()));
+    await recordScenarios(release, mongodbBackend(release, client));
   });
 }

@@ -25,16 +25,18 @@ import {
   type RunningPostgres,
   startPostgres,
 } from '../../../../servers/postgres-server.ts';
-import { readRecording, recordScenarios, writeRecording } from '../recordings.ts';
+import { type Release, readRecording, recordScenarios, writeRecording } from '../recordings.ts';
 import { type Backend, PROJECT, type TransactionalStores } from '../scenario.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
 import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
+import { sqlJobsScenario, sqlOutboxScenario } from '../scenarios/sql.ts';
 import { shiftTimes } from './shift-times.ts';
 
 type Address = RunningPostgres['config'];
-type Stores = TransactionalStores<PostgresTransaction> & Readonly<{ jobs: JobStore<PostgresTransaction> }>;
+type Stores = TransactionalStores<PostgresTransaction> &
+  Readonly<{ pool: Pool; jobs: JobStore<PostgresTransaction> }>;
 
 const TABLES = `select format('%I.%I', schemaname, tablename) as name from pg_tables
   where schemaname in ('claims', 'inbox', 'outbox', 'sagas', 'jobs') and tablename <> 'job_sample'`;
@@ -76,6 +78,7 @@ function openStores(pool: Pool): Stores {
   const options = { projectId: PROJECT, callTimeout } as const;
   const outbox = postgresOutbox(pool, options);
   return {
+    pool,
     transact: <Result>(work: (transaction: PostgresTransaction) => Promise<Result>) =>
       inTransaction(pool, async (transaction) => {
         const result = await work(transaction);
@@ -94,10 +97,11 @@ function openStores(pool: Pool): Stores {
 
 /** Loads the recorded schema into the server's default template, which every new database then copies. */
 export async function postgresBackend(
+  release: Release,
   binaries: PostgresBinaries,
   { config }: RunningPostgres,
 ): Promise<Backend<Stores>> {
-  await execute({ ...config, database: 'template1' }, readRecording('postgres/schema.sql'));
+  await execute({ ...config, database: 'template1' }, readRecording(release, 'postgres/schema.sql'));
   let databases = 0;
   return {
     name: 'postgres',
@@ -109,6 +113,8 @@ export async function postgresBackend(
       sagasScenario<PostgresTransaction>(),
       tracesScenario<PostgresTransaction>(),
       jobsScenario<PostgresTransaction>(),
+      sqlOutboxScenario,
+      sqlJobsScenario,
     ],
     async open(dump) {
       const address = { ...config, database: `scenario_${(databases += 1)}` };
@@ -137,7 +143,7 @@ export async function postgresBackend(
   };
 }
 
-export async function recordPostgres(): Promise<void> {
+export async function recordPostgres(release: Release): Promise<void> {
   const [binaries] = postgresBinaries();
   if (binaries === undefined) throw new Error('Install Postgres and pg_dump to record Postgres.');
   const server = await startPostgres(binaries);
@@ -145,8 +151,8 @@ export async function recordPostgres(): Promise<void> {
     const pool = new Pool(server.config);
     await migrateAll(pool);
     await pool.end();
-    writeRecording('postgres/schema.sql', pgDump(binaries, server.config));
-    await recordScenarios(await postgresBackend(binaries, server));
+    writeRecording(release, 'postgres/schema.sql', pgDump(binaries, server.config));
+    await recordScenarios(release, await postgresBackend(release, binaries, server));
   } finally {
     await server.close();
   }

@@ -4,7 +4,7 @@ import { systemClock } from 'pubsub-guarantees';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
 import { startRedis } from '../../../../dedup/redis-server.ts';
-import { recordScenarios } from '../recordings.ts';
+import { type Release, recordScenarios } from '../recordings.ts';
 import { type Backend, DOWNTIME_MS } from '../scenario.ts';
 import { claimsScenario } from '../scenarios/claims.ts';
 
@@ -53,4 +53,4 @@ export function redisBackend(): Backend<{ claims: ClaimStore }> {
   };
 }
 
-export const recordRedis = (): Promise<void> => recordScenarios(redisBackend());
+export const recordRedis = (release: Release): Promise<void> => recordScenarios(release, redisBackend());

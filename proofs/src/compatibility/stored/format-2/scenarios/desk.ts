@@ -46,6 +46,26 @@ async function listKeys(desk: Desk, state: string): Promise<string[]> {
   return deadLetters.map(({ key }) => key).toSorted();
 }
 
+async function storeDeadLetters(desk: Desk, run: Run): Promise<void> {
+  const reject = deadLettering(run.publisher, topic('dead'));
+  for (const id of ['a', 'b', 'c']) {
+    const error = new PermanentError(id === 'c' ? 'NO_STOCK' : 'SPAM', 'The order was rejected.');
+    await reject(async () => deadLetter(error))(message(run, `order ${id}`, { dedupId: id }), run.context());
+  }
+  for (const [index, { data, attributes }] of run.publisher.published.entries()) {
+    const letter = { ...message(run, String(index), attributes), data: Buffer.from(data) };
+    assert.deepEqual(await keepDeadLetters(desk)(letter, run.context()), ack());
+  }
+}
+
+async function findId(desk: Desk, key: string, state: string): Promise<string | undefined> {
+  const { deadLetters } = await act<{ deadLetters: { id: string }[] }>(desk, 'dead-letters list', {
+    key,
+    state,
+  });
+  return deadLetters[0]?.id;
+}
+
 export const deskScenario: Scenario<Stores> = {
   name: 'desk',
   outcome:
@@ -53,18 +73,7 @@ export const deskScenario: Scenario<Stores> = {
 
   write: (stores, run) =>
     withDesk(stores, run, async (desk) => {
-      const reject = deadLettering(run.publisher, topic('dead'));
-      for (const id of ['a', 'b', 'c']) {
-        const error = new PermanentError(id === 'c' ? 'NO_STOCK' : 'SPAM', 'The order was rejected.');
-        await reject(async () => deadLetter(error))(
-          message(run, `order ${id}`, { dedupId: id }),
-          run.context(),
-        );
-      }
-      for (const [index, { data, attributes }] of run.publisher.published.entries()) {
-        const letter = { ...message(run, String(index), attributes), data: Buffer.from(data) };
-        assert.deepEqual(await keepDeadLetters(desk)(letter, run.context()), ack());
-      }
+      await storeDeadLetters(desk, run);
       await act(desk, 'dead-letters discard', { error: 'NO_STOCK' });
       const { id } = await act<{ id: string }>(desk, 'dead-letters discard', { error: 'SPAM' });
 
@@ -92,10 +101,8 @@ export const deskScenario: Scenario<Stores> = {
       assert.partialDeepStrictEqual(await sweepPlans(desk, run.context()), { due: 1, done: 1, failed: 0 });
       assert.deepEqual(await listKeys(desk, 'discarded'), ['a', 'b']);
 
-      const { deadLetters } = await act<{ deadLetters: { id: string }[] }>(desk, 'dead-letters list', {
-        key: 'c',
-      });
-      const { download } = await perform(desk, ACTOR, 'dead-letters data', { id: deadLetters[0]?.id });
+      const id = await findId(desk, 'c', 'open');
+      const { download } = await perform(desk, ACTOR, 'dead-letters data', { id });
       assert.equal(download && textOf({ data: download.bytes }), 'order c');
 
       const { plans } = await act<{ plans: { id: string; state: string }[] }>(desk, 'plans list');
@@ -106,5 +113,37 @@ export const deskScenario: Scenario<Stores> = {
       });
       await sweepPlans(desk, run.context());
       assert.deepEqual(await listKeys(desk, 'discarded'), ['a', 'b', 'c']);
+    }),
+};
+
+export const editedDeadLettersScenario: Scenario<Stores> = {
+  name: 'edited-dead-letters',
+  outcome: 'edited dead letters keep their state, and a replaced one can be restored with its original data',
+  sinceFormat: 3,
+
+  write: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      await storeDeadLetters(desk, run);
+      const data = Buffer.from('corrected').toString('base64');
+      await act(desk, 'dead-letters fix', { id: await findId(desk, 'a', 'open'), data });
+      const attributes = ['dedupId=b', 'colour=red'];
+      await act(desk, 'dead-letters fix', { id: await findId(desk, 'b', 'open'), attributes });
+      await act(desk, 'dead-letters resolve', { id: await findId(desk, 'c', 'open'), by: 'discard' });
+    }),
+
+  resume: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      assert.deepEqual(await listKeys(desk, 'relaunched'), ['a', 'b']);
+      assert.deepEqual(await listKeys(desk, 'discarded'), ['a', 'c']);
+      const dataOf = async (id: string | undefined) => {
+        const { download } = await perform(desk, ACTOR, 'dead-letters data', { id });
+        return download && textOf({ data: download.bytes });
+      };
+      assert.equal(await dataOf(await findId(desk, 'a', 'relaunched')), 'corrected');
+      const edited = await act(desk, 'dead-letters show', { id: await findId(desk, 'b', 'relaunched') });
+      assert.match(JSON.stringify(edited), /"colour":"red"/);
+
+      await act(desk, 'dead-letters resolve', { id: await findId(desk, 'a', 'discarded'), by: 'restore' });
+      assert.equal(await dataOf(await findId(desk, 'a', 'open')), 'order a');
     }),
 };

@@ -87,3 +87,43 @@ export const countersScenario: Scenario<Stores> = {
     assert.deepEqual(next, { key: 'account', number: 3, epoch: first?.attributes['sequenceEpoch'] });
   },
 };
+
+export const fastHoldScenario: Scenario<Stores> = {
+  name: 'fast-hold',
+  outcome: 'an unchecked message runs in its turn, and a leftover does not run again',
+  sinceFormat: 3,
+
+  // A fast hold needs contention between processes, so the scenario repeats one through the store's port.
+  async write({ firestore }, run) {
+    const { clock } = run;
+    const store = firestoreStreams(firestore, { clock });
+    const streams = orderedDelivery(store, { clock });
+    const succeed: Handler = async () => ack();
+    const refOf = (key: string) => ({ consumer: CONSUMER, source: SOURCE, key });
+    for (const number of [2, 4]) await deliver(streams, run, succeed, 'fast', number);
+    const [second] = await store.held(refOf('fast'), 2, 1);
+    await deliver(streams, run, succeed, 'fast', 1);
+    // Another stream provides number 5 in the stored encoding.
+    await deliver(streams, run, succeed, 'other', 5);
+    const [fifth] = await store.held(refOf('other'), 5, 1);
+    assert(second && fifth);
+    await streams.stop();
+    const create = [second, fifth].map((held) => ({ ...held, unchecked: { epoch: 'epoch' } }));
+    assert(await store.hold?.(refOf('fast'), { commit: 'fast', readyAt: clock.now(), create }));
+  },
+
+  async resume({ firestore }, run) {
+    const { clock } = run;
+    const store = firestoreStreams(firestore, { clock });
+    const streams = orderedDelivery(store, { clock });
+    const handled: string[] = [];
+    try {
+      await deliver(streams, run, collectInto(handled), 'fast', 3);
+      await streams.sweep(collectInto(handled))(run.context());
+    } finally {
+      await streams.stop();
+    }
+    assert.deepEqual(handled, ['fast 3', 'fast 4', 'other 5']);
+    assert.equal(await store.countHeld({ consumer: CONSUMER, source: SOURCE, key: 'fast' }), 0);
+  },
+};

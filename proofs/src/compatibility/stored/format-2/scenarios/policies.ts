@@ -1,0 +1,148 @@
+import assert from 'node:assert/strict';
+import type { Firestore } from '@google-cloud/firestore';
+import { ack, guarded, type Handler, type Publisher, retry, silent, TransientError } from 'pubsub-guarantees';
+import { deadLettering } from 'pubsub-guarantees/dead-letters';
+import { republish } from 'pubsub-guarantees/delay';
+import { firestorePayloads } from 'pubsub-guarantees/payload/firestore';
+import { sweepSchedules } from 'pubsub-guarantees/schedules';
+import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
+import type { Task } from 'pubsub-guarantees/tasks';
+import { collectInto, message, PROJECT, type Run, type Scenario, topic } from '../scenario.ts';
+
+type Stores = Readonly<{ firestore: Firestore; advance(milliseconds: number): void }>;
+
+const MINUTE_MS = 60_000;
+const RETURN_TOPIC = topic('shop-return');
+const RETURN_SUBSCRIPTION = `projects/${PROJECT}/subscriptions/shop-return`;
+/** Too large for the task, so it goes to the payload store. */
+const LARGE = 'large '.repeat(250);
+
+async function connectDebounce({ firestore }: Stores, run: Run, handler: Handler) {
+  const { debounce } = await import('pubsub-guarantees/policies');
+  const { clock, queue } = run;
+  const ledger = firestoreLedger(firestore, { clock });
+  const payloads = firestorePayloads(firestore, { clock });
+  const stores = { clock, ledger, payloads };
+  const burst = { key: 'attribute:product', wait: '10m', maxWait: '12m' } as const;
+  const handle = guarded(handler, {
+    publisher: run.publisher,
+    deadLetterTopic: topic('dead'),
+    returnSubscription: RETURN_SUBSCRIPTION,
+    debounce: debounce(queue, { ...stores, ...burst, topic: RETURN_TOPIC, maxTaskBytes: 1_500 }),
+  });
+  return {
+    handle,
+    sweep: () => sweepSchedules(ledger, queue, { clock })(run.context()),
+    /** The first word of `id` is the key. */
+    async send(id: string, { text = id, ageMs = 0 } = {}): Promise<void> {
+      const sent = message(run, id, { product: id.split(' ')[0] ?? '' });
+      const delivered = { ...sent, data: Buffer.from(text), publishTime: new Date(clock.now() - ageMs) };
+      assert.equal((await handle(delivered, run.context())).kind, 'ack');
+    },
+    dispatch: ({ body, scheduleTimeMs }: Task, publisher: Publisher = run.publisher) =>
+      republish(
+        { publisher, queue, deadLetters: deadLettering(publisher, topic('dead')) },
+        { ...stores, log: silent, allowedTopics: [RETURN_TOPIC] },
+      )({ body, etaMs: scheduleTimeMs }),
+  };
+}
+
+export const debounceScenario: Scenario<Stores> = {
+  name: 'debounce',
+  outcome: 'the last message of each burst is delivered, and an open burst keeps its deadline',
+  sinceFormat: 3,
+
+  async write(stores, run) {
+    const { send, dispatch } = await connectDebounce(stores, run, async () => ack());
+    for (const id of ['returning', 'firing']) await send(id);
+    const [returning, firing] = run.queue.created;
+    assert(returning && firing);
+    stores.advance(10 * MINUTE_MS);
+    await dispatch(returning);
+    await run.interrupt((hang) => dispatch(firing, { publish: hang }));
+
+    for (const id of ['single', 'burst 1', 'open 1']) await send(id);
+    await send('large', { text: LARGE });
+    stores.advance(MINUTE_MS);
+    await send('burst 2');
+  },
+
+  // The open bursts began six minutes ago, so their deadline is in six minutes.
+  async resume(stores, run, { messages, tasks }) {
+    const { clock, queue, publisher } = run;
+    const handled: string[] = [];
+    const { handle, send, sweep, dispatch } = await connectDebounce(stores, run, collectInto(handled));
+    await send('open 2');
+    await send('burst older', { ageMs: 5.5 * MINUTE_MS });
+
+    const finished = new Set<object>();
+    async function handledAfter(milliseconds: number): Promise<string[]> {
+      stores.advance(milliseconds);
+      for (const task of [...tasks, ...queue.created]) {
+        if (finished.has(task) || task.scheduleTimeMs > clock.now()) continue;
+        finished.add(task);
+        assert((await dispatch(task)).status < 300);
+      }
+      for (const sent of [...messages, ...publisher.published]) {
+        if (finished.has(sent)) continue;
+        finished.add(sent);
+        assert.equal(sent.topic, RETURN_TOPIC);
+        const returned = { ...message(run, 'returned', sent.attributes), data: Buffer.from(sent.data) };
+        await handle({ ...returned, subscription: RETURN_SUBSCRIPTION }, run.context());
+      }
+      return handled.splice(0).toSorted();
+    }
+    assert.deepEqual(await handledAfter(0), ['firing', 'returning']);
+    assert.deepEqual(await handledAfter(4 * MINUTE_MS), [LARGE, 'single']);
+    assert.deepEqual(await handledAfter(MINUTE_MS), ['burst 2']);
+    assert.deepEqual(await handledAfter(MINUTE_MS), ['open 2']);
+    assert.equal((await sweep()).failed, 0);
+    assert.deepEqual(await handledAfter(60 * MINUTE_MS), []);
+  },
+};
+
+/** Returns a function that delivers one version of a key. */
+async function connectLatest({ firestore }: Stores, run: Run) {
+  const { latest } = await import('pubsub-guarantees/policies');
+  const { firestoreLatest } = await import('pubsub-guarantees/policies/firestore');
+  const { clock } = run;
+  const store = firestoreLatest(firestore, { clock, callTimeout: '60s' });
+  const options = { clock, key: ['attribute:shop', 'attribute:id'], version: 'attribute:version' } as const;
+  return (handler: Handler, id: string, version: string, text = `${id} ${version}`) =>
+    latest(store, { ...options, waitBudget: '0s', lease: id === 'live' ? '1h' : '30s' })(handler)(
+      message(run, text, { shop: 'berlin', id, version }),
+      run.context(),
+    );
+}
+
+const TIME = '2026-01-01T00:00:00.000000002Z';
+
+export const latestScenario: Scenario<Stores> = {
+  name: 'latest',
+  outcome: 'older versions are dropped, an unfinished version runs again, and a live lease is respected',
+  sinceFormat: 3,
+
+  async write(stores, run) {
+    const deliver = await connectLatest(stores, run);
+    await deliver(async () => ack(), 'done', '5');
+    await deliver(async () => ack(), 'timed', TIME);
+    await deliver(async () => retry(new TransientError('DOWN', 'The service is down.')), 'failed', '5');
+    for (const id of ['crashed', 'live']) await run.interrupt((hang) => deliver(hang, id, '5'));
+  },
+
+  async resume(stores, run) {
+    const deliver = await connectLatest(stores, run);
+    const handled: string[] = [];
+    const handler = collectInto(handled);
+    for (const id of ['done', 'failed', 'crashed', 'live']) {
+      assert.deepEqual(await deliver(handler, id, '4'), ack('stale'));
+    }
+    assert.deepEqual(await deliver(handler, 'timed', TIME.replace('2Z', '1Z')), ack('stale'));
+    assert.deepEqual(await deliver(handler, 'done', '5'), ack('duplicate'));
+    assert.equal((await deliver(handler, 'done', '5', 'other data')).kind, 'deadLetter');
+    assert.equal((await deliver(handler, 'live', '6')).kind, 'retry');
+    for (const id of ['failed', 'crashed']) await deliver(handler, id, '5');
+    await deliver(handler, 'done', '6');
+    assert.deepEqual(handled, ['failed 5', 'crashed 5', 'done 6']);
+  },
+};
