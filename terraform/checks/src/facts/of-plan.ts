@@ -1,7 +1,7 @@
 /**
  * The facts of a plan. A planned resource of a type without a reader is an error: it would be compared with nothing.
  */
-import type { JsonObject } from '../module.ts';
+import { type JsonObject, listOf } from '../module.ts';
 import type { Planned } from '../plans.ts';
 import type { Fact, Facts, Reader } from './facts.ts';
 import { SERVICES } from './of-planned-services.ts';
@@ -42,6 +42,10 @@ const grant = (on: string, values: JsonObject): readonly Fact[] => [
   ],
 ];
 
+/** A policy without a TTL means never. Without a policy, a subscription expires after 31 days. */
+const neverExpires = (values: JsonObject): boolean =>
+  listOf(values['expiration_policy']).some((policy) => text(at(policy, 'ttl')) === '');
+
 const THINGS: Readonly<Record<string, Reader>> = {
   google_project_service: (values) => [[`service ${text(values['service'])}`, {}]],
   google_service_account: (values) => [
@@ -76,7 +80,7 @@ const THINGS: Readonly<Record<string, Reader>> = {
         topic: last(values['topic']),
         ackDeadline: text(values['ack_deadline_seconds']),
         retention: text(values['message_retention_duration']),
-        expires: at(values, 'expiration_policy', 'ttl') === '' ? 'never' : 'by itself',
+        expires: neverExpires(values) ? 'never' : 'by itself',
         endpoint: text(at(values, 'push_config', 'push_endpoint')),
         account: text(at(values, 'push_config', 'oidc_token', 'service_account_email')),
         audience: text(at(values, 'push_config', 'oidc_token', 'audience')),

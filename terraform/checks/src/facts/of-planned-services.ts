@@ -70,7 +70,8 @@ export const SERVICES: Readonly<Record<string, Reader>> = {
       {
         schedule: text(values['schedule']),
         zone: text(values['time_zone']),
-        deadline: text(values['attempt_deadline']),
+        // The provider omits Cloud Scheduler's defaults from a plan.
+        deadline: text(values['attempt_deadline'] ?? '180s'),
         retries: text(at(values, 'retry_config', 'retry_count') ?? 0),
         call: `${text(at(values, 'http_target', 'http_method'))} ${text(at(values, 'http_target', 'uri'))}`,
         account: text(at(values, 'http_target', 'oidc_token', 'service_account_email')),
