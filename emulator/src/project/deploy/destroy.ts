@@ -6,7 +6,7 @@ import { print } from './tool.ts';
 /** The lines of `Removal.kept` that both routes use. */
 export const KEPT = {
   apis: 'the enabled APIs, and the buckets and image repositories that Google created for builds',
-  app: 'the App Engine app with its default service, account and buckets, which cannot be deleted',
+  app: 'the App Engine app with its default service, account, buckets and database (default), because an app cannot be deleted',
   defaultAccountGrants: 'the roles of the App Engine default account, because your own builds may need them',
   database: (name: string): string => `the database ${name}, with its records, indexes and TTL policies`,
   role: (id: string): string => `the role ${id}, because IAM blocks a deleted ID for weeks`,

@@ -33,7 +33,7 @@ export class GoogleProject {
 
   /** Returns undefined if the resource does not exist or its API is disabled, as in a new project. */
   async get<T = Resource>(api: Api, path: string): Promise<T | undefined> {
-    return (await this.#request('GET', api, path)) as T | undefined;
+    return (await this.request('GET', api, path)) as T | undefined;
   }
 
   /** Reads `field` of every page. Returns undefined like `get`. */
@@ -52,7 +52,7 @@ export class GoogleProject {
 
   /** Changes a resource and waits for the operation, if there is one. Does nothing if the resource does not exist. */
   async change(method: Exclude<Method, 'GET'>, api: Api, path: string, body?: object): Promise<void> {
-    let operation: Operation | undefined = await this.#request(method, api, path, body);
+    let operation: Operation | undefined = await this.request(method, api, path, body);
     for (let polls = 0; operation?.name?.includes('/operations/') && !operation.done; polls++) {
       if (polls === MAX_POLLS) throw new Error(`The change of ${path} has not finished. Try again later.`);
       await sleep(POLL_INTERVAL_MS);
@@ -61,7 +61,8 @@ export class GoogleProject {
     if (operation?.error !== undefined) throw new Error(`Cannot change ${path}: ${operation.error.message}`);
   }
 
-  async #request(method: Method, api: Api, path: string, data?: object): Promise<Resource | undefined> {
+  /** Returns undefined if the resource does not exist, or if a read finds its API disabled. */
+  async request(method: Method, api: Api, path: string, data?: object): Promise<Resource | undefined> {
     const [name, version] = APIS[api];
     const endpoint =
       process.env[`GOOGLE_${name}_CUSTOM_ENDPOINT`] ?? `https://${api}.googleapis.com/${version}/`;

@@ -10,6 +10,7 @@ export type ResourceChange = Readonly<{
     actions: readonly string[];
     before: Attributes;
     after?: Attributes;
+    importing?: object;
     replace_paths?: readonly (readonly unknown[])[];
   }>;
 }>;
@@ -85,7 +86,7 @@ const STORES_DATA =
 
 export function findLosses(plan: Plan): readonly Loss[] {
   const hasData = plan.resource_changes?.some(
-    ({ type, change }) => change.before !== null && STORES_DATA.test(type),
+    ({ type, change }) => change.before !== null && change.importing === undefined && STORES_DATA.test(type),
   );
   // A first apply that failed early has nothing to lose, except a topic that the user may have subscribed to.
   if (hasData !== true) {

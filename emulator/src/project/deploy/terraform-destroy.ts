@@ -15,11 +15,12 @@ import { locateState, type StateResource, valuesOf } from './terraform-state.ts'
 import { print } from './tool.ts';
 
 /**
- * Terraform forgets these types. Field settings go with their database, or stay so that its records still expire. The
- * provider cannot delete an App Engine service by itself.
+ * Terraform forgets these types. `apply` deletes the database and the App Engine service itself, because the provider
+ * rejects a database that its state marks as protected. Field settings go with their database, or stay so that its
+ * records still expire.
  */
 const FORGOTTEN =
-  /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|firestore_field|app_engine_\w+)$/;
+  /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine)_\w+)$/;
 
 /** A grant with a condition is a binding of our own. The user may have granted one without a condition too. */
 const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResource): boolean =>
@@ -67,17 +68,20 @@ export async function proposeRemoval({ config, folder }: Target): Promise<Remova
     // These steps come first, because a repeated run finds nothing in the state after the apply.
     await purgeQueues();
     for (const service of services) await deleteService(google, service);
-    if (listing.database !== undefined) {
-      const path = `projects/${google.id}/databases/${listing.database}?updateMask=deleteProtectionState`;
-      await google.change('PATCH', 'firestore', path, {
-        deleteProtectionState: 'DELETE_PROTECTION_DISABLED',
-      });
-    }
+    if (listing.database !== undefined) await deleteDatabase(google, listing.database);
     await root.apply(plan);
     // The functions could add tasks until they were deleted.
     await purgeQueues();
   };
   return { ...listing, apply };
+}
+
+async function deleteDatabase(google: GoogleProject, name: string): Promise<void> {
+  const path = `projects/${google.id}/databases/${name}`;
+  const unprotected = { deleteProtectionState: 'DELETE_PROTECTION_DISABLED' };
+  await google.change('PATCH', 'firestore', `${path}?updateMask=deleteProtectionState`, unprotected);
+  // Like gcloud, this does not wait. The operation lasts until Google has erased every document.
+  await google.request('DELETE', 'firestore', path);
 }
 
 /** `services` are the App Engine services to delete. */
@@ -90,18 +94,18 @@ async function describeRemoval(
   const deleted = pendingChanges(plan);
   const namesOf = (type: string) => deleted.filter((each) => each.type === type).map(nameOf);
   const subscriptions = namesOf('google_pubsub_subscription');
-  const [database] = namesOf('google_firestore_database');
+  const [database] = valuesOf(resources, 'google_firestore_database', 'name');
   const topics = await Promise.all(
-    namesOf('google_pubsub_topic').map(async (name) => {
-      const path = `projects/${google.id}/topics/${encodeURIComponent(name)}/subscriptions`;
-      const attached = (await google.list<string>('pubsub', path, 'subscriptions')) ?? [];
-      const inProject = (id: string) => (id.startsWith(`projects/${google.id}/`) ? basename(id) : id);
-      return { name, detached: attached.map(inProject).filter((each) => !subscriptions.includes(each)) };
-    }),
+    namesOf('google_pubsub_topic')
+      .toSorted()
+      .map(async (name) => {
+        const path = `projects/${google.id}/topics/${encodeURIComponent(name)}/subscriptions`;
+        const attached = (await google.list<string>('pubsub', path, 'subscriptions')) ?? [];
+        const inProject = (id: string) => (id.startsWith(`projects/${google.id}/`) ? basename(id) : id);
+        return { name, detached: attached.map(inProject).filter((each) => !subscriptions.includes(each)) };
+      }),
   );
-  const rest = deleted
-    .filter(({ type }) => !/^google_(pubsub_subscription|pubsub_topic|firestore_database)$/.test(type))
-    .map(describe);
+  const rest = deleted.filter(({ type }) => !/^google_pubsub_(subscription|topic)$/.test(type)).map(describe);
 
   const hosts = valuesOf(resources, 'google_app_engine_standard_app_version', 'service');
   const canDelete = await Promise.all(hosts.map(async (service) => canDeleteService(google, service)));

@@ -10,11 +10,12 @@ import { findTerraformCredentials, TERRAFORM_LOGIN } from './credentials.ts';
 import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
 import { checkAccountQuota, findLeftovers, type Import } from './existing-resources.ts';
 import { GoogleProject } from './google-project.ts';
-import { findLosses, pendingChanges, type Plan, removals, summarize } from './plan.ts';
+import { findLosses, type Plan, summarize } from './plan.ts';
 import { checkRegion, type RegionalApi } from './regions.ts';
 import { proposeRemoval } from './terraform-destroy.ts';
 import { estimateMinutes } from './terraform-progress.ts';
-import { ApplyError, TerraformRoot } from './terraform-root.ts';
+import { applyWithinQuotas } from './terraform-retry.ts';
+import { TerraformRoot } from './terraform-root.ts';
 import { describeState, locateState, type StateResource, valuesOf } from './terraform-state.ts';
 import { print } from './tool.ts';
 
@@ -71,7 +72,13 @@ async function propose(target: Target): Promise<Proposal> {
   print(`\n${describeState(root.state, resources.length === 0 && !offline).join('\n')}`);
 
   const apply = async (): Promise<Deployed> => {
-    await applyWithinQuotas(root, plan, runPlan);
+    await applyWithinQuotas(plan, {
+      apply: async (each) => root.apply(each),
+      planRest: async () => {
+        print('Google limits the rate of these changes. Planning the rest…');
+        return runPlan();
+      },
+    });
     print(`\nThe Terraform state is in ${root.state.name}.`);
     if (google !== undefined) await cleanUpVersions(google, config);
     return JSON.parse(await root.run(['output', '-json', 'deployed'])) as Deployed;
@@ -110,33 +117,6 @@ async function withoutExistingApp(
   if (!config.republisher.createApp || isManaged) return config;
   const createApp = (await google.get('appengine', `apps/${google.id}`)) === undefined;
   return { ...config, republisher: { ...config.republisher, createApp } };
-}
-
-/**
- * The provider retries a request that exceeds a per-minute quota, but not for long enough to create dozens of service
- * accounts. The apply is repeated as long as it makes progress and removes nothing that the user has not seen.
- */
-async function applyWithinQuotas(
-  root: TerraformRoot,
-  confirmed: Plan,
-  runPlan: () => Promise<Plan>,
-): Promise<void> {
-  const accepted = new Set(removals(confirmed).map(({ address }) => address));
-  for (let plan = confirmed; ; ) {
-    try {
-      return await root.apply(plan);
-    } catch (error) {
-      if (!(error instanceof ApplyError)) throw error;
-      const { errors } = error;
-      // Terraform reports the HTTP status only as text.
-      if (errors.length === 0 || !errors.every((text) => /\bError 429\b/.test(text))) throw error;
-      print('Google limits the rate of these changes. Planning the rest…');
-      const rest = await runPlan();
-      const hasProgressed = pendingChanges(rest).length < pendingChanges(plan).length;
-      if (!hasProgressed || removals(rest).some(({ address }) => !accepted.has(address))) throw error;
-      plan = rest;
-    }
-  }
 }
 
 /** The deployment works with its old versions too, so a failure here is only a warning. */
