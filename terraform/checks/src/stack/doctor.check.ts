@@ -1,0 +1,85 @@
+/** The real doctor on what `deploy` creates in the stand-in for Google's APIs. Documents are in the Firestore emulator. */
+import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { startFirestore } from 'pubsub-guarantees-emulator';
+import { doctorAfterDeploy } from '../../../../shared/src/cli/deploy-doctor.ts';
+import { parseDescription } from '../../../../shared/src/desk/core/description.ts';
+import { googleCloud } from '../../../../shared/src/desk/diagnosis/rest-cloud.ts';
+import { openDesk } from '../../../../shared/src/desk/firestore.ts';
+import { fullOnly, userProject } from '../deploy-command/user-project.ts';
+import { googleApis, needsProvider } from '../google/server.ts';
+
+process.env['METADATA_SERVER_DETECTION'] = 'none';
+
+const CONFIG = `project: demo-project
+region: europe-west1
+desk: true
+functions:
+  dedup: { kind: dedup, from: dedup-in, to: dedup-out }
+  delay: { kind: delay, from: delay-in, to: delay-out }
+  fifo: { kind: fifo, from: fifo-in, to: fifo-out }
+  pipeline: { kind: pipeline, from: pipeline-in, to: pipeline-out }
+  trips: { kind: saga, from: trips, steps: [letters], module: ./sagas.mts }
+republisher: { createApp: true, service: republisher }
+subscribers:
+  billing: { topic: orders, once: true, later: true, inOrder: true }
+`;
+const SAGAS = `export { default } from ${JSON.stringify(join(import.meta.dirname, '../../../../examples/src/sagas/definitions.ts'))};`;
+
+test('the doctor waits for the sweeps of a first deployment, and then passes', {
+  skip: fullOnly.skip || needsProvider.skip,
+}, async (t) => {
+  const [apis, firestore] = await Promise.all([
+    googleApis(undefined, { newProject: true }),
+    startFirestore(),
+  ]);
+  const project = await userProject(apis.environment, { sleep: '#!/bin/sh\n' });
+  t.after(async () => Promise.all([project.close(), apis.close(), firestore.close()]));
+  await writeFile(join(project.folder, 'sagas.mts'), SAGAS);
+  const { code, output } = await project.deploy(
+    CONFIG,
+    { yes: true },
+    { TF_CLI_ARGS_apply: '-parallelism=50' },
+  );
+  assert.equal(code, 0, output);
+
+  const file = join(project.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/guarantees.json');
+  // The doctor never calls Pub/Sub's client, but it gets a loopback address too.
+  const environment = { FIRESTORE_EMULATOR_HOST: firestore.address, PUBSUB_EMULATOR_HOST: firestore.address };
+  const desk = openDesk(parseDescription(await readFile(file, 'utf8')), { environment });
+  t.after(async () => desk.close());
+  const { origin } = new URL(apis.environment['GOOGLE_PUBSUB_CUSTOM_ENDPOINT'] ?? '');
+  const cloud = googleCloud(async (url, request) => {
+    const { hostname, pathname, search } = new URL(url);
+    const headers = { 'content-type': 'application/json' };
+    return fetch(`${origin}/${hostname.split('.')[0]}${pathname}${search}`, { ...request, headers });
+  });
+  const runSweeps = (): void => {
+    for (const [key, job] of apis.resources)
+      if (key.startsWith('cloudscheduler/'))
+        apis.resources.set(key, { ...job, lastAttemptTime: new Date().toISOString() });
+  };
+  // The doctor's pause ends at once, with a run of each sweep.
+  const clock = {
+    ...desk.clock,
+    after: (_: number, wake: () => void) => (runSweeps(), desk.clock.after(0, wake)),
+  };
+  let report = '';
+  const exitCode = await doctorAfterDeploy(
+    { ...desk, cloud, clock },
+    { write: (text) => (report += String(text)), progress: (line) => (report += `${line}\n`) },
+  );
+
+  assert.equal(exitCode, 0, report);
+  assert.match(report, /^Not ready yet.*\nWaiting for sweeps to succeed\.\nChecks: /);
+  // The file has no notification channel and no subscriber of the target topics, and the stand-in has no metrics.
+  const remarks = new Set(report.match(/^(Warning:|skipped) +\S+/gm)?.map((line) => line.replace(/ +/, ' ')));
+  assert.deepEqual(
+    remarks,
+    new Set(['Warning: topic.subscribed', 'Warning: alerts', 'skipped dead-letters.taken']),
+    report,
+  );
+  assert.deepEqual(apis.strays, []);
+});
