@@ -19,7 +19,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   ],
   Recipes: ['docs/recipes/index', 'docs/recipes/*'],
   Production: [
-    'docs/{deploy,upgrades}',
+    'docs/{deploy,upgrades,acceptance}',
     'docs/{desk,operations,performance}',
     'docs/{costs,data}',
     'SECURITY',

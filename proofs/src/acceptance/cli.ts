@@ -53,7 +53,8 @@ async function prepare(): Promise<Run | undefined> {
   console.log(`This run creates the project ${projectId} ${google.isCloud ? 'on Google Cloud' : 'in a local stand-in'}, billed to ${billingAccount}.
 It deploys six functions, an App Engine app, a Firestore database, topics, queues and alerts to ${region}.
 Expect one to two hours and a cost of less than US$2. It changes no other project.
-${keep ? 'The project is kept, and billed until you delete it.' : 'The project is deleted at the end, also after a failure or Ctrl-C.'}`);
+${keep ? 'The project is kept, and billed until you delete it.' : 'The project is deleted at the end, also after a failure or Ctrl-C.'}
+To delete it yourself, run: gcloud projects delete ${projectId}`);
   if (!(await confirm())) throw new Error('Cancelled. Nothing was created.');
   const project = new ScratchProject(projectId, google);
   return { google, project, deployment, billingAccount, keep, signal: stop.signal, print: console.log };

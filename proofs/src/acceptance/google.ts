@@ -1,6 +1,8 @@
 /** Calls Google's REST APIs, or the stand-in for them, and records every host that the run uses. */
-import { gaxios, GoogleAuth } from 'google-auth-library';
+import { googleAuthLibrary } from 'google-gax';
 import { findDefaultCredentials } from '../../../emulator/src/project/deploy/credentials.ts';
+
+const { gaxios, GoogleAuth } = googleAuthLibrary;
 
 /** Terraform's provider reads these variables, so they also decide where `deploy` goes. */
 const ENDPOINT_VARIABLE = /^GOOGLE_\w+_CUSTOM_ENDPOINT$/;
@@ -89,7 +91,7 @@ export class Google {
       retryConfig: { retry: method === 'POST' ? 0 : 3 },
       validateStatus: (code) => code < 500 && code !== 429,
     });
-    const { data, status } = await request.catch((error: gaxios.GaxiosError<string>) => {
+    const { data, status } = await request.catch((error: googleAuthLibrary.gaxios.GaxiosError<string>) => {
       if (error.response === undefined) throw new Error(`Cannot reach ${target.host}: ${error.message}`);
       return error.response;
     });

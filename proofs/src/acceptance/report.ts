@@ -23,7 +23,7 @@ export function verdictOf(results: Results, { isCloud }: Google): string {
 
 export function renderReport(results: Results, google: Google, facts: Facts): string {
   const { steps, assumptions, traffic } = results;
-  const failures = [...steps, ...assumptions].filter(({ details }) => details.includes('\n'));
+  const withOutput = [...steps, ...assumptions].filter(({ details }) => details.includes('\n'));
   return `${[
     `# Acceptance run: ${verdictOf(results, google)}`,
     ...(google.isCloud ? [] : ['The results and times below say nothing about Google Cloud.']),
@@ -38,7 +38,7 @@ export function renderReport(results: Results, google: Google, facts: Facts): st
     '## Assumptions',
     resultTable('Assumption', assumptions),
     ...(traffic === undefined ? [] : trafficSection(traffic)),
-    ...failures.flatMap(({ title, details }) => [
+    ...withOutput.flatMap(({ title, details }) => [
       `## Output of "${title}"`,
       details.replaceAll(/^/gm, '    '),
     ]),
@@ -47,14 +47,9 @@ export function renderReport(results: Results, google: Google, facts: Facts): st
 
 function trafficSection({ report, arrivals }: Traffic): string[] {
   const rows = report.rows.map((row) => {
-    const latencies = arrivals
-      .filter(({ topic, effect }) => topic === row.lane.target && effect)
-      // For a delayed message, the toolkit sets `deliveredAfter` to its due time.
-      .map(
-        ({ atMs, attributes }) =>
-          atMs - Date.parse(attributes['deliveredAfter'] ?? attributes['originPublishTime'] ?? ''),
-      )
-      .toSorted((left, right) => left - right);
+    const latencies = latenciesOf(
+      arrivals.filter(({ topic, effect }) => topic === row.lane.target && effect),
+    );
     const percentile = (share: number): number | string =>
       latencies[Math.ceil(latencies.length * share) - 1] ?? '';
     const counts = [
@@ -72,8 +67,25 @@ function trafficSection({ report, arrivals }: Traffic): string[] {
   return [
     '## Messages and latencies',
     table([...header, 'p50 ms', 'p95 ms', 'Max ms'], rows),
-    'A latency is the time from the publish or the due time until the message is in the target topic. It includes cold starts and the redeployment. An ordered message also waits for its predecessors, some of which are published minutes later.',
+    'A latency is the time until a message is in the target topic, from when it was published, due and next in its stream. It includes cold starts and the redeployment.',
   ];
+}
+
+/** Returns them in ascending order. */
+function latenciesOf(arrivals: Traffic['arrivals']): number[] {
+  const streamReadyMs = new Map<string, number>();
+  const latencies = arrivals.map(
+    ({ atMs, attributes: { deliveredAfter, originPublishTime = '', sequenceKey } }) => {
+      let readyMs = Math.max(Date.parse(originPublishTime), Date.parse(deliveredAfter ?? originPublishTime));
+      if (sequenceKey !== undefined) {
+        // A predecessor may be published minutes later, and that wait is not the toolkit's.
+        readyMs = Math.max(readyMs, streamReadyMs.get(sequenceKey) ?? 0);
+        streamReadyMs.set(sequenceKey, readyMs);
+      }
+      return atMs - readyMs;
+    },
+  );
+  return latencies.toSorted((left, right) => left - right);
 }
 
 const resultTable = (subject: string, results: readonly Result[]): string =>

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { tallyOf } from '../../../shared/src/desk/actions/diagnosis.ts';
 import { diagnose, type Diagnosis, hasPassed } from '../../../shared/src/desk/diagnosis/doctor.ts';
+import { perform } from '../../../shared/src/desk/perform.ts';
 import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
 import { createTestQueue } from './assumptions/cloud-tasks.ts';
 import { type Clients, connect } from './clients.ts';
@@ -83,7 +84,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
   if (clients !== undefined) {
     // These steps are independent. A run is expensive, so one failure does not hide the other results.
     const connected = clients;
-    await step('doctor', async () => waitForDoctor(connected, signal));
+    await step('doctor', async () => waitForDoctor(connected, run));
     await step('traffic', async () => checkTraffic(connected, run, results));
     await step('assumptions', async () => checkAssumptions(connected, run, results));
     await step('plan', async () => deployment.expectNoChanges().then(() => 'No changes.'));
@@ -95,7 +96,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
   return results;
 }
 
-async function waitForDoctor({ desk }: Clients, signal: AbortSignal): Promise<string> {
+async function waitForDoctor({ desk }: Clients, { signal, print }: Run): Promise<string> {
   let findings: Diagnosis['findings'] = [];
   const list = (): string =>
     [
@@ -107,6 +108,7 @@ async function waitForDoctor({ desk }: Clients, signal: AbortSignal): Promise<st
   const isHealthy = async (): Promise<boolean> => {
     const diagnosis = await diagnose(desk);
     ({ findings } = diagnosis);
+    if (!hasPassed(diagnosis)) print(`  Not yet: ${tallyOf(findings)}. ${findings[0]?.text}`);
     return hasPassed(diagnosis);
   };
   await poll(() => `the doctor to pass: ${list()}`, isHealthy, {
@@ -114,7 +116,20 @@ async function waitForDoctor({ desk }: Clients, signal: AbortSignal): Promise<st
     intervalMs: 20_000,
     signal,
   });
-  return list();
+  return `Every function handled a probe. Checks: ${list()}\n${await probeFunctions(desk)}`;
+}
+
+/** The demo's events reach neither the saga function nor Desk's worker. No program runs for the subscriber. */
+async function probeFunctions(desk: Clients['desk']): Promise<string> {
+  const actor = { name: 'acceptance run', how: 'command line', role: 'operator' } as const;
+  const functions = desk.description.functions.filter(({ kind }) => kind !== 'subscriber');
+  const probes = functions.map(async ({ consumer }) => {
+    const { result, exitCode } = await perform(desk, actor, 'doctor probe', { consumer, waitSeconds: 300 });
+    const text = (result as Pick<Diagnosis, 'findings'>).findings[0]?.text;
+    if (exitCode !== 0) throw new Error(text);
+    return text;
+  });
+  return (await Promise.all(probes)).join('\n');
 }
 
 async function checkTraffic(

@@ -11,8 +11,15 @@ const MANAGER = 'cloudresourcemanager/v1';
 const FIRST_APIS = ['cloudbilling', 'cloudresourcemanager', 'serviceusage'];
 const LABEL = 'acceptance-run';
 
-const hasStatus = (error: unknown, ...statuses: readonly number[]): error is ApiError =>
+const hasStatus = (error: unknown, ...statuses: readonly number[]): boolean =>
   error instanceof ApiError && statuses.includes(error.status);
+
+/** For some minutes, Google can report that a new project, its owner's role or an enabled API does not exist. */
+const isTemporary = (error: unknown): boolean =>
+  !(error instanceof ApiError) ||
+  error.status >= 500 ||
+  error.reason === 'USER_PROJECT_DENIED' ||
+  hasStatus(error, 403, 404, 429);
 
 export class ScratchProject {
   readonly id: string;
@@ -92,7 +99,6 @@ export class ScratchProject {
     return poll(`the operation ${started.name}.`, read, { limitMs: 10 * MINUTE_MS, intervalMs: 2_000 });
   }
 
-  /** For some minutes, Google can report that a new project, its owner's role or an enabled API does not exist. */
   async #callWhenReady<T>(
     method: string,
     address: string,
@@ -103,16 +109,11 @@ export class ScratchProject {
     let last = '';
     const attempt = async (): Promise<T | undefined> =>
       this.#google.call<T>(method, address, body, quotaProject).catch((error: unknown) => {
-        const isEarly =
-          hasStatus(error, 403, 404) || (hasStatus(error, 400) && error.reason === NOT_YET_USABLE);
-        if (!isEarly) throw error;
-        last = error.message;
+        if (!isTemporary(error)) throw error;
+        last = (error as Error).message;
         return undefined;
       });
     const limits = { limitMs: 5 * MINUTE_MS, intervalMs: 3_000, ...(signal && { signal }) };
     return poll(() => `the new project. ${last}`, attempt, limits);
   }
 }
-
-/** The reason that Google gives for a quota project that it does not know. */
-const NOT_YET_USABLE = 'USER_PROJECT_DENIED';

@@ -41,6 +41,7 @@ describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, conc
     assert.match(report, /^# Acceptance run: FAILED/);
     assert.match(report, /A second create succeeds \| FAILED \| \d+ \| 6 ALREADY_EXISTS/);
     assert.match(report, /\| 11 passed, 1 failed, 4 not checked\. \|/);
+    assert.equal(report.match(/\| FAILED \|/g)?.length, 2, report);
     assert.deepEqual(deleted, created);
   });
 

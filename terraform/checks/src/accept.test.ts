@@ -120,7 +120,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
   test('keeps its project with --keep', async (t) => {
     const setup = { terraform, intercept: rejectBilling, args: ['--keep'] };
     const { output, created, deleted } = await (await startAcceptance(t, setup)).ended;
-    assert.ok(output.includes(`gcloud projects delete ${String(created[0])}`), output);
+    assert.ok(output.includes(`billed until you run: gcloud projects delete ${String(created[0])}`), output);
     assert.deepEqual(deleted, []);
   });
 });
