@@ -25,7 +25,7 @@ export async function packTarballs(root: string, out: string): Promise<readonly 
   return await Promise.all(PUBLISHED.map((folder) => packTarball(root, folder, out)));
 }
 
-export async function packTarball(
+async function packTarball(
   root: string,
   workspace: (typeof PUBLISHED)[number],
   out: string,

@@ -1,6 +1,7 @@
 /**
  * Programs written against a release keep working. `proofs/releases/RELEASE/programs` holds the examples of each
- * release with their tests, unchanged. They are type-checked and run against the library's tarball.
+ * release with their tests, unchanged. They are type-checked and run against today's tarballs. Programs that need
+ * `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
  *
  * Run with `npm run test:releases`, which builds the packages first.
  */
@@ -20,7 +21,8 @@ import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { packTarball } from './pack.ts';
+import { packTarballs } from './pack.ts';
+import { readDevRuns, runUnderDev } from './releases-dev.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const RELEASES = join(ROOT, 'proofs/releases');
@@ -32,17 +34,18 @@ const NODE_OPTIONS: Readonly<Record<string, string>> = {
 
 const run = promisify(execFile);
 
-// The project is inside the repository, so that Google's clients and the local stack resolve without an install.
+// The project is inside the repository, so that the packages' dependencies resolve without an install.
 mkdirSync(join(ROOT, 'build'), { recursive: true });
 const project = mkdtempSync(join(ROOT, 'build/releases-'));
 after(() => rmSync(project, { recursive: true, force: true }));
-await installLibrary();
+await installPackages();
 
-async function installLibrary(): Promise<void> {
-  const library = await packTarball(ROOT, 'shared', join(project, 'tarballs'));
-  const installed = join(project, 'node_modules/pubsub-guarantees');
-  mkdirSync(installed, { recursive: true });
-  await run('tar', ['-xzf', library.path, '-C', installed, '--strip-components=1']);
+async function installPackages(): Promise<void> {
+  for (const { manifest, path } of await packTarballs(ROOT, join(project, 'tarballs'))) {
+    const installed = join(project, 'node_modules', manifest.name);
+    mkdirSync(installed, { recursive: true });
+    await run('tar', ['-xzf', path, '-C', installed, '--strip-components=1']);
+  }
   writeFileSync(join(project, 'package.json'), JSON.stringify({ type: 'module' }));
 }
 
@@ -67,17 +70,21 @@ async function runNode(release: string, args: readonly string[]): Promise<string
 for (const release of readdirSync(RELEASES).filter((name) => /^[0-9a-f]+$/.test(name))) {
   const folder = join(project, release);
   cpSync(join(RELEASES, release, 'programs'), folder, { recursive: true });
+  const [, subscriber] = /```ts\n(.*?)```/s.exec(readFileSync(join(folder, 'README.md'), 'utf8'))!;
+  writeFileSync(join(folder, 'subscriber.ts'), subscriber!);
 
   suite(`programs written for ${release}`, { concurrency: 3 }, () => {
     test('the examples and the README subscriber type-check', async () => {
-      const [, subscriber] = /```ts\n(.*?)```/s.exec(readFileSync(join(folder, 'README.md'), 'utf8'))!;
-      writeFileSync(join(folder, 'subscriber.ts'), subscriber!);
       const compilerOptions = { noEmit: true, composite: false, declaration: false, customConditions: [] };
       const config = { extends: join(ROOT, 'tsconfig.base.json'), compilerOptions };
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
       const checked = await runNode(release, [TSC, '--listFiles']);
       assert.ok(checked.includes(join(project, 'node_modules/pubsub-guarantees/dist')), 'uses the tarball');
     });
+
+    for (const [name, devRun] of readDevRuns(folder)) {
+      test(`${name} under dev`, (t) => runUnderDev(t, project, folder, devRun));
+    }
 
     for (const file of globSync('**/*.test.ts', { cwd: folder })) {
       test(file, async (t) => {

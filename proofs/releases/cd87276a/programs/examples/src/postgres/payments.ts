@@ -1,0 +1,12 @@
+/** What the three handlers of payments have in common: the tables, the topic of the receipts, and what a message says. */
+import type { Message } from 'pubsub-guarantees';
+
+export const TABLES = `
+create table if not exists account (id text primary key, balance integer not null);
+create table if not exists entry (id integer generated always as identity, account text not null, amount integer not null)`;
+
+export const RECEIPTS = 'example-receipts';
+
+export type Payment = Readonly<{ account: string; amount: number }>;
+
+export const paymentIn = ({ data }: Pick<Message, 'data'>): Payment => JSON.parse(data.toString()) as Payment;

@@ -1,0 +1,39 @@
+/**
+ * The examples that write to Firestore, explored with the real clients. Each crash costs the start of a process, so
+ * `npm test` draws a few cases, and `npm run test:kills` plays them all.
+ */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { exploreOnStack } from 'pubsub-guarantees/testing/stack';
+import { seedFrom, startStack } from 'pubsub-guarantees-emulator';
+
+const runs = process.env['TEST_KILLS'] === undefined ? 3 : 2_000;
+
+// #region inbox
+const stack = await startStack({ seed: seedFrom({ topics: { receipts: {}, orders: {} } }) });
+after(() => stack.close());
+
+test('inbox: books a payment once, wherever the process is killed', async () => {
+  await exploreOnStack(stack, {
+    module: new URL('ledger-service.ts', import.meta.url),
+    messages: [{ data: { amount: 10 }, dedupId: 'payment-1' }],
+    invariants: {
+      booked: ({ documents }) => assert.deepEqual(documents['accounts/shop'], { balance: 10, payments: 1 }),
+      receipt: ({ published }) => published[0]?.data.toString() === 'received: 10 EUR',
+    },
+    runs,
+  });
+});
+// #endregion
+
+test('outbox: an order and its event exist together, wherever the process is killed', async () => {
+  await exploreOnStack(stack, {
+    module: new URL('orders-service.ts', import.meta.url),
+    messages: [{ data: 'a book', dedupId: 'order-1' }],
+    invariants: {
+      placed: ({ documents }) => 'orders/order-1' in documents,
+      announced: ({ published }) => published[0]?.attributes['sequence'] === '1',
+    },
+    runs,
+  });
+});

@@ -1,0 +1,2 @@
+subscribers:
+  billing: { topic: orders, once: true, inOrder: true, later: true }
