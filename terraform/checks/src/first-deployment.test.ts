@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { at, text } from './facts/values.ts';
-import { readModules } from './module.ts';
+import { blocksOf, readModules } from './module.ts';
 import { KEPT, readPlan } from './plans.ts';
 import { TERRAFORM_FOLDER } from './terraform.ts';
 
@@ -46,6 +46,13 @@ test('the build account can read every bucket in which Google stages sources', (
     'gcf-v2-uploads-',
     'run-sources-',
   ]);
+});
+
+test('the sweep has no retry_config, which Google drops and every plan would add again', () => {
+  const job = modules
+    .get('modules/sweep')
+    ?.resources.find(({ type }) => type === 'google_cloud_scheduler_job');
+  assert.deepEqual(blocksOf(job!.body, 'retry_config'), []);
 });
 
 test('the default runtime is nodejs24', () => {
