@@ -7,18 +7,19 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { actionsOf, lost, type ShownPlan } from './lost.ts';
+import { needsProvider } from './google/server.ts';
 import { apply, outputOf, runPlan, showPlan } from './plans.ts';
 import { terraform } from './terraform.ts';
 
-const there = await terraform();
+const there = await terraform({ newProject: true });
 const EXAMPLE = 'examples/complete';
 
 // A suite that is skipped is not counted; a test is.
-test('Terraform is there', { skip: there === undefined && 'terraform is not on the path' }, () => {});
+test('Terraform is there', needsProvider, () => {});
 
 type Variables = Readonly<Record<string, string>>;
 const APPLIED = { app_engine_location: 'europe-west', app_engine_service: 'default' };
-/** The stand-in has nothing to refresh. */
+/** Saves time. Only one test depends on what the APIs return. */
 const AS_STORED = '-refresh=false';
 const QUEUES = '-target=module.queues';
 
@@ -78,7 +79,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
   });
 
   test('what was applied is planned again without a change', async () => {
-    assert.match(outputOf(await runPlan(there!, 'complete', APPLIED, AS_STORED)), /^No changes\./m);
+    assert.match(outputOf(await runPlan(there!, 'complete', APPLIED)), /^No changes\./m);
   });
 
   const MAIN = `${EXAMPLE}/main.tf`;

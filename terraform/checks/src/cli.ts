@@ -1,26 +1,23 @@
 /**
- * `tables` writes the tables in the modules' READMEs; `plans` writes the kept plans, for which Terraform must be there;
- * `schema` writes the provider's schema, for which the provider must be there too;
- * `upgrade COMMIT` plans today's example complete on the state that this commit's has left;
- * `lost` reads a plan of yours from its standard input, and ends with 1 when something would be lost.
+ * `tables` writes the tables in the modules' READMEs.
+ * `plans [CASE…]` records the plans in `plans/`.
+ * `upgrade COMMIT [CASE]` applies an example of that commit, and then today's modules.
+ * `lost` reads a plan of yours from its standard input, and exits with 1 if something would be lost.
  */
-import { execFileSync } from 'node:child_process';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { actionsOf, lost, type ShownPlan } from './lost.ts';
+import { lost, type ShownPlan } from './lost.ts';
 import { readModules } from './module.ts';
-import { apply, digestOfSources, KEPT, outputOf, plan, planFile, showPlan } from './plans.ts';
-import { SCHEMA_FILE, SCHEMA_VERSION } from './schema.ts';
+import { digestOfSources, KEPT, planFile, record } from './plans.ts';
 import { withTables } from './tables.ts';
-import { copySources, type Terraform, terraform, TERRAFORM_FOLDER } from './terraform.ts';
-import { schemaOf } from './schema-of.ts';
+import { TERRAFORM_FOLDER } from './terraform.ts';
+import { upgradeExample } from './upgrade.ts';
 
 const COMMANDS: Readonly<Record<string, () => Promise<void>>> = {
   tables,
-  plans: async () => withTerraform('made up', plans),
-  schema: async () => withTerraform('real', schema),
-  upgrade: async () => withTerraform('made up', upgrade),
+  plans,
+  upgrade,
   lost: async () => tellLost(JSON.parse(await text(process.stdin)) as ShownPlan),
 };
 
@@ -31,64 +28,35 @@ async function tables(): Promise<void> {
   }
 }
 
-async function plans(there: Terraform): Promise<void> {
-  for (const name of KEPT) {
-    const { description, resources } = await plan(there, name);
-    const text = JSON.stringify({ sources: await digestOfSources(), description, resources }, undefined, 2);
-    await writeFile(planFile(name), `${text}\n`);
-    console.log(`${name}: ${resources.length} resources`);
+async function plans(): Promise<void> {
+  const sources = await digestOfSources();
+  const names = process.argv.length > 3 ? process.argv.slice(3) : KEPT;
+  // An apply mostly waits, so they run together. A failure must not end the process while the others still run.
+  const results = await Promise.allSettled(
+    names.map(async (name) => {
+      const { description, resources } = await record(name);
+      await writeFile(
+        planFile(name),
+        `${JSON.stringify({ sources, description, resources }, undefined, 2)}\n`,
+      );
+      console.log(`${name}: ${resources.length} resources`);
+    }),
+  );
+  for (const result of results) {
+    if (result.status === 'fulfilled') continue;
+    console.error(result.reason);
+    process.exitCode = 1;
   }
 }
 
-async function schema(there: Terraform): Promise<void> {
-  const google = { source: 'hashicorp/google', version: SCHEMA_VERSION };
-  await writeFile(
-    join(there.folder, 'main.tf.json'),
-    JSON.stringify({ terraform: { required_providers: { google } } }),
-  );
-  outputOf(await there.run('.', 'init', '-no-color'));
-  const output = outputOf(await there.run('.', 'providers', 'schema', '-json'));
-  const modules = [...(await readModules(TERRAFORM_FOLDER)).values()];
-  const types = new Set(modules.flatMap(({ resources }) => resources.map(({ type }) => type)));
-  const source = `Names and types of hashicorp/google ${SCHEMA_VERSION} (MPL-2.0); written by npm run schema -w terraform/checks`;
-  await writeFile(SCHEMA_FILE, `${JSON.stringify({ source, ...schemaOf(output, types) }, undefined, 1)}\n`);
-}
-
-async function upgrade(there: Terraform): Promise<void> {
-  const parts = ['modules', 'examples'];
-  const clear = async () =>
-    Promise.all(parts.map(async (part) => rm(join(there.folder, part), { recursive: true })));
-  const input = execFileSync('git', ['archive', process.argv[3] ?? 'HEAD', ...parts], {
-    cwd: TERRAFORM_FOLDER,
-  });
-  await clear();
-  execFileSync('tar', ['x'], { cwd: there.folder, input });
-  await apply(there, 'complete-redis');
-  const stateFile = join(there.folder, 'examples/complete/terraform.tfstate');
-  const state = await readFile(stateFile);
-  await clear();
-  await copySources(there.folder);
-  await writeFile(stateFile, state);
-  const shown = JSON.parse(await showPlan(there, 'complete-redis')) as ShownPlan;
-  const actions = actionsOf(shown);
+async function upgrade(): Promise<void> {
+  const [commit = 'HEAD', name = 'complete-redis'] = process.argv.slice(3);
+  const actions = await upgradeExample(commit, name);
   const destroyed = actions.filter((line) => /^\S*delete/.test(line));
   console.log(
     [`${actions.length} changes, of which ${destroyed.length} destroy or replace`, ...destroyed].join('\n'),
   );
-  tellLost(shown);
-}
-
-async function withTerraform(
-  outputs: 'made up' | 'real',
-  work: (there: Terraform) => Promise<void>,
-): Promise<void> {
-  const there = await terraform(outputs);
-  if (there === undefined) throw new Error('terraform is not on the path');
-  try {
-    await work(there);
-  } finally {
-    await there.close();
-  }
+  console.log('nothing that holds messages is destroyed or replaced');
 }
 
 function tellLost(shown: ShownPlan): void {

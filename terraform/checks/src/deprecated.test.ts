@@ -4,13 +4,13 @@ import { spawnSync } from 'node:child_process';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { needsProvider } from './google/server.ts';
 import { outputOf } from './plans.ts';
-import { PROJECT_NUMBER } from './stand-in/outputs.ts';
+import { PROJECT_NUMBER } from './google/projects.ts';
 import { type Run, terraform, TERRAFORM_FOLDER } from './terraform.ts';
 
 const there = await terraform();
 after(async () => there?.close());
-const needsTerraform = { skip: there === undefined && 'terraform is not on the path' };
 
 /** No `project_number`. */
 const fifo = (order: object): object => ({
@@ -35,7 +35,7 @@ async function planOf(name: string, module: object): Promise<Run> {
 
 test(
   'order.poison and order.gap reach the function, and project_number is optional',
-  needsTerraform,
+  needsProvider,
   async () => {
     const republisher = {
       source: '../modules/republisher',
@@ -53,7 +53,7 @@ test(
   },
 );
 
-test('invalid and conflicting deprecated attributes end the plan', needsTerraform, async () => {
+test('invalid and conflicting deprecated attributes end the plan', needsProvider, async () => {
   const { code, output } = await planOf('rejected', {
     conflicting: fifo({ poison: 'skip', on_poison: 'block', gap: 'wait', on_gap: 'skip' }),
     invalid: fifo({ poison: 'drop', gap: 'never' }),

@@ -14,6 +14,7 @@ import { factsOfPlan } from './facts/of-plan.ts';
 import { at, text } from './facts/values.ts';
 import { passesLogFilter } from './filters.ts';
 import type { Json, JsonObject } from './module.ts';
+import { needsProvider } from './google/server.ts';
 import { plan, type Planned, readPlan, runPlan } from './plans.ts';
 import { terraform } from './terraform.ts';
 
@@ -357,7 +358,7 @@ test('a stranger without a proof, keys that cannot be read, and another service,
 
 const there = await terraform();
 test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud alike', {
-  skip: there === undefined && 'terraform is not on the path',
+  skip: needsProvider.skip,
 }, async () => {
   try {
     const file = join(there!.folder, 'examples/existing-project/main.tf');

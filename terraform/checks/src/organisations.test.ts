@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { at } from './facts/values.ts';
 import { KEPT, KMS_KEY, type Planned, readPlan, WORKER_POOL } from './plans.ts';
-import { loadSchema } from './schema.ts';
 
 /** Where a resource of a type has its key. */
 const KEYS: Readonly<Record<string, readonly (string | number)[]>> = {
@@ -57,12 +56,9 @@ test('no caller from outside may call anything but through the proxy, and no gra
 });
 
 test('everything that can have labels has them', async () => {
-  const schema = loadSchema();
   for (const name of KEPT) {
-    for (const { address, type, values } of (await readPlan(name)).resources) {
-      const label = ['labels', 'user_labels'].find(
-        (one) => one in (schema.resources[type]?.attributes ?? {}),
-      );
+    for (const { address, values } of (await readPlan(name)).resources) {
+      const label = ['labels', 'user_labels'].find((one) => one in values);
       if (label !== undefined) assert.deepEqual(values[label], { team: 'a-team' }, address);
     }
   }

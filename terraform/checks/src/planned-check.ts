@@ -19,7 +19,7 @@ import {
   wakes,
 } from './planned-functions.ts';
 import type { Planned } from './plans.ts';
-import { PROJECT_NUMBER } from './stand-in/outputs.ts';
+import { PROJECT_NUMBER } from './google/projects.ts';
 
 type Check = (resource: Planned, all: readonly Planned[]) => readonly string[];
 

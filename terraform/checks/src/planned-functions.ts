@@ -4,7 +4,7 @@
 import { at, last, text } from './facts/values.ts';
 import { listOf, objectOf, textOf } from './module.ts';
 import type { Planned } from './plans.ts';
-import { PROJECT_NUMBER } from './stand-in/outputs.ts';
+import { PROJECT_NUMBER } from './google/projects.ts';
 
 /** What the stand-in makes up for a Redis' password. */
 const AUTH_STRING = 'auth-string';

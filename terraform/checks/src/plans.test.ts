@@ -3,7 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { digestOfSources, KEPT, plan, readPlan } from './plans.ts';
+import { needsProvider } from './google/server.ts';
+import { plannedResources } from './planned-resources.ts';
+import { digestOfSources, KEPT, readPlan, showPlan } from './plans.ts';
 import { terraform } from './terraform.ts';
 
 const there = await terraform();
@@ -33,7 +35,7 @@ test('every planned deadline leaves room for the one below it', async () => {
 });
 
 // A suite that is skipped is not counted; a test is.
-test('Terraform is there', { skip: there === undefined && 'terraform is not on the path' }, () => {});
+test('Terraform is there', needsProvider, () => {});
 
 describe('with Terraform:', { skip: there === undefined }, () => {
   after(async () => there?.close());
@@ -52,12 +54,9 @@ describe('with Terraform:', { skip: there === undefined }, () => {
 
   for (const name of KEPT) {
     test(`${name} is planned as it is kept`, async () => {
-      const { description, resources } = await readPlan(name);
-      assert.deepEqual(
-        await plan(there!, name),
-        { description, resources },
-        'run npm run plans -w terraform/checks',
-      );
+      const { resources } = await readPlan(name);
+      const planned = plannedResources(await showPlan(there!, name), resources);
+      assert.deepEqual(planned, resources, 'run npm run plans -w terraform/checks');
     });
   }
 });

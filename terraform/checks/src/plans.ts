@@ -1,20 +1,21 @@
 /**
- * What the examples plan, as Terraform itself says it against the stand-in provider; kept in `plans/` with a digest of
- * the sources, so that what does not need Terraform can be compared with it where there is none.
+ * The plans of the examples. They are recorded in `plans/` with a digest of their sources, so that most tests need
+ * neither Terraform nor the provider.
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PROJECT, PROJECT_NUMBER } from './google/projects.ts';
+import { needsProvider } from './google/server.ts';
 import type { Json, JsonObject } from './module.ts';
-import { PROJECT_NUMBER } from './stand-in/outputs.ts';
-import { type Run, type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
+import { appliedResources, type Planned, plannedResources } from './planned-resources.ts';
+import { type Run, type Terraform, terraform, TERRAFORM_FOLDER } from './terraform.ts';
 
-export type Planned = Readonly<{ address: string; type: string; values: JsonObject }>;
+export type { Planned };
 /** `sources`: digest of all `.tf` and `.tftpl` files that it was made from. `description`: its guarantees.json. */
 export type Plan = Readonly<{ sources: string; description: Json; resources: readonly Planned[] }>;
 
-const PROJECT = 'demo-project';
 export const KMS_KEY = 'projects/keys/locations/europe-west1/keyRings/ring/cryptoKeys/key';
 export const WORKER_POOL = 'projects/demo-project/locations/europe-west1/workerPools/private';
 const EXISTING = {
@@ -33,10 +34,14 @@ const DESK_WEB = {
   allow_replay: true,
 };
 
-/** The plans that are made, by name: an example and its variables. */
-export const CASES: Readonly<
-  Record<string, Readonly<{ example: string; variables: Readonly<Record<string, string>> }>>
-> = {
+type Case = Readonly<{
+  example: string;
+  variables: Readonly<Record<string, string>>;
+  /** The resources that the project has before the first apply. */
+  existing?: Readonly<Record<string, JsonObject>>;
+}>;
+
+export const CASES: Readonly<Record<string, Case>> = {
   minimal: { example: 'minimal', variables: { project_number: PROJECT_NUMBER } },
   complete: {
     example: 'complete',
@@ -68,7 +73,16 @@ export const CASES: Readonly<
       worker_pool: WORKER_POOL,
     },
   },
-  'existing-project': { example: 'existing-project', variables: EXISTING },
+  'existing-project': {
+    example: 'existing-project',
+    variables: EXISTING,
+    existing: {
+      [`pubsub/projects/${PROJECT}/topics/${EXISTING.source_topic}`]: {},
+      [`pubsub/projects/${PROJECT}/topics/${EXISTING.target_topic}`]: {},
+      [`storage/b/${EXISTING.bucket}`]: {},
+      [`firestore/projects/${PROJECT}/databases/(default)`]: {},
+    },
+  },
   stack: { example: 'stack', variables: {} },
   postgres: { example: 'postgres', variables: {} },
   'postgres-password': {
@@ -79,6 +93,7 @@ export const CASES: Readonly<
       create_peering: 'false',
       kms_key: KMS_KEY,
     },
+    existing: { 'servicenetworking/services/servicenetworking.googleapis.com/connections/1': {} },
   },
 };
 
@@ -134,7 +149,7 @@ export function outputOf({ code, output }: Run): string {
   return output;
 }
 
-const folderOf = (name: string): string => `examples/${CASES[name]?.example ?? name}`;
+export const folderOf = (name: string): string => `examples/${CASES[name]?.example ?? name}`;
 
 /** The plan as `terraform show -json` prints it. */
 export async function showPlan(...given: Parameters<typeof runPlan>): Promise<string> {
@@ -150,30 +165,33 @@ export async function apply(...given: Parameters<typeof runPlan>): Promise<strin
   return outputOf(await run(folderOf(name), 'apply', '-no-color', '-input=false', 'plan.out'));
 }
 
-/** Rejects with Terraform's own words where it does not plan. */
-export async function plan(...given: Parameters<typeof runPlan>): Promise<Omit<Plan, 'sources'>> {
-  const { resource_changes: changes, output_changes: outputs } = JSON.parse(await showPlan(...given)) as {
-    output_changes: { desk: { after: string } };
-    resource_changes: { address: string; type: string; mode: string; change: { after: JsonObject } }[];
-  };
-  const resources = changes
-    .filter(({ mode }) => mode === 'managed')
-    .map(({ address, type, change }) => ({ address, type, values: pruned(change.after) as JsonObject }))
-    .toSorted((a, b) => (a.address < b.address ? -1 : 1));
-  return { description: JSON.parse(outputs.desk.after) as Json, resources };
+/** Rejects with Terraform's own words if it does not plan. A value that is known only after the apply is left out. */
+export const plan = async (...given: Parameters<typeof runPlan>): Promise<Pick<Plan, 'resources'>> => ({
+  resources: plannedResources(await showPlan(...given)),
+});
+
+/** Applies a case in a project of its own, and returns its plan with the values that the apply made known. */
+export async function record(name: string): Promise<Omit<Plan, 'sources'>> {
+  const there = await terraformFor(name);
+  try {
+    const shown = await showPlan(there, name);
+    outputOf(await there.run(folderOf(name), 'apply', '-no-color', '-input=false', 'plan.out'));
+    const state = outputOf(await there.run(folderOf(name), 'state', 'pull'));
+    const { outputs } = JSON.parse(state) as { outputs: { desk: { value: string } } };
+    const resources = plannedResources(shown, appliedResources(state));
+    return { description: JSON.parse(outputs.desk.value) as Json, resources };
+  } finally {
+    await there.close();
+  }
 }
 
-/** Without what is not set and what the stand-in made up. */
-function pruned(value: Json): Json {
-  if (Array.isArray(value)) return value.map((item: Json) => pruned(item));
-  if (typeof value !== 'object' || value === null) return value;
-  const kept = Object.entries(value)
-    .filter(
-      ([name, inner]) => inner !== null && !(Array.isArray(inner) && inner.length === 0) && name !== 'id',
-    )
-    .filter(([, inner]) => !(typeof inner === 'string' && inner.startsWith('made-up-')))
-    .map(([name, inner]) => [name, pruned(inner)] as const);
-  return Object.fromEntries(kept);
+/** Terraform with a project that has what the case expects to exist. The caller closes it. */
+export async function terraformFor(name: string): Promise<Terraform> {
+  const { existing = {}, variables = {} } = CASES[name] ?? {};
+  const there = await terraform({ newProject: 'app_engine_location' in variables });
+  if (there === undefined) throw new Error(`This command ${needsProvider.skip}.`);
+  for (const [key, resource] of Object.entries(existing)) there.apis.resources.set(key, resource);
+  return there;
 }
 
 /** Of the texts of all modules and examples. */

@@ -1,49 +1,21 @@
 /**
- * The examples as Google's own provider plans them, with its checks of values, of arguments that
- * exclude each other and of sensitive outputs. It needs no account: a plan of new resources calls no API, and an import
- * reads from a server of this file. Skipped where Terraform or the provider cannot be had.
+ * The examples as Google's provider validates and plans them, with its checks of values, of arguments that exclude each
+ * other and of sensitive outputs. TERRAFORM_OLDEST_PLUGINS may name a folder with the oldest provider that the modules
+ * accept, which these tests then use.
  */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
-import { CASES, outputOf, runPlan } from './plans.ts';
-import { reasonToSkip, terraform } from './terraform.ts';
+import { needsProvider } from './google/server.ts';
+import { CASES, folderOf, outputOf, runPlan } from './plans.ts';
+import { terraform } from './terraform.ts';
 
-const PROJECT = 'projects/demo-project';
-const subscription = { topic: `${PROJECT}/topics/orders`, filter: '' };
-/** What exists, by its path in Google's REST APIs. */
-const EXISTING: Readonly<Record<string, object>> = {
-  [`${PROJECT}/topics/orders`]: {},
-  [`${PROJECT}/subscriptions/orders-once-push`]: subscription,
-  [`${PROJECT}/locations/europe-west1/queues/delay-a`]: { state: 'RUNNING' },
-  [`${PROJECT}/databases/pubsub-guarantees`]: { locationId: 'europe-west1', type: 'FIRESTORE_NATIVE' },
-  'apps/demo-project': { id: 'demo-project', locationId: 'europe-west' },
-};
-const apis = createServer(({ url = '' }, response) => {
-  const name = url.replace(/^\/v1\/([^?]*).*/, '$1');
-  response.writeHead(name in EXISTING ? 200 : 404).end(JSON.stringify({ name, ...EXISTING[name] }));
-}).listen(0, '127.0.0.1');
-await once(apis, 'listening');
-const endpoint = `http://127.0.0.1:${(apis.address() as AddressInfo).port}/v1/`;
-const there = await terraform(
-  'real',
-  Object.fromEntries(
-    ['PUBSUB', 'CLOUD_TASKS', 'FIRESTORE', 'APP_ENGINE'].map((api) => [
-      `GOOGLE_${api}_CUSTOM_ENDPOINT`,
-      endpoint,
-    ]),
-  ),
-);
-const init = await there?.run('examples/minimal', 'init', '-backend=false', '-no-color');
-const skip = reasonToSkip(init);
-after(async () => {
-  apis.close();
-  await there?.close();
-});
+const oldest = process.env['TERRAFORM_OLDEST_PLUGINS'];
+if (oldest) process.env['TERRAFORM_PLUGINS'] = oldest;
+const there = await terraform();
+const { skip } = needsProvider;
+after(async () => there?.close());
 
 // Validating an example also validates every module that it calls, even with `count = 0`.
 test('every example and every module passes terraform validate', { skip }, async () => {
@@ -67,9 +39,17 @@ for (const name of Object.keys(CASES).filter((one) => !one.startsWith('complete'
     assert.ok(there);
     const said = outputOf(await runPlan(there, name));
     assert.equal(/^Warning:.*/ms.exec(said)?.[0], undefined);
-    t.diagnostic(`${/google v[\d.]*\d/.exec(init?.output ?? '')?.[0]}: ${/^Plan:.*/m.exec(said)?.[0]}`);
+    const lock = await readFile(join(there.folder, folderOf(name), '.terraform.lock.hcl'), 'utf8');
+    t.diagnostic(`google ${/version += "(.*)"/.exec(lock)?.[1]}: ${/^Plan:.*/m.exec(said)?.[0]}`);
   });
 }
+
+test('the tests of the examples pass', { skip }, async () => {
+  assert.ok(there);
+  for (const example of ['minimal', 'complete', 'existing-project']) {
+    assert.match(outputOf(await there.run(`examples/${example}`, 'test', '-no-color')), /1 passed, 0 failed/);
+  }
+});
 
 test('the import blocks of the README replace nothing, and a subscription with another filter is refused', {
   skip,
@@ -82,8 +62,17 @@ test('the import blocks of the README replace nothing, and a subscription with a
     .replaceAll('REGION', 'europe-west1')
     .replaceAll('DATABASE', 'pubsub-guarantees');
   await writeFile(join(there.folder, 'examples/complete/imports.tf'), blocks);
+  const add = (api: string, path: string, fields = {}) => {
+    const name = `projects/demo-project/${path}`;
+    there.apis.resources.set(`${api}/${name}`, { name, ...fields });
+  };
+  const topic = 'projects/demo-project/topics/orders';
+  add('pubsub', 'topics/orders');
+  add('pubsub', 'subscriptions/orders-once-push', { topic });
+  add('cloudtasks', 'locations/europe-west1/queues/delay-a', { state: 'RUNNING' });
+  add('firestore', 'databases/pubsub-guarantees', { locationId: 'europe-west1', type: 'FIRESTORE_NATIVE' });
   assert.match(outputOf(await runPlan(there, 'complete-redis')), /^Plan: 5 to import, .* 0 to destroy/m);
-  subscription.filter = 'attributes:urgent';
+  add('pubsub', 'subscriptions/orders-once-push', { topic, filter: 'attributes:urgent' });
   assert.match(
     (await runPlan(there, 'complete-redis')).output,
     /subscription\.push\s+has\s+lifecycle\.prevent_destroy/,

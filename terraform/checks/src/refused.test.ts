@@ -6,6 +6,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { at } from './facts/values.ts';
+import { needsProvider } from './google/server.ts';
 import { outputOf, plan, runPlan } from './plans.ts';
 import { terraform } from './terraform.ts';
 
@@ -114,7 +115,7 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
 };
 
 // A suite that is skipped is not counted; a test is.
-test('Terraform is there', { skip: there === undefined && 'terraform is not on the path' }, () => {});
+test('Terraform is there', needsProvider, () => {});
 
 describe('with Terraform:', { skip: there === undefined }, () => {
   after(async () => there?.close());

@@ -4,11 +4,12 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { checkConfig, loadConfig } from '../../../../emulator/src/config/index.ts';
+import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
 
 const there = await terraform();
-const skip = there === undefined && 'terraform is not on the path';
+const { skip } = needsProvider;
 after(async () => there?.close());
 
 const HEAD = 'project: my-shop\nregion: europe-west1\n';
@@ -84,7 +85,10 @@ const MISTAKES: readonly (readonly [string, string])[] = [
     'one.latest cannot be combined with inOrder',
   ],
   [withFunction(`${DEDUP}, maxInstances: 0`), 'one.maxInstances must be an integer of at least 1'],
-  ['republisher: { createApp: true, service: republisher, image: a/b }', 'republisher.image selects Cloud Run'],
+  [
+    'republisher: { createApp: true, service: republisher, image: a/b }',
+    'republisher.image selects Cloud Run',
+  ],
 ];
 
 const file = join(there?.folder ?? '', 'pubsub-guarantees.yaml');

@@ -14,8 +14,10 @@ import { gcloudArguments } from '../../../../emulator/src/project/deploy/gcloud-
 import { factsOfDryRun } from '../facts/of-commands.ts';
 import { factsOfPlan } from '../facts/of-plan.ts';
 import { SCRIPT } from '../gcloud-project/project.ts';
+import { needsProvider } from '../google/server.ts';
 import type { JsonObject } from '../module.ts';
-import { reasonToSkip, terraform } from '../terraform.ts';
+import { outputOf } from '../plans.ts';
+import { terraform } from '../terraform.ts';
 import { initRoot, planStack } from './root.ts';
 import { compare, type Settings, settingsOfApp, settingsOfDev, settingsOfFacts } from './settings.ts';
 
@@ -43,8 +45,9 @@ export default [
 ];
 `;
 
-const there = await terraform('real');
-const skip = reasonToSkip(there && (await initRoot(there)));
+const there = await terraform();
+const { skip } = needsProvider;
+if (there !== undefined) outputOf(await initRoot(there));
 const skipUnlessEvery =
   skip || (process.env['TEST_EVERY'] === undefined && 'TEST_EVERY=1 compares this file too');
 after(async () => there?.close());

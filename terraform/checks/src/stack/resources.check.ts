@@ -4,12 +4,13 @@ import { after, test } from 'node:test';
 import { parseDescription } from 'pubsub-guarantees/desk';
 import { factsOfPlan } from '../facts/of-plan.ts';
 import { text } from '../facts/values.ts';
+import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
-import { applyStack, initRoot, planStack, runStackPlan, type StackPlan } from './root.ts';
+import { initRoot, planStack, runStackPlan, type StackPlan } from './root.ts';
 
-const there = await terraform();
-const skip = there === undefined && 'terraform is not on the path';
+const there = await terraform({ newProject: true });
+const { skip } = needsProvider;
 if (there !== undefined) outputOf(await initRoot(there));
 after(async () => there?.close());
 
@@ -67,15 +68,23 @@ test('a subscriber without later needs no queue, republisher, bucket or build', 
   );
 });
 
-test('existing resources are not created, and later on Cloud Run adds two grants', { skip }, async () => {
+test('existing resources are not created, and later on Cloud Run adds two grants', { skip }, async (t) => {
+  const existing = (await terraform())!;
+  t.after(async () => existing.close());
+  outputOf(await initRoot(existing));
+  existing.apis.resources
+    .set('pubsub/projects/demo-project/topics/orders', {})
+    .set('firestore/projects/demo-project/databases/pubsub-guarantees', {})
+    .set('iam/projects/demo-project/serviceAccounts/shop@demo-project.iam.gserviceaccount.com', {});
   const plan = await planStack(
-    there!,
+    existing,
     `${HEAD}topics: { orders: { existing: true } }
 subscribers: { billing: { topic: orders, later: true } }
 database: { existing: true }
 republisher: { image: registry.example/republisher }
 serviceAccount: shop@demo-project.iam.gserviceaccount.com
 alerts: false`,
+    'apply',
   );
   assert.deepEqual(typesOf(plan), [
     'cloud_run_v2_service',
@@ -111,14 +120,13 @@ functions: { once: { kind: dedup, from: signups, to: unique } }
 subscribers: { billing: { topic: orders, later: true } }
 republisher: { createApp: true }
 desk: true`;
-  const plan = await planStack(there!, HEAD + config);
+  const plan = await planStack(there!, HEAD + config, 'apply');
   assert.deepEqual(
     grantsOf(plan, 'desk-worker').filter((grant) => /^topic (billing|orders)/.test(grant)),
     ['topic billing-dead-letters: roles/pubsub.publisher', 'topic billing-return: roles/pubsub.publisher'],
   );
   const app = plan.resources.find(({ type }) => type === 'google_app_engine_application');
   assert.equal(app?.values['location_id'], 'europe-west');
-  await applyStack(there!);
   assert.match(outputOf(await runStackPlan(there!, HEAD + config)), /No changes/);
 
   for (const [from, to, address] of [

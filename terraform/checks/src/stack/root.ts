@@ -2,11 +2,12 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Json, JsonObject } from '../module.ts';
-import { outputOf, type Planned } from '../plans.ts';
-import { PROJECT_NUMBER } from '../stand-in/outputs.ts';
+import { appliedResources, type Planned, plannedResources } from '../planned-resources.ts';
+import { outputOf } from '../plans.ts';
+import { PROJECT_NUMBER } from '../google/projects.ts';
 import type { Run, Terraform } from '../terraform.ts';
 
-const ROOT = 'root';
+export const ROOT = 'root';
 const MAIN = `
 module "guarantees" {
   source         = "../modules/stack"
@@ -32,24 +33,19 @@ export async function runStackPlan({ folder, run }: Terraform, config: string): 
   return run(ROOT, 'plan', '-no-color', '-input=false', '-refresh=false', '-out=plan.out');
 }
 
-export async function planStack(there: Terraform, config: string): Promise<StackPlan> {
+/** A value that is known only after the apply is left out. With `apply`, the plan is applied to find these values. */
+export async function planStack(there: Terraform, config: string, apply?: 'apply'): Promise<StackPlan> {
   outputOf(await runStackPlan(there, config));
-  const shown = JSON.parse(outputOf(await there.run(ROOT, 'show', '-json', 'plan.out'))) as {
+  const shown = outputOf(await there.run(ROOT, 'show', '-json', 'plan.out'));
+  const { output_changes: outputs } = JSON.parse(shown) as {
     output_changes: Record<string, { after?: Json }>;
-    resource_changes: { address: string; type: string; change: { after: JsonObject } }[];
   };
+  if (apply) outputOf(await there.run(ROOT, 'apply', '-no-color', '-input=false', 'plan.out'));
   return {
-    resources: shown.resource_changes.map(({ address, type, change }) => ({
-      address,
-      type,
-      values: change.after,
-    })),
-    outputs: Object.fromEntries(
-      Object.entries(shown.output_changes).map(([name, { after }]) => [name, after ?? null]),
+    resources: plannedResources(
+      shown,
+      apply && appliedResources(outputOf(await there.run(ROOT, 'state', 'pull'))),
     ),
+    outputs: Object.fromEntries(Object.entries(outputs).map(([name, { after }]) => [name, after ?? null])),
   };
 }
-
-/** Applies the last plan. */
-export const applyStack = async ({ run }: Terraform): Promise<string> =>
-  outputOf(await run(ROOT, 'apply', '-no-color', '-input=false', 'plan.out'));

@@ -1,0 +1,89 @@
+/**
+ * A deployment of each release updates in place: no topic, subscription, queue or database is deleted, and a further
+ * plan is empty. The releases come from Git's history.
+ */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { copyFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { fullOnly, userProject } from './deploy-command/user-project.ts';
+import { needsProvider } from './google/server.ts';
+import { outputOf } from './plans.ts';
+import { initRoot, ROOT, runStackPlan } from './stack/root.ts';
+import { terraform } from './terraform.ts';
+import { applyRelease, assertKeepsData, checkOut, upgradeExample } from './upgrade.ts';
+
+const EXAMPLES = {
+  '65754f7': ['complete-redis', 'existing-project'],
+  ac5f078a: ['redis', 'existing-project', 'postgres'],
+  cd87276a: ['redis'],
+};
+
+const SAGAS = JSON.stringify(join(import.meta.dirname, '../../../examples/src/sagas/definitions.ts'));
+const INIT_FILE = `project: demo-project
+region: europe-west1
+subscribers:
+  billing: { topic: orders, once: true, inOrder: true, later: true }
+`;
+const COMPLETE_FILE = `${INIT_FILE}republisher: { createApp: true }
+desk: true
+functions:
+  orders-once: { kind: dedup, from: orders, to: unique }
+  reminders: { kind: delay, from: reminders, to: due }
+  ledger: { kind: fifo, from: entries, to: ordered }
+  pay: { kind: pipeline, from: payments, to: ready }
+  order-sagas: { kind: saga, from: saga, steps: [orders], module: ${SAGAS} }
+`;
+
+/** Applies the release's `stack` module at the address that its `deploy` used, and gives the state to today's `deploy`. */
+async function upgradeStack(t: TestContext, commit: string, config: string): Promise<void> {
+  const there = (await terraform({ newProject: config.includes('createApp') }))!;
+  const project = await userProject(there.apis.environment, { sleep: '#!/bin/sh\n' });
+  t.after(async () => Promise.all([project.close(), there.close()]));
+  await checkOut(there, commit);
+  outputOf(await initRoot(there));
+  await applyRelease(async () => {
+    outputOf(await runStackPlan(there, config));
+    return there.run(ROOT, 'apply', '-no-color', 'plan.out');
+  });
+  await copyFile(
+    join(there.folder, ROOT, 'terraform.tfstate'),
+    join(project.folder, 'pubsub-guarantees.tfstate'),
+  );
+
+  await assertKeepsData(there.apis, async () => {
+    const { code, output } = await project.deploy(config, { yes: true });
+    assert.equal(code, 0, output);
+    t.diagnostic(/^Plan for .*?(?=^Full plan)/ms.exec(output)?.[0] ?? output);
+  });
+  assert.match((await project.deploy(config, { dryRun: true })).output, /No changes\./);
+}
+
+const hasReleases = Object.keys(EXAMPLES).every(
+  (commit) => spawnSync('git', ['cat-file', '-e', commit], { cwd: import.meta.dirname }).status === 0,
+);
+const skip = needsProvider.skip || (!hasReleases && 'this clone lacks the commits of the releases');
+
+// A suite that is skipped is not counted; a test is.
+test('Terraform and the releases are there', { skip }, () => {});
+
+// An apply mostly waits, so they run together.
+describe('updates in place:', { skip, concurrency: true }, () => {
+  test("cd87276a's deployment of the `init` file", async (t) => upgradeStack(t, 'cd87276a', INIT_FILE));
+
+  test("cd87276a's deployment of every kind of function and Desk", fullOnly, async (t) =>
+    upgradeStack(t, 'cd87276a', COMPLETE_FILE),
+  );
+
+  for (const [commit, names] of Object.entries(EXAMPLES)) {
+    for (const name of names) {
+      test(`${commit}'s example ${name}`, fullOnly, async (t) => {
+        const actions = await upgradeExample(commit, name);
+        t.diagnostic(
+          [`${actions.length} changes`, ...actions.filter((line) => line.includes('delete'))].join('\n'),
+        );
+      });
+    }
+  }
+});

@@ -1,0 +1,73 @@
+/** Deploys with the modules of an earlier commit, and then updates that deployment with today's modules. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { GoogleApis } from './google/server.ts';
+import { actionsOf, lost, type ShownPlan } from './lost.ts';
+import { folderOf, outputOf, runPlan, showPlan, terraformFor } from './plans.ts';
+import { type Run, type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
+
+/** The keys of the resources that hold messages or records. */
+const HOLDS_DATA = /\/(topics|subscriptions|queues|databases|instances)\/[^/:]+$/;
+
+/** Replaces the modules and examples of the copy. */
+export async function checkOut({ folder }: Terraform, commit: string): Promise<void> {
+  const parts = ['modules', 'examples'];
+  const input = execFileSync('git', ['archive', commit, ...parts], {
+    cwd: TERRAFORM_FOLDER,
+    maxBuffer: 1 << 27,
+  });
+  for (const part of parts) await rm(join(folder, part), { recursive: true });
+  execFileSync('tar', ['x'], { cwd: folder, input });
+}
+
+/** The first apply of some releases stops with an inconsistent plan. Their users applied again. */
+export async function applyRelease(apply: () => Promise<Run>): Promise<void> {
+  const first = await apply();
+  outputOf(first.output.includes('Provider produced inconsistent final plan') ? await apply() : first);
+}
+
+/** Rejects if `update` deletes a topic, subscription, queue or database, even if it creates it again. */
+export async function assertKeepsData(apis: GoogleApis, update: () => Promise<unknown>): Promise<void> {
+  assert.ok(
+    [...apis.resources.keys()].some((key) => key.includes('/subscriptions/')),
+    'nothing is deployed',
+  );
+  const start = apis.calls.length;
+  await update();
+  const deleted = apis.calls
+    .slice(start)
+    .filter(({ method, path }) => method === 'DELETE' && HOLDS_DATA.test(path));
+  assert.deepEqual(
+    deleted.map(({ path }) => path),
+    [],
+  );
+}
+
+/**
+ * The example stays as the commit had it, like a user's own root module. Returns the changes of the update. Rejects if
+ * it fails, loses data or leaves a further change.
+ */
+export async function upgradeExample(commit: string, name: string): Promise<readonly string[]> {
+  const there = await terraformFor(name);
+  const example = folderOf(name);
+  const applyPlan = async () => there.run(example, 'apply', '-no-color', '-input=false', 'plan.out');
+  try {
+    await checkOut(there, commit);
+    await applyRelease(async () => {
+      outputOf(await runPlan(there, name));
+      return applyPlan();
+    });
+    await rm(join(there.folder, 'modules'), { recursive: true });
+    await cp(join(TERRAFORM_FOLDER, 'modules'), join(there.folder, 'modules'), { recursive: true });
+    outputOf(await there.run(example, 'init', '-no-color'));
+    const plan = JSON.parse(await showPlan(there, name)) as ShownPlan;
+    assert.deepEqual(lost(plan), []);
+    await assertKeepsData(there.apis, async () => outputOf(await applyPlan()));
+    assert.deepEqual(actionsOf(JSON.parse(await showPlan(there, name)) as ShownPlan), []);
+    return actionsOf(plan);
+  } finally {
+    await there.close();
+  }
+}
