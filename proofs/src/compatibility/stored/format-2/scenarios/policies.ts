@@ -34,7 +34,7 @@ async function connectDebounce({ firestore }: Stores, run: Run, handler: Handler
     handle,
     sweep: () => sweepSchedules(ledger, queue, { clock })(run.context()),
     /** The first word of `id` is the key. */
-    async send(id: string, { text = id, ageMs = 0 } = {}): Promise<void> {
+    send: async (id: string, { text = id, ageMs = 0 } = {}): Promise<void> => {
       const sent = message(run, id, { product: id.split(' ')[0] ?? '' });
       const delivered = { ...sent, data: Buffer.from(text), publishTime: new Date(clock.now() - ageMs) };
       assert.equal((await handle(delivered, run.context())).kind, 'ack');
