@@ -104,6 +104,26 @@ test('retiring a function does not delete the topic that has its name', () => {
   assert.throws(() => requireNoLoss(losses, ['reminders']), /--retire reminders --retire topics\/reminders/);
 });
 
+test("retiring a function also accepts the loss of Desk's subscription on its dead letters", () => {
+  const losses = findLosses({
+    resource_changes: [
+      {
+        address: 'module.guarantees.terraform_data.topology',
+        type: 'terraform_data',
+        change: {
+          actions: ['update'],
+          before: { input: LAYOUT },
+          after: { input: { ...LAYOUT, functions: {} } },
+        },
+      },
+      deletion('module.desk[0].google_pubsub_subscription.store["reminders"]', { name: 'reminders-store' }),
+    ],
+  });
+  assert.throws(() => requireNoLoss(losses, []), /repeat the change with: --retire reminders\n/);
+  assert.equal(requireNoLoss(losses, ['reminders']).length, 2);
+  assert.equal(requireNoLoss(losses, ['reminders', 'desk']).length, 2);
+});
+
 test('only a deployment with a subscription, queue or database is tied to its project', () => {
   const moved: ResourceChange = {
     address: 'module.guarantees.terraform_data.topology',

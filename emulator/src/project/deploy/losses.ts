@@ -25,6 +25,8 @@ export type Layout = Readonly<{
 export type Loss = Readonly<{
   /** The name that `--retire` takes to accept this loss. Absent if the loss cannot be accepted. */
   name?: string;
+  /** A removed function or subscriber whose name accepts this loss too. */
+  follows?: string;
   problem: string;
   remedy: string;
 }>;
@@ -117,7 +119,9 @@ function compareSettings(before: Layout, after: Layout): readonly Loss[] {
 
 /** Returns the losses that `retire` accepts. Throws with an explanation if any other loss remains. */
 export function requireNoLoss(losses: readonly Loss[], retire: readonly string[]): readonly Loss[] {
-  const remaining = losses.filter(({ name }) => name === undefined || !retire.includes(name));
+  const remaining = losses.filter(
+    ({ name, follows }) => !retire.some((each) => each === name || each === follows),
+  );
   if (remaining.length > 0) throw new Error(explain(remaining, losses));
   const unused = retire.find((name) => !losses.some((loss) => loss.name === name));
   if (unused !== undefined) {
@@ -134,7 +138,7 @@ function explain(remaining: readonly Loss[], all: readonly Loss[]): string {
     lines.push('', ...group.map(({ problem }) => `  ${problem}`), `  Instead: ${group[0]?.remedy}`);
   }
   if (all.every(({ name }) => name !== undefined)) {
-    const options = [...new Set(all.map(({ name }) => `--retire ${name}`))].join(' ');
+    const options = [...new Set(all.map(({ name, follows }) => `--retire ${follows ?? name}`))].join(' ');
     lines.push('', `Once these are drained, repeat the change with: ${options}`);
     lines.push(
       'That gives up any message that still waits in them. Terraform also deletes the dead letters of a removed name.',

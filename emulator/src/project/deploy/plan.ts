@@ -102,7 +102,14 @@ export function findLosses(plan: Plan): readonly Loss[] {
   // A new project, region or database replaces nearly everything. One line explains that better than a list.
   if (changed.some(({ name }) => name === undefined)) return changed;
   const explained = new Set(changed.map(({ name }) => name));
-  const removed = removals(plan).map(lossOfRemoval);
+  const removed = removals(plan).map((resource) => {
+    // Desk has a subscription on the dead letters of each function and subscriber, and of the republisher.
+    const follows = /\.google_pubsub_subscription\.store\["([^"]+)"\]$/.exec(resource.address)?.[1];
+    return {
+      ...lossOfRemoval(resource),
+      ...(follows !== undefined && explained.has(follows) && { follows }),
+    };
+  });
   return [...changed, ...removed.filter(({ name }) => !explained.has(name))];
 }
 
@@ -144,7 +151,9 @@ export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
 
 /** Returns words such as "topic orders", or the group of a resource that is only counted. */
 export function describe(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
-  const noun = NOUNS[resource.type];
+  // Terraform cannot delete an app, and only drops it from the state.
+  const isForgotten = resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';
+  const noun = isForgotten ? undefined : NOUNS[resource.type];
   if (noun === undefined) {
     return { text: COUNTED.find(([type]) => type.test(resource.type))?.[1] ?? '', isNamed: false };
   }
@@ -160,9 +169,9 @@ export const withCounts = (texts: readonly string[]): readonly string[] =>
 export function summarize(plan: Plan): readonly string[] {
   const changes = pendingChanges(plan);
   const line = (resource: ResourceChange) => `  ${verbOf(resource)?.padEnd(8)}${describe(resource).text}`;
-  const named = changes.filter(({ type }) => type in NOUNS);
+  const named = changes.filter((each) => describe(each).isNamed);
   const groups = [...Map.groupBy(named, (resource) => ownerOf(resource) ?? 'Shared')];
-  const counts = withCounts(changes.filter(({ type }) => !(type in NOUNS)).map(line));
+  const counts = withCounts(changes.filter((each) => !describe(each).isNamed).map(line));
   return [
     ...groups.flatMap(([owner, resources]) => [`${owner}:`, ...resources.map(line)]),
     ...(counts.length === 0 ? [] : ['Other:', ...counts]),
