@@ -1,19 +1,13 @@
-/** `pubsub-guarantees deploy` with the real Terraform. The provider and Google's APIs are loopback stand-ins. */
+/** `pubsub-guarantees deploy` with Terraform and Google's provider, against the stand-in APIs. */
 import assert from 'node:assert/strict';
-import { exec, spawnSync } from 'node:child_process';
+import { exec } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, describe, test } from 'node:test';
+import { after, afterEach, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { fullOnly, userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
-import { failure } from './gcloud-project/apis.ts';
-import { googleApis } from './gcloud-project/server.ts';
-import { loadSchema } from './schema.ts';
-import { startStandIn } from './stand-in/provider.ts';
-
-const needsTerraform = {
-  skip: spawnSync('bash', ['-c', 'command -v terraform']).status !== 0 && 'terraform is not on the path',
-};
+import { type Call, failure, type Reply } from './google/call.ts';
+import { googleApis, needsProvider } from './google/server.ts';
 
 const PLACE = 'project: demo-project\nregion: europe-west1\nalerts: false\n';
 const DEPLOYED = `${PLACE}functions:
@@ -31,29 +25,15 @@ subscribers:
   mover: { topic: unique, later: true }
 `;
 
-let isTokenExpired = false;
-const apis = await googleApis(() =>
-  isTokenExpired ? failure(401, 'UNAUTHENTICATED', 'Expired.') : undefined,
-);
-const provider = await startStandIn(loadSchema(), 'made up');
-const endpoint = (api: string) => `${apis.environment[`CLOUDSDK_API_ENDPOINT_OVERRIDES_${api}`]}v1/`;
-const project = await userProject(
-  {
-    ...apis.environment,
-    TF_REATTACH_PROVIDERS: provider.reattach,
-    GOGC: '800',
-    GOMEMLIMIT: '400MiB',
-    GOOGLE_OAUTH_ACCESS_TOKEN: 'made-up-token',
-    GOOGLE_RESOURCE_MANAGER_CUSTOM_ENDPOINT: endpoint('CLOUDRESOURCEMANAGER'),
-    GOOGLE_APP_ENGINE_CUSTOM_ENDPOINT: endpoint('APPENGINE'),
-    GOOGLE_PUBSUB_CUSTOM_ENDPOINT: endpoint('PUBSUB'),
-    GOOGLE_FIRESTORE_CUSTOM_ENDPOINT: endpoint('FIRESTORE'),
-  },
-  // The modules wait for grants with `sleep`.
-  { sleep: '#!/bin/sh\n' },
-);
-after(async () => Promise.all([project.close(), provider.close(), apis.close()]));
+let intercept: ((call: Call) => Reply | undefined) | undefined;
+const apis = await googleApis((call) => intercept?.(call));
+// The modules wait for grants with `sleep`.
+const project = await userProject(apis.environment, { sleep: '#!/bin/sh\n' });
+after(async () => Promise.all([project.close(), apis.close()]));
+afterEach(() => (intercept = undefined));
 
+const SERVICES = 'appengine/apps/demo-project/services';
+const QUEUES = 'cloudtasks/projects/demo-project/locations/europe-west1/queues';
 const CLI = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
 const STATE = join(project.folder, 'pubsub-guarantees.tfstate');
 const BACKEND = join(project.folder, 'pubsub-guarantees.backend.tf');
@@ -74,21 +54,18 @@ async function stops(...args: Parameters<typeof project.deploy>): Promise<string
 const shell = async (command: string) =>
   promisify(exec)(command, {
     cwd: project.folder,
-    env: { PATH: process.env['PATH'], CHECKPOINT_DISABLE: '1', TF_REATTACH_PROVIDERS: provider.reattach },
+    env: { PATH: process.env['PATH'], ...apis.environment },
   });
 
-test('Terraform is there', needsTerraform, () => {});
-
-describe('before the first deployment', needsTerraform, () => {
+describe('before the first deployment', needsProvider, () => {
   test('a missing project, login, terminal or tool is explained', fullOnly, async () => {
     const output = await stops('topics: { orders: {} }', { yes: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
     assert.match(output, /does not set `project`.*\n.*does not set `region`.*\nNo Google credentials/);
     assert.match(await stops(DEPLOYED, {}), /no terminal.*--yes/);
     assert.match(await stops(DEPLOYED, { yes: true }, { PATH: '' }), /terraform is not on the PATH. Install/);
     assert.match(await stops(DEPLOYED.replace('demo-project', 'mistyped'), { yes: true }), /:1: cannot find/);
-    isTokenExpired = true;
-    const expired = await stops(DEPLOYED, { yes: true }).finally(() => (isTokenExpired = false));
-    assert.match(expired, /Renew your credentials/);
+    intercept = () => failure(401, 'UNAUTHENTICATED', 'Expired.');
+    assert.match(await stops(DEPLOYED, { yes: true }), /Renew your credentials/);
   });
 
   test('a missing or misplaced App Engine app is explained', fullOnly, async () => {
@@ -96,7 +73,6 @@ describe('before the first deployment', needsTerraform, () => {
       await stops(DEPLOYED.replace('europe-west1', 'us-east1'), { yes: true }),
       /app is in europe-west1/,
     );
-    assert.match(await stops(`${DEPLOYED}republisher: { createApp: true }`, { yes: true }), /already has/);
     const app = apis.resources.get('appengine/apps/demo-project');
     apis.resources.delete('appengine/apps/demo-project');
     const output = await stops(DEPLOYED, { yes: true });
@@ -104,49 +80,102 @@ describe('before the first deployment', needsTerraform, () => {
     assert.match(output, /need an App Engine app.*createApp: true/);
   });
 
-  test('a dry run without credentials plans an empty project with the real provider', async (t) => {
-    const mirror = process.env['TERRAFORM_PLUGINS'];
-    if (!mirror) return t.skip('needs TERRAFORM_PLUGINS');
-    const settings = join(project.folder, 'terraformrc');
-    const installation = `provider_installation {\n  filesystem_mirror { path = ${JSON.stringify(mirror)} }\n}\n`;
-    writeFileSync(settings, installation);
-    const output = await deploys(
-      'subscribers:\n  billing: { topic: orders, later: true }\n',
-      { dryRun: true },
-      {
-        GOOGLE_OAUTH_ACCESS_TOKEN: '',
-        TF_REATTACH_PROVIDERS: '',
-        TF_CLI_CONFIG_FILE: settings,
-      },
+  test('a region without Cloud Tasks is rejected before Terraform plans', async () => {
+    const output = await stops(DEPLOYED.replace('europe-west1', 'europe-west4'), { yes: true });
+    assert.match(output, /:2: this file needs Cloud Tasks and App Engine, which europe-west4 does not have/);
+    assert.equal(existsSync(STATE), false);
+  });
+
+  test("a user's App Engine site is not taken over", async (t) => {
+    const service = apis.resources.get(`${SERVICES}/default`);
+    t.after(() =>
+      apis.resources.set(`${SERVICES}/default`, service!).delete(`${SERVICES}/default/versions/site`),
     );
+    apis.resources.set(`${SERVICES}/default`, { id: 'default', split: { allocations: { site: 1 } } });
+    apis.resources.set(`${SERVICES}/default/versions/site`, { id: 'site' });
+    const output = await stops(`${DEPLOYED}republisher: { createApp: true }`, { yes: true });
+    assert.match(output, /service "default" serves the version "site", which is not a republisher/);
+  });
+
+  test("a user's queue with one of our names is not taken over", fullOnly, async (t) => {
+    t.after(() => apis.resources.delete(`${QUEUES}/wake`));
+    apis.resources.set(`${QUEUES}/wake`, { retryConfig: { maxAttempts: 100 } });
+    assert.match(await stops(DEPLOYED, { yes: true }), /not in the Terraform state.*queues\/wake/s);
+  });
+
+  test('a dry run without credentials plans an empty project', async () => {
+    const config = 'region: europe-north1\nsubscribers:\n  billing: { topic: orders, later: true }\n';
+    const output = await deploys(config, { dryRun: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
+    assert.match(output, /Before you deploy:.*which europe-north1 does not have/s);
     assert.match(output, /Plan for an EMPTY project/);
     assert.match(output, /create {2}subscription billing-return/);
     assert.deepEqual(apis.strays, []);
     assert.equal(existsSync(STATE), false);
     rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
   });
+
+  // The next test deploys to another project with this state.
+  test('a first apply that fails shows the error and saves its state', async () => {
+    apis.resources.set('cloudresourcemanager/projects/unpaid', { projectId: 'unpaid', projectNumber: '456' });
+    intercept = ({ method }) =>
+      method === 'POST' ? failure(400, 'FAILED_PRECONDITION', 'Billing is not enabled.') : undefined;
+    const config = 'project: unpaid\nregion: us-east1\nsubscribers: { other: { topic: sales } }\n';
+    assert.match(await stops(config, { yes: true }), /Billing is not enabled.*terraform apply failed/s);
+    assert.match(readState(), /"project": "unpaid"/);
+  });
 });
 
-describe('a deployment', needsTerraform, () => {
-  test('is applied and checked, and its state is beside the config file', async () => {
-    const output = await deploys(DEPLOYED, { yes: true }, WITH_DOCTOR);
-    assert.match(output, /Terraform state: pubsub-guarantees\.tfstate\n {2}It is empty/);
+describe('a deployment', needsProvider, () => {
+  let first = '';
+  before(async () => {
+    const name = `${QUEUES}/delay`.replace('cloudtasks/', '');
+    apis.resources.set(`${QUEUES}/delay`, { name, state: 'RUNNING', retryConfig: { maxAttempts: -1 } });
+    const roles = 'projects/demo-project/roles/republisher_tasks';
+    apis.resources.set(`iam/${roles}`, { name: roles, title: 'Left behind', stage: 'GA' });
+    for (let day = 1; day <= 6; day++) {
+      const envVariables = day === 1 ? {} : { ALLOWED_TOPICS: 'orders', DELAY_QUEUES: name };
+      const version = { id: `day-${day}`, createTime: `2020-01-0${day}T00:00:00Z`, envVariables };
+      apis.resources.set(`${SERVICES}/republisher/versions/day-${day}`, version);
+    }
+    first = await deploys(DEPLOYED, { yes: true }, WITH_DOCTOR);
+  });
+
+  test('is applied and checked, and its state is beside the config file', () => {
+    assert.match(first, /Terraform state: pubsub-guarantees\.tfstate\n/);
     assert.match(
-      output,
-      /Creation complete.*doctor: demo-project.*as guarantees-app@.*PUBSUB_GUARANTEES='\{/s,
+      first,
+      /created topic orders.*doctor: demo-project.*as guarantees-app@.*PUBSUB_GUARANTEES='\{/s,
     );
     assert.match(readState(), /"name": "billing-return"/);
   });
 
+  test('takes over the queue and the role that --destroy left', () => {
+    assert.match(first, /update {2}queue delay/);
+    assert.match(readState(), /"role_id": "republisher_tasks"/);
+  });
+
+  test("keeps four old republisher versions, and the user's own version", () => {
+    const days = [...apis.resources.keys()].flatMap((key) => /versions\/day-(\d)$/.exec(key)?.[1] ?? []);
+    assert.deepEqual(days, ['1', '3', '4', '5', '6']);
+  });
+
+  test('cannot be destroyed with the file of another project', async () => {
+    const options = { destroy: true, input: 'unpaid\n' } as const;
+    assert.match(
+      await stops(DEPLOYED.replace('demo-project', 'unpaid'), options),
+      /set `project: demo-project`/,
+    );
+  });
+
   test('stops at every unsafe change, also after the working folder was deleted', async () => {
     rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
-    const before = readState();
+    const state = readState();
     const output = await stops(UNSAFE, { yes: true, retire: ['renamed'] });
     assert.match(output, /Function "ledger" changes its kind from fifo to dedup/);
     assert.match(output, /Subscriber "billing" loses `later`.*\n.*"billing" loses `inOrder`/);
     assert.match(output, /Subscriber "mover" changes its source from "orders" to "unique"/);
     assert.match(output, /with: --retire ledger --retire renamed --retire billing --retire mover\n/);
-    assert.equal(readState(), before);
+    assert.equal(readState(), state);
   });
 
   test('is protected in your own pipeline by prevent_destroy and --check-plan', fullOnly, async () => {
@@ -161,10 +190,10 @@ describe('a deployment', needsTerraform, () => {
   });
 
   test('is unchanged by a dry run, and by deploying the same file again', fullOnly, async () => {
-    const before = readState();
+    const state = readState();
     const output = await deploys(`${DEPLOYED}  audit: { topic: orders }\n`, { dryRun: true });
     assert.match(output, /create {2}subscription audit\n/);
-    assert.equal(readState(), before);
+    assert.equal(readState(), state);
     assert.match(await deploys(DEPLOYED, { yes: true }), /No changes\..*PUBSUB_GUARANTEES=/s);
   });
 
@@ -174,6 +203,7 @@ describe('a deployment', needsTerraform, () => {
     ['a removed function', DEPLOYED.replace(/ {2}ledger.*/, ''), /Function "ledger" is removed or renamed/],
     ['another source', DEPLOYED.replace('from: orders', 'from: sales'), /"renamed" changes its source/],
     ['a removed topic', DEPLOYED.replaceAll('unique', 'other'), /--retire topics\/unique/],
+    ['another region', DEPLOYED.replace('europe-west1', 'us-east1'), /The region changes/],
     ['another prefix', `${DEPLOYED}database: { prefix: other }`, /The prefix changes/],
     ['another database', `${DEPLOYED}database: { name: other }`, /The database changes/],
     ['a released database', `${DEPLOYED}database: { existing: true }`, /database.* is destroyed/],
@@ -184,13 +214,8 @@ describe('a deployment', needsTerraform, () => {
   }
 
   test('reports a lost state instead of deploying over the existing resources', fullOnly, async (t) => {
-    const subscription = 'pubsub/projects/demo-project/subscriptions/billing';
-    apis.resources.set(subscription, {});
     renameSync(STATE, `${STATE}.away`);
-    t.after(() => {
-      renameSync(`${STATE}.away`, STATE);
-      apis.resources.delete(subscription);
-    });
+    t.after(() => renameSync(`${STATE}.away`, STATE));
     assert.match(
       await stops(DEPLOYED, { yes: true }),
       /not in the Terraform state.*subscriptions\/billing.*is lost/s,
@@ -217,6 +242,11 @@ describe('a deployment', needsTerraform, () => {
     assert.doesNotMatch(readState(), /renamed-push/);
     assert.match(readState(), /"name": "new-name-push"/);
     assert.deepEqual(apis.strays, []);
+  });
+
+  test('keeps the queue "wake" after its last fifo function is retired', () => {
+    assert.ok(apis.resources.has(`${QUEUES}/wake`));
+    assert.match(readState(), /"name": "wake"/);
   });
 
   test('gains policies, and loses them only with --retire', fullOnly, async () => {

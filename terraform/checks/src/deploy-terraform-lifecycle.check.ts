@@ -1,0 +1,164 @@
+/** A deployment from an empty project to `--destroy` and back, with Google's provider against the stand-in APIs. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { fullOnly, userProject } from './deploy-command/user-project.ts';
+import type { Options } from './google/cloud.ts';
+import { googleApis, type GoogleApis, needsProvider } from './google/server.ts';
+
+/** The provider waits about 90 seconds in each apply that creates accounts, so CI runs only one of them. */
+const IS_FULL = fullOnly.skip === false;
+
+type Files = Readonly<{ whole: string; reduced: string; retire: readonly string[] }>;
+
+/** The file of `init` with its comments switched on. Its only subscriber is the one to retire. */
+function initFiles(folder: string): Files {
+  const command = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
+  execFileSync(process.execPath, ['--conditions=source', command, 'init'], { cwd: folder });
+  const whole = readFileSync(join(folder, 'pubsub-guarantees.yaml'), 'utf8')
+    .replaceAll(/^# (?=project|region|republisher)/gm, '')
+    .replace('my-project', 'demo-project');
+  const reduced = whole.replace(/^subscribers:.*/ms, 'topics: { orders: {} }\n');
+  return { whole, reduced, retire: ['billing', 'republisher'] };
+}
+
+function completeFiles(): Files {
+  const sagas = JSON.stringify(join(import.meta.dirname, '../../../examples/src/sagas/definitions.ts'));
+  const reduced = `project: demo-project
+region: europe-west1
+republisher: { createApp: true, service: republisher }
+desk: true
+topics: { entries: {}, ordered: {}, payments: {}, ready: {} }
+subscribers:
+  billing: { topic: unique, once: true, inOrder: true, later: true }
+functions:
+  orders-once: { kind: dedup, from: orders, to: unique, maxInstances: 3 }
+  reminders: { kind: delay, from: reminders, to: due }
+  order-sagas: { kind: saga, from: saga, steps: [orders], module: ${sagas} }
+`;
+  // These two are the only users of the queue "wake".
+  const whole = `${reduced}  ledger: { kind: fifo, from: entries, to: ordered }
+  pay: { kind: pipeline, from: payments, to: ready }
+`;
+  return { whole, reduced, retire: ['ledger', 'pay'] };
+}
+
+/** For each kind of resource that `--destroy` may leave: the words that must announce it. */
+const MAY_REMAIN: readonly (readonly [key: RegExp, line: RegExp])[] = [
+  [/^serviceusage\//, /the enabled APIs/],
+  [/^cloudtasks\/.*\/queues\/delay$/, /the emptied queue delay/],
+  [/^cloudtasks\/.*\/queues\/wake$/, /the emptied queue wake/],
+  [/^iam\/.*\/roles\/republisher_tasks$/, /the role republisher_tasks/],
+  [
+    /^appengine\/apps\/demo-project(\/services\/default(\/.*)?)?$/,
+    /the App Engine app with its default service/,
+  ],
+  [
+    /appspot\.(gserviceaccount\.)?com$|^firestore\/.*\/databases\/\(default\)$/,
+    /account, buckets and database/,
+  ],
+];
+
+function assertOnlyListedRemain(
+  { resources }: GoogleApis,
+  before: ReadonlySet<string>,
+  output: string,
+): void {
+  const kept = output.slice(output.lastIndexOf('\nKept:'));
+  for (const [key, resource] of resources) {
+    if (key.endsWith(':policy')) {
+      const members = ((resource['bindings'] ?? []) as { members?: string[] }[]).flatMap(
+        (each) => each.members ?? [],
+      );
+      for (const member of members) assert.match(member, /@appspot\./, `${key} still has ${member}`);
+      if (members.length > 0) assert.match(kept, /the roles of the App Engine default account/);
+    } else if (!before.has(key)) {
+      const line = MAY_REMAIN.find(([pattern]) => pattern.test(key))?.[1];
+      assert.match(kept, line ?? assert.fail(`${key} remains, but is not listed`));
+    }
+  }
+}
+
+async function runLifecycle(
+  t: TestContext,
+  filesIn: (folder: string) => Files,
+  options: Options,
+  sleep: string,
+) {
+  const apis = await googleApis(undefined, { newProject: true, ...options });
+  const project = await userProject(apis.environment, { sleep: `#!/bin/sh\n${sleep}\n` });
+  t.after(async () => Promise.all([project.close(), apis.close()]));
+  const { whole, reduced, retire } = filesIn(project.folder);
+  const before = new Set(apis.resources.keys());
+  const run = async (expected: number, ...args: Parameters<typeof project.deploy>): Promise<string> => {
+    const { code, output } = await project.deploy(...args);
+    assert.equal(code, expected, output);
+    return output;
+  };
+
+  const first = await run(0, whole, { yes: true });
+  assert.match(first, /Expect this plan to take \d+ minutes.*\[\d+\/\d+\] created topic orders/s);
+  assert.match(await run(0, whole, { dryRun: true }), /No changes\./);
+
+  if (IS_FULL) {
+    await run(0, reduced, { yes: true, retire });
+    await run(0, whole, { yes: true });
+  }
+
+  const subscription = 'pubsub/projects/demo-project/subscriptions/mine';
+  apis.resources.set(subscription, {
+    name: 'projects/demo-project/subscriptions/mine',
+    topic: 'projects/demo-project/topics/orders',
+  });
+  before.add(subscription);
+  const changes = () =>
+    apis.calls.filter(({ method, path }) => method !== 'GET' && !/getIamPolicy/.test(path)).length;
+  const changesBefore = changes();
+  const listing = await run(1, whole, { destroy: true, yes: true, input: 'yes\n' });
+  assert.equal(changes(), changesBefore);
+  for (const loss of [
+    'subscription billing: its unacknowledged messages',
+    'subscription billing-dead-letters: its dead letters',
+    'queue delay: its delayed messages',
+    'database pubsub-guarantees: every document',
+    'your own subscriptions receive nothing more (mine)',
+  ]) {
+    assert.ok(listing.includes(loss), `"${loss}" is missing in:\n${listing}`);
+  }
+
+  assertOnlyListedRemain(apis, before, await run(0, whole, { destroy: true, input: 'demo-project\n' }));
+  assert.ok(apis.calls.some(({ path }) => path.endsWith('/queues/delay:purge')));
+  assert.ok(apis.resources.has(subscription));
+
+  if (IS_FULL) {
+    // The app, the queues and the role are still there, and the unchanged file must cope with them.
+    await run(0, whole, { yes: true });
+    assert.match(await run(0, whole, { dryRun: true }), /No changes\./);
+  }
+  assert.deepEqual(apis.strays, []);
+  const limited = apis.calls.filter(({ status }) => status === 429).length;
+  t.diagnostic(`429 responses: ${limited}; repeated applies: ${first.split('Planning the rest').length - 1}`);
+}
+
+/** The modules' waits last two seconds instead of minutes, and an API works one second after it is enabled. */
+const SHORT_SLEEP = 'exec /bin/sleep 2';
+const STRICT: Options = { enableDelayMs: 1000, accountsPerMinute: 5, operationMs: 3000 };
+
+describe('a deployment goes from an empty project to --destroy', {
+  ...needsProvider,
+  concurrency: true,
+}, () => {
+  test('for the file of `init`', async (t) => runLifecycle(t, initFiles, {}, ''));
+
+  test('for every kind of function and Desk', fullOnly, async (t) => runLifecycle(t, completeFiles, {}, ''));
+
+  test('for the file of `init`, with slow APIs and quotas', fullOnly, async (t) =>
+    runLifecycle(t, initFiles, STRICT, SHORT_SLEEP),
+  );
+
+  test('for every kind of function and Desk, with slow APIs and quotas', fullOnly, async (t) =>
+    runLifecycle(t, completeFiles, STRICT, SHORT_SLEEP),
+  );
+});
