@@ -133,7 +133,7 @@ describe('a deployment', needsProvider, () => {
     const roles = 'projects/demo-project/roles/republisher_tasks';
     apis.resources.set(`iam/${roles}`, { name: roles, title: 'Left behind', stage: 'GA' });
     for (let day = 1; day <= 6; day++) {
-      const envVariables = day === 1 ? {} : { ALLOWED_TOPICS: 'orders', DELAY_QUEUES: name };
+      const envVariables = day === 1 ? {} : { ALLOWED_TOPICS: 'orders', DEAD_LETTER_TOPIC: 'lost' };
       const version = { id: `day-${day}`, createTime: `2020-01-0${day}T00:00:00Z`, envVariables };
       apis.resources.set(`${SERVICES}/republisher/versions/day-${day}`, version);
     }

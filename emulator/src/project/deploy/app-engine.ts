@@ -10,9 +10,9 @@ type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<strin
 /** Versions without traffic that stay for a rollback. An app may have 210 versions in all. */
 const SPARE_VERSIONS = 4;
 
-/** The republisher of every release has these variables. */
+/** The republisher of every release needs these variables to start. The doctor and the script have the same rule. */
 const isRepublisher = ({ envVariables: variables = {} }: Version): boolean =>
-  'ALLOWED_TOPICS' in variables && 'DELAY_QUEUES' in variables;
+  'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
 
 const isOurs = (version: Version): boolean =>
   isRepublisher(version) || version.envVariables?.['PUBSUB_GUARANTEES_STUB'] !== undefined;
