@@ -81,7 +81,11 @@ describe('the acceptance run', { concurrency: 2 }, () => {
   };
   for (const [source, reply] of Object.entries(CONFLICTS)) {
     test(`sends no further request if the ${source} reports that the ID exists`, async (t) => {
-      const intercept = (call: Call): Reply | undefined => (isCreation(call) ? reply : undefined);
+      const intercept = (call: Call): Reply | undefined => {
+        if (!isCreation(call)) return undefined;
+        apis.resources.set(`cloudresourcemanager/projects/${stringOf(call.body['projectId'])}`, {});
+        return reply;
+      };
       const { apis, ended } = await startAcceptance(t, { terraform, intercept });
       assert.match((await ended).report, /This run created no project/);
       assert.equal(apis.calls.findIndex(isCreation), apis.calls.length - 1);
