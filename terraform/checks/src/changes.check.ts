@@ -152,8 +152,8 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     assert.match(said, /google_app_engine_application\.app\[0\] will be destroyed/);
     assert.match(said, /0 to add, 0 to change, 1 to destroy/);
     assert.match(
-      await refused({ app_engine_service: 'republisher' }, '-target=module.republisher'),
-      /app_engine\.service must be default if create_application is true/,
+      await refused({ app_engine_location: 'us-central' }, '-target=module.republisher'),
+      /app_engine\.location must be the region of the queues/,
     );
   });
 });
