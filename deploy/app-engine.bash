@@ -27,7 +27,7 @@ kind_of_version() { # ID
   local found
   # A list of versions omits their variables.
   found=";$(value gcloud app versions describe "$1" --service="$service" --project="$project" --format='value(envVariables)');"
-  if [[ "$found" == *';ALLOWED_TOPICS='* && "$found" == *';DELAY_QUEUES='* ]]; then
+  if [[ "$found" == *';ALLOWED_TOPICS='* && "$found" == *';DEAD_LETTER_TOPIC='* ]]; then
     printf republisher
   elif [[ "$found" == *';PUBSUB_GUARANTEES_STUB=1;'* ]]; then
     printf stub

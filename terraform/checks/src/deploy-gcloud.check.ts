@@ -1,4 +1,4 @@
-/** `pubsub-guarantees deploy --with gcloud`, against the fake gcloud. gcloud-life-cycle.check.ts uses the real one. */
+/** `pubsub-guarantees deploy --with gcloud`, against the fake gcloud. deploy-gcloud-lifecycle.check.ts uses the real one. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

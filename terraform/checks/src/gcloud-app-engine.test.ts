@@ -5,7 +5,7 @@ import { WITH_APIS } from './gcloud-project/kinds.ts';
 import { addVersion, contents, projects, type Ran } from './gcloud-project/project.ts';
 
 const ARGS = ['--function=later:delay:orders:due', '--app-engine-service=default', '--no-monitoring'];
-const REPUBLISHER = ['ALLOWED_TOPICS', 'DELAY_QUEUES'];
+const REPUBLISHER = ['ALLOWED_TOPICS', 'DEAD_LETTER_TOPIC'];
 const service = 'default';
 
 const all = await projects();
@@ -19,7 +19,7 @@ async function deployOver(variables: readonly string[]): Promise<Ran> {
 
 test('a service that runs another program is not taken over', async () => {
   // A subscriber that delays messages has this variable too.
-  const { code, err, changes } = await deployOver(['DELAY_QUEUES']);
+  const { code, err, changes } = await deployOver(['DEAD_LETTER_TOPIC']);
   assert.deepEqual([code, changes], [1, []]);
   assert.match(err, /service default runs another program \(version live\)/);
 });

@@ -66,7 +66,7 @@ test('gcloud lists and deletes App Engine versions as the script expects', needs
   // From the oldest to the newest.
   for (const [day, id] of ['serving', 'site', 'c', 'e', 'a', 'd', 'b'].entries()) {
     const name = `${service}/versions/${id}`;
-    const envVariables = id === 'site' ? {} : { ALLOWED_TOPICS: 'due', DELAY_QUEUES: 'delay' };
+    const envVariables = id === 'site' ? {} : { ALLOWED_TOPICS: 'due', DEAD_LETTER_TOPIC: 'lost' };
     apis.resources.set(`appengine/${name}`, {
       id,
       name,

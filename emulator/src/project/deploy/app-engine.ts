@@ -11,10 +11,11 @@ type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<strin
 const SPARE_VERSIONS = 4;
 
 /** The republisher of every release needs these variables to start. The doctor and the script have the same rule. */
-const isRepublisher = ({ envVariables: variables = {} }: Version): boolean =>
+const isRepublisher = ({ envVariables: variables = {} }: Pick<Version, 'envVariables'>): boolean =>
   'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
 
-const isOurs = (version: Version): boolean =>
+/** The stub is the placeholder that Terraform deploys as a new app's default service. */
+export const isOurs = (version: Pick<Version, 'envVariables'>): boolean =>
   isRepublisher(version) || version.envVariables?.['PUBSUB_GUARANTEES_STUB'] !== undefined;
 
 const servicePath = (google: GoogleProject, service: string): string =>

@@ -1,9 +1,7 @@
 /** Compares a plan with the project, to find the mistakes that Terraform would only report halfway through an apply. */
+import { warnAboutAccounts } from './account-quota.ts';
 import type { Api, GoogleProject } from './google-project.ts';
 import { created, nameOf, type Plan, type ResourceChange } from './plan.ts';
-
-/** Google's default limit for one project. */
-const MAX_SERVICE_ACCOUNTS = 100;
 
 /** A resource that Terraform takes into its state instead of creating it. */
 export type Import = Readonly<{ address: string; id: string }>;
@@ -77,12 +75,9 @@ export async function findLeftovers(
   );
 }
 
-/** Returns a warning if the plan would exceed the default quota. The project may have a higher one. */
-export async function checkAccountQuota(google: GoogleProject, plan: Plan): Promise<string | undefined> {
+export async function checkAccountQuota(google: GoogleProject, plan: Plan): Promise<readonly string[]> {
   const added = created(plan, 'google_service_account').length;
-  if (added === 0) return undefined;
-  const accounts = await google.list('iam', `projects/${google.id}/serviceAccounts?pageSize=100`, 'accounts');
-  const total = (accounts?.length ?? 0) + added;
-  if (total <= MAX_SERVICE_ACCOUNTS) return undefined;
-  return `Warning: ${google.id} would have ${total} service accounts, and Google's default quota is ${MAX_SERVICE_ACCOUNTS}. Request a higher "Service Account Count" quota before you apply this plan.`;
+  const path = `projects/${google.id}/serviceAccounts?pageSize=100`;
+  const existing = added === 0 ? [] : await google.list('iam', path, 'accounts');
+  return warnAboutAccounts(google.id, existing?.length ?? 0, added);
 }

@@ -1,4 +1,5 @@
 /** Reads and changes a Google project through gcloud. */
+import { isOurs } from './app-engine.ts';
 import { runTool } from './tool.ts';
 
 /** gcloud exits with 1 for every error, so only the text shows that a resource, or a region of an API, is missing. */
@@ -47,7 +48,6 @@ export class GcloudProject {
     return (await this.rows(api, 'name.basename()', ...command)).flat();
   }
 
-  /** A version is ours if it is a republisher or Terraform's stub. deploy/app-engine.bash has the same rule. */
   async appVersions(service: string, which: 'all' | 'serving'): Promise<readonly AppVersion[]> {
     const flag = `--service=${service}`;
     const filter = which === 'serving' ? ['--filter=traffic_split>0'] : [];
@@ -64,9 +64,8 @@ export class GcloudProject {
         flag,
         '--format=value(envVariables)',
       );
-      const has = (start: string) => `;${variables.trim()};`.includes(`;${start}`);
-      const isRepublisher = ['ALLOWED_TOPICS=', 'DELAY_QUEUES='].every(has);
-      versions.push({ id, isOurs: isRepublisher || has('PUBSUB_GUARANTEES_STUB=1;') });
+      const names = variables.split(';').map((entry) => [entry.trim().split('=')[0] ?? '', ''] as const);
+      versions.push({ id, isOurs: isOurs({ envVariables: Object.fromEntries(names) }) });
     }
     return versions;
   }

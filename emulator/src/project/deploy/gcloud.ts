@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { deriveTopology } from '../../config/index.ts';
+import { warnAboutAccounts } from './account-quota.ts';
 import { hasGcloudCredentials } from './credentials.ts';
 import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
 import { checkGcloudSupport, gcloudArguments } from './gcloud-arguments.ts';
@@ -38,7 +39,7 @@ async function propose({ config, folder, offline, writePackages }: Target): Prom
   const { env } = project;
   const inventory = offline ? EMPTY : await inspect(project, config);
   const isNew = !hasSubscriptions(inventory, config);
-  if (isNew) await checkRegion(config, offline ? undefined : locationsOf(project));
+  if (isNew && !offline) await checkRegion(config, locationsOf(project));
   // A first deployment that failed in another region may have left a function, which has never received a message.
   const abandoned = inventory.functions.filter((each) => isNew && regionOf(each) !== config.region);
   const functions = inventory.functions.filter((each) => !abandoned.includes(each));
@@ -108,17 +109,10 @@ async function inspect(project: GcloudProject, config: Target['config']): Promis
   return inventory;
 }
 
-const MAX_SERVICE_ACCOUNTS = 100;
-
-/** Returns a warning if the script's `commands` would exceed the default quota. The project may have a higher one. */
 async function checkAccountQuota(project: GcloudProject, commands: string): Promise<readonly string[]> {
   const existing = await listAccounts(project);
   const wanted = commands.match(/(?<=^gcloud iam service-accounts create )\S+/gm) ?? [];
-  const total = new Set([...existing.keys(), ...wanted]).size;
-  if (total === existing.size || total <= MAX_SERVICE_ACCOUNTS) return [];
-  return [
-    `Warning: ${project.id} would have ${total} service accounts, and Google's default quota is ${MAX_SERVICE_ACCOUNTS}. Request a higher "Service Account Count" quota before you apply this plan.`,
-  ];
+  return warnAboutAccounts(project.id, existing.size, wanted.filter((id) => !existing.has(id)).length);
 }
 
 const LOCATION_COMMANDS = {

@@ -85,9 +85,9 @@ async function propose(target: Target): Promise<Proposal> {
   };
   const minutes = estimateMinutes(plan);
   const notes = [
-    minutes === undefined ? undefined : `Expect this plan to take ${minutes} minutes or more.`,
-    google === undefined ? undefined : await checkAccountQuota(google, plan),
-  ].filter((note) => note !== undefined);
+    ...(minutes === undefined ? [] : [`Expect this plan to take ${minutes} minutes or more.`]),
+    ...(google === undefined ? [] : await checkAccountQuota(google, plan)),
+  ];
   return { summary: summarize(plan), losses: findLosses(plan), details: root.details, notes, apply };
 }
 

@@ -55,7 +55,7 @@ async function deployAfterRollback(t: TestContext, deployed: Resources): Promise
   const { resources, deploy } = await open(t, deployed);
   const old = `${APP_SERVICE}/versions/old`;
   const traffic = [{ type: 'TRAFFIC_TARGET_ALLOCATION_TYPE_REVISION', revision: 'old', percent: 100 }];
-  const envVariables = { ALLOWED_TOPICS: 'due', DELAY_QUEUES: 'delay' };
+  const envVariables = { ALLOWED_TOPICS: 'due', DEAD_LETTER_TOPIC: 'lost' };
   resources
     .set(RUN_SERVICE, { ...resources.get(RUN_SERVICE), traffic })
     .set(old, { id: 'old', name: old.replace('appengine/', ''), envVariables })
