@@ -1,0 +1,79 @@
+/** The stand-in rejects what Google rejects. Without these rules, the checks of a deployment would pass too easily. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { JsonObject } from '../module.ts';
+import { createCloud, handle } from './apis.ts';
+import type { Options } from './cloud.ts';
+
+const P = 'projects/demo-project';
+
+function standIn(options: Options = {}) {
+  const clock = { now: 0 };
+  const cloud = createCloud({ ...options, now: () => clock.now });
+  const reply = (line: string, body: JsonObject = {}) => {
+    const [method = '', api = '', path = '', query] = line.split(/[ ?]/);
+    return handle(cloud, { api, method, path, body, query: new URLSearchParams(query), origin: '' });
+  };
+  return { clock, reply, status: (...call: Parameters<typeof reply>) => reply(...call)[0] };
+}
+
+test('an API of a new project works only after its operation and its delay', () => {
+  const { clock, status } = standIn({ newProject: true, operationMs: 10, enableDelayMs: 10 });
+  status(`POST serviceusage ${P}/services/pubsub.googleapis.com:enable`);
+  const statuses = [0, 10, 20].map((now) => {
+    clock.now = now;
+    return status(`GET pubsub ${P}/topics`);
+  });
+  assert.deepEqual(statuses, [403, 403, 200]);
+});
+
+test('the sixth service account of a minute is rejected', () => {
+  const { clock, status } = standIn({ accountsPerMinute: 5 });
+  const create = (id: number) => status(`POST iam ${P}/serviceAccounts`, { accountId: `account-${id}` });
+  assert.deepEqual([1, 2, 3, 4, 5, 6].map(create), [200, 200, 200, 200, 200, 429]);
+  clock.now = 60_000;
+  assert.equal(create(6), 200);
+});
+
+test('a queue needs a region with Cloud Tasks, and a name that was not just deleted', () => {
+  const { status } = standIn();
+  const queues = (region: string) => `${P}/locations/${region}/queues`;
+  const create = (region: string) =>
+    status(`POST cloudtasks ${queues(region)}`, { name: `${queues(region)}/q` });
+  assert.deepEqual([create('europe-west4'), create('europe-west1')], [400, 200]);
+  status(`DELETE cloudtasks ${queues('europe-west1')}/q`);
+  assert.equal(create('europe-west1'), 400);
+});
+
+test('the default service comes first, and neither it nor a version with traffic can be deleted', () => {
+  const { status } = standIn();
+  const services = 'appengine apps/other-project/services';
+  status('POST cloudresourcemanager projects', { projectId: 'other-project' });
+  status('POST serviceusage projects/other-project/services/appengine.googleapis.com:enable');
+  status('POST appengine apps', { id: 'other-project', locationId: 'europe-west' });
+  assert.equal(status(`POST ${services}/republisher/versions`, { id: 'one' }), 400);
+  for (const id of ['one', 'two']) status(`POST ${services}/default/versions`, { id });
+  assert.deepEqual(
+    ['default', 'default/versions/one', 'default/versions/two'].map((path) =>
+      status(`DELETE ${services}/${path}`),
+    ),
+    [400, 400, 200],
+  );
+});
+
+test('a protected database cannot be deleted, and a deleted role keeps its ID', () => {
+  const { status } = standIn();
+  const database = { locationId: 'eur3', deleteProtectionState: 'DELETE_PROTECTION_ENABLED' };
+  status(`POST firestore ${P}/databases?databaseId=data`, database);
+  assert.equal(status(`DELETE firestore ${P}/databases/data`), 400);
+  const createRole = () => status(`POST iam ${P}/roles`, { roleId: 'tasks' });
+  assert.deepEqual([createRole(), status(`DELETE iam ${P}/roles/tasks`), createRole()], [200, 200, 400]);
+});
+
+test('zero values are dropped, except in maps', () => {
+  const [, topic] = standIn().reply(`PUT pubsub ${P}/topics/orders`, {
+    kmsKeyName: '',
+    labels: { team: '' },
+  });
+  assert.deepEqual(topic, { name: `${P}/topics/orders`, labels: { team: '' } });
+});
