@@ -1,1 +1,0 @@
-export { type GoogleApis, googleApis, needsGcloud } from '../google/server.ts';
