@@ -1,7 +1,7 @@
 # Desk, the operator console, and the alerts.
 
 locals {
-  description = jsonencode({
+  description = {
     version       = 1
     project       = local.project
     projectNumber = var.project_number
@@ -11,6 +11,12 @@ locals {
       merge(function.description, { sweep = contains(keys(module.sweeps), name) ? module.sweeps[name].description : null })
     ]
     app = length(local.subscribers) > 0 ? merge(local.app_settings, { account = local.app_email }) : null
+  }
+
+  # Only the doctor reads a function's URL, which is unknown until the function exists. With an unknown variable, the
+  # provider would stop the update of Desk's worker with "Provider produced inconsistent final plan".
+  worker_description = merge(local.description, {
+    functions = [for function in local.description.functions : { for key, value in function : key => value if key != "url" }]
   })
 
   # Each dead-letter topic has a subscription of the same name.
@@ -32,7 +38,7 @@ module "desk" {
   worker_pool           = var.worker_pool
   build_service_account = module.project[0].build_account
   bundle                = { bucket = module.project[0].bucket.name, zip = "${local.packages}/functions.zip" }
-  description           = local.description
+  description           = jsonencode(local.worker_description)
   firestore             = module.store.firestore
   dead_letter_topics    = local.dead_letters
   topics = flatten([

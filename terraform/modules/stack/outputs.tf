@@ -13,5 +13,5 @@ output "service_account" {
 
 output "desk" {
   description = "The text of guarantees.json, which Desk's commands read."
-  value       = local.description
+  value       = jsonencode(local.description)
 }

@@ -43,5 +43,10 @@ resource "google_cloud_scheduler_job" "sweep" {
     }
   }
 
+  # A job that an earlier release updated has Google's defaults here, and the provider cannot remove them.
+  lifecycle {
+    ignore_changes = [retry_config]
+  }
+
   depends_on = [google_cloud_run_service_iam_member.sweep]
 }

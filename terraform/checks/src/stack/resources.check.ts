@@ -107,6 +107,14 @@ alerts: false`,
   );
 });
 
+// The provider cannot update a function if one of its variables is unknown in the plan.
+test("the variables of Desk's worker are known before a new function exists", { skip }, async () => {
+  const config = 'functions: { pay: { kind: pipeline, from: aaa, to: bbb } }\ndesk: true';
+  const { resources } = await planStack(there!, HEAD + config);
+  const worker = resources.find(({ values }) => values['name'] === 'desk-worker');
+  assert.match(JSON.stringify(worker?.values['service_config']), /DESK_DESCRIPTION.*pay-push/);
+});
+
 test('conflicting retention periods stop the plan', { skip }, async () => {
   assert.match(
     await errorsOf('functions: { once: { kind: dedup, from: aaa, to: bbb, env: { DEDUP_RETENTION: 1d } } }'),
