@@ -59,7 +59,7 @@ export async function terraform(options: Options = {}): Promise<Terraform | unde
 }
 
 /** Without what a user's own `init` and `apply` have left in an example. */
-export async function copySources(folder: string): Promise<void> {
+async function copySources(folder: string): Promise<void> {
   for (const part of ['modules', 'examples']) {
     await cp(join(TERRAFORM_FOLDER, part), join(folder, part), {
       recursive: true,
