@@ -53,7 +53,7 @@ const MAY_REMAIN: readonly (readonly [key: RegExp, line: RegExp])[] = [
   [/^iam\/.*\/roles\/republisher_tasks$/, /the role republisher_tasks/],
   [
     /^appengine\/apps\/demo-project(\/services\/default(\/.*)?)?$/,
-    /the App Engine app with its default service/,
+    /the App Engine app, .* with its default service/,
   ],
   [
     /appspot\.(gserviceaccount\.)?com$|^firestore\/.*\/databases\/\(default\)$/,

@@ -4,11 +4,11 @@ import { createInterface } from 'node:readline';
 export async function ask(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: question });
   terminal.prompt();
-  const answer = await new Promise<string>((resolve) => {
-    terminal.once('line', resolve).once('close', () => resolve(''));
+  const answer = await new Promise<string | undefined>((resolve) => {
+    terminal.once('line', resolve).once('close', () => resolve(undefined));
   });
   terminal.close();
-  // A terminal echoes the user's line break, and a pipe does not.
-  if (!process.stdin.isTTY) process.stdout.write('\n');
-  return answer.trim();
+  // Only a line that the user typed in a terminal has ended the prompt's line.
+  if (!process.stdin.isTTY || answer === undefined) process.stdout.write('\n');
+  return answer?.trim() ?? '';
 }

@@ -6,7 +6,7 @@ import { print } from './tool.ts';
 /** The lines of `Removal.kept` that both routes use. */
 export const KEPT = {
   apis: 'the enabled APIs, and the buckets and image repositories that Google created for builds',
-  app: 'the App Engine app with its default service, account, buckets and database (default), because an app cannot be deleted',
+  app: 'the App Engine app, which cannot be deleted, with its default service, account, buckets and database',
   defaultAccountGrants: 'the roles of the App Engine default account, because your own builds may need them',
   database: (name: string): string => `the database ${name}, with its records, indexes and TTL policies`,
   role: (id: string): string => `the role ${id}, because IAM blocks a deleted ID for weeks`,
@@ -34,16 +34,24 @@ export async function destroy(deployer: Deployer, target: Target, dryRun: boolea
     print('\nDry run: nothing was changed.');
     return 0;
   }
-  if ((await ask(`\nThis cannot be undone. To continue, type the project ID (${project}): `)) !== project) {
-    print(
-      'Cancelled. Nothing was changed. --destroy needs the project ID on standard input, even with --yes.',
-    );
+  const answer = await ask(`\nThis cannot be undone. To continue, type the project ID (${project}): `);
+  if (answer !== project) {
+    print(`${explainCancellation(answer)} Nothing was changed.`);
     return 1;
   }
   await removal.apply();
-  print(`\nThe deployment was removed from ${project}.`);
-  printList('Kept:', kept);
+  print(`\nThe deployment was removed from ${project}, except for the resources listed under "Kept".`);
+  if (removal.database !== undefined) {
+    print(`The database ${removal.database} is deleted. Its name is free again in about five minutes.`);
+  }
   return 0;
+}
+
+function explainCancellation(answer: string): string {
+  if (answer !== '') return 'That is not the project ID.';
+  return process.stdin.isTTY
+    ? 'Cancelled.'
+    : '--destroy needs the project ID on standard input, even with --yes.';
 }
 
 function describeLosses({ subscriptions, topics, queues, database }: Removal): readonly string[] {

@@ -45,9 +45,10 @@ export const removals = ({ resource_changes: changes = [] }: Plan): readonly Res
 export const created = ({ resource_changes: changes = [] }: Plan, type: string): readonly ResourceChange[] =>
   changes.filter((each) => each.type === type && each.change.actions.join() === 'create');
 
-export function nameOf({ address, change }: ResourceChange): string {
+export function nameOf({ address, type, change }: ResourceChange): string {
   const attributes = change.before ?? change.after;
-  const names = [attributes?.['account_id'], attributes?.['name']];
+  const service = type === 'google_app_engine_standard_app_version' && attributes?.['service'];
+  const names = [service, attributes?.['account_id'], attributes?.['name']];
   return names.find((name) => typeof name === 'string') ?? address;
 }
 
@@ -114,8 +115,8 @@ export function findLosses(plan: Plan): readonly Loss[] {
 }
 
 const NOUNS: Readonly<Record<string, string>> = {
-  google_app_engine_application: 'App Engine app (permanent)',
-  google_app_engine_standard_app_version: 'App Engine version',
+  google_app_engine_application: 'App Engine app (permanent) and its default Firestore database',
+  google_app_engine_standard_app_version: 'App Engine version of the service',
   google_cloud_run_v2_service: 'Cloud Run service',
   google_cloud_scheduler_job: 'scheduler job',
   google_cloud_tasks_queue: 'queue',

@@ -82,6 +82,6 @@ export async function checkRegion(
   const apis = missing.map(({ api }) => `${api}.googleapis.com`).join(' ');
   throw new Error(
     `${config.locate(['region'])}: this file needs ${titles}, which ${region} does not have. Use one of: ${(nearby.length > 0 ? nearby : usable).toSorted().join(', ')}.\n` +
-      `If Google has added the region recently, run this and deploy again: gcloud services enable ${apis} --project=${project}`,
+      `If Google has added the region recently, enable the APIs so that deploy can ask them: gcloud services enable ${apis} --project=${project}`,
   );
 }

@@ -35,7 +35,7 @@ export async function proposeRemoval({ config, folder }: Target): Promise<Remova
   const resources = await root.init(false);
   print(`\nTerraform state: ${root.state.name}`);
   if (resources.length === 0) {
-    print('  It is empty. If you have deployed, restore the state, or add --with gcloud.');
+    print('  It is empty. If the project still has a deployment, restore its state, or add --with gcloud.');
     return undefined;
   }
   const other = resources
@@ -66,6 +66,7 @@ export async function proposeRemoval({ config, folder }: Target): Promise<Remova
   };
   const apply = async (): Promise<void> => {
     // These steps come first, because a repeated run finds nothing in the state after the apply.
+    print('Deleting the messages and records, and then the other resources…');
     await purgeQueues();
     for (const service of services) await deleteService(google, service);
     if (listing.database !== undefined) await deleteDatabase(google, listing.database);

@@ -60,7 +60,8 @@ export class Progress {
     if (type === 'apply_complete') {
       this.#done.add(resource);
       const { text, isNamed } = describe(resource);
-      if (isNamed) this.#report(`${FINISHED[hook?.action ?? ''] ?? 'changed'} ${text}`, now);
+      const isLast = this.#done.size === this.#changes.size;
+      if (isNamed || isLast) this.#report(`${FINISHED[hook?.action ?? ''] ?? 'changed'} ${text}`, now);
     } else if (type === 'apply_progress' && now - this.#reportedAt >= REPORT_INTERVAL_MS) {
       const groups = Map.groupBy(this.#running, (each) => describe(each).text);
       const names = [...groups].map(([text, { length }]) => (length === 1 ? text : `${text} (${length})`));

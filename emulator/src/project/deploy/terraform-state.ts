@@ -49,7 +49,7 @@ export function describeState(state: StateLocation, isEmpty: boolean): readonly 
   const lines = [`Terraform state: ${state.name}`];
   if (isEmpty) {
     lines.push(
-      '  It is empty, so this is a first deployment. If you have deployed before, restore the state first.',
+      '  It is empty, so this is a first deployment. If the project still has one, restore its state first.',
     );
   }
   if (!state.isLocal) return lines;
