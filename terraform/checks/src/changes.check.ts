@@ -151,8 +151,11 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     const said = outputOf(await runPlan(there!, 'complete', { app_engine_service: 'default' }, AS_STORED));
     assert.match(said, /google_app_engine_application\.app\[0\] will be destroyed/);
     assert.match(said, /0 to add, 0 to change, 1 to destroy/);
+  });
+
+  test('a new app in another region than the queues is rejected', async () => {
     assert.match(
-      await refused({ app_engine_location: 'us-central' }, '-target=module.republisher'),
+      await refused({ app_engine_location: 'us-central' }, '-state=empty.tfstate'),
       /app_engine\.location must be the region of the queues/,
     );
   });
