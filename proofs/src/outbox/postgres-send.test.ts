@@ -36,12 +36,26 @@ test('the transaction of a caller', { skip: !binaries && 'no postgres on this ma
     assert.deepEqual([await count('outbox.outbox_row'), await count('outbox.outbox_counter')], [0, 0]);
   };
 
-  await t.test('a pool is rejected with the call to use', async () => {
-    const job = { role: 'r', kind: 'k', payload: 1 };
-    await assert.rejects(jobs(postgresJobs(pool)).enqueue(pool, [job]), /a pool.*queue\.submit/);
-    await assert.rejects(box.reserve(pool), /a pool.*inTransaction/);
+  await t.test('send rejects a pool with the call to use', async () => {
     await assert.rejects(box.send(pool, message), /a pool.*inTransaction/);
-    assert.equal(await count('jobs.job'), 0);
+  });
+
+  await t.test('enqueue and reserve accept a pool, and each warns once', async () => {
+    const warnings: unknown[] = [];
+    const warned = {
+      ...silent,
+      warn: (_: string, fields?: LogFields) => void warnings.push(fields?.['event']),
+    };
+    const queue = jobs(postgresJobs(pool, { log: warned }));
+    const rows = postgresOutbox(pool, { projectId: 'shop', log: warned });
+    for (const slot of [{}, { sequenceKey: 'k' }]) {
+      await queue.enqueue(pool, [{ role: 'r', kind: 'k', payload: 1 }]);
+      (await outbox(rows).reserve(pool, slot)).add(message);
+      await rows.written(pool);
+    }
+    assert.deepEqual([await count('jobs.job'), await count('outbox.outbox_row')], [2, 2]);
+    assert.deepEqual(warnings, ['pool_as_transaction', 'pool_as_transaction']);
+    await pool.query('truncate jobs.job, outbox.outbox_row, outbox.outbox_counter');
   });
 
   await t.test('send on a client without a transaction writes nothing', async () => {

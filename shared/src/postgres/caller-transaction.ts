@@ -6,6 +6,7 @@
  * ID first, and its later statements have no effect under any other ID.
  */
 import { PermanentError, refused, refusedAs } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/shown-value.ts';
 import type { PostgresQueries, PostgresRow } from './client-types.ts';
 
@@ -70,9 +71,25 @@ export function driverErrorOf(error: unknown): unknown {
   return Object.assign(new Error(String(propertyOf(details, 'originalMessage')), { cause: error }), { code });
 }
 
+export const isPool = (tx: unknown): boolean => typeof propertyOf(tx, 'totalCount') === 'number';
+
+/** `checkTransaction` for the calls that also accept a pool. The first pool causes a warning. */
+export function transactionOrPoolCheck(log: Log, instead: string): (tx: unknown) => void {
+  let hasWarned = false;
+  return (tx) => {
+    if (!isPool(tx)) return checkTransaction(tx, instead);
+    if (hasWarned) return;
+    hasWarned = true;
+    log.warn(
+      `A pool was passed as a transaction, so the write commits by itself and a rollback does not undo it. Use ${instead}.`,
+      { event: 'pool_as_transaction' },
+    );
+  };
+}
+
 /** Throws ConfigError unless `tx` can be a transaction. `instead` names the call to use with a pool. */
 export function checkTransaction(tx: unknown, instead: string): void {
-  if (typeof propertyOf(tx, 'totalCount') === 'number')
+  if (isPool(tx))
     throw refusedAs(
       'tx',
       'a pool, whose statements a rollback does not undo',

@@ -36,7 +36,7 @@ import { recurrencesOf } from './recurrences.ts';
 import { rescueOf } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
 import { OLDEST_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
-import { handlerTransaction, type JobOutbox, writeJobs, writeJobsIn } from './transaction.ts';
+import { handlerTransaction, type JobOutbox, jobWriter, writeJobs } from './transaction.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 export type { PostgresClient, PostgresPool, PostgresQueries } from '../../postgres/connection.ts';
@@ -175,7 +175,7 @@ export function postgresJobs(
     exchange,
     begin,
     reserve: tables.keepUntil,
-    write: async (tx, jobs) => writeJobsIn(s, tx, checkJobs(jobs)),
+    write: jobWriter(s, log),
     submit: async (jobs) => writeJobs(s, query, checkJobs(jobs)),
     async adopt(owner, call) {
       const text = `select ${claimedJobSql(await tables.version())}::text as job from ${s}.job t where t.state = 1 and t.owner = $1 and t.call = $2

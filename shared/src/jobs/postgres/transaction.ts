@@ -3,11 +3,12 @@
  * together. The job's row is updated last, so lease renewals never wait for a handler.
  */
 import { ConfigError, PermanentError } from '../../core/errors.ts';
+import type { Log } from '../../core/log.ts';
 import type { Transaction } from '../../postgres/begin.ts';
 import {
-  checkTransaction,
   inSameTransaction,
   isOrmTransaction,
+  transactionOrPoolCheck,
   transactionOver,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
@@ -27,6 +28,7 @@ import {
 import {
   type HeldJob,
   type JobOutboxOf,
+  type JobStore,
   type JobTransaction,
   keyConflict,
   type Settled,
@@ -115,14 +117,22 @@ export function handlerTransaction(
 }
 
 /** `pg` queues the statement at once, so it precedes the caller's COMMIT. An ORM may send it later. */
-export async function writeJobsIn(
-  schema: string,
-  tx: PostgresTransaction,
-  jobs: readonly CheckedJob[],
-): Promise<readonly Enqueued[]> {
-  checkTransaction(tx, 'inTransaction(pool, (tx) => queue.enqueue(tx, jobs)), or queue.submit(jobs)');
-  const transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
-  return writeJobs(schema, (what, text, values) => statementIn(tx, what, text, values), jobs, transactionId);
+export function jobWriter(schema: string, log: Log): JobStore<PostgresTransaction>['write'] {
+  const check = transactionOrPoolCheck(
+    log,
+    'inTransaction(pool, (tx) => queue.enqueue(tx, jobs)), or queue.submit(jobs)',
+  );
+  return async (tx, given) => {
+    const jobs = checkJobs(given);
+    check(tx);
+    const transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
+    return writeJobs(
+      schema,
+      (what, text, values) => statementIn(tx, what, text, values),
+      jobs,
+      transactionId,
+    );
+  };
 }
 
 /** Writes in whichever transaction the statement runs, or only in the one with `transactionId`. */

@@ -11,7 +11,9 @@ import {
   checkTransaction,
   inSameTransaction,
   isOrmTransaction,
+  isPool,
   TRANSACTION_ID,
+  transactionOrPoolCheck,
   transactionOver,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf } from '../../postgres/connection.ts';
@@ -38,7 +40,8 @@ type Found = Readonly<{
 /** The inserts of one transaction since its last `written`. */
 type Inserts = {
   readonly transactionId: string | undefined;
-  readonly all: Promise<unknown>[];
+  /** The inserts that are running or have failed. */
+  readonly all: Set<Promise<unknown>>;
   isAwaited: boolean;
 };
 
@@ -95,6 +98,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   const writeSql = writeSlotSql(quote(schema));
   const inserts = new WeakMap<PostgresTransaction, Inserts>();
   const latestSends = new WeakMap<object, Promise<unknown>>();
+  const checkTransactionOrPool = transactionOrPoolCheck(log, INSTEAD_OF_POOL);
 
   const logLost = ({ topic, attributes }: Headers, sequenceKey: string | undefined, error: unknown) =>
     withoutIdentifiers(log).error('A message was not written to the outbox and will not be published.', {
@@ -116,7 +120,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   return {
     written,
     checkReserve(tx) {
-      if (!isOrmTransaction(tx)) return;
+      if (!isOrmTransaction(tx)) return checkTransactionOrPool(tx);
       const why = "an ORM's transaction, which could commit before add() has written its row";
       throw refusedAs('tx', why, 'a transaction of pg. With an ORM, use await box.send(tx, message)');
     },
@@ -142,16 +146,16 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       }
     },
     async readSlot(tx, firstRow, key) {
-      checkTransaction(tx, INSTEAD_OF_POOL);
       let transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
       // Whatever another transaction writes under this key or this ID is committed before the read.
       for (const name of key === undefined ? [firstRow] : [key, firstRow]) {
         const row = await guarded(tx, 'a lock', LOCK, [`${schema} ${name}`, transactionId ?? null]);
-        transactionId = String(row['id']);
+        // On a pool, each statement is a transaction of its own.
+        if (!isPool(tx)) transactionId = String(row['id']);
       }
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
-      const row = await guarded(tx, 'a slot', readSql, [firstRow, key ?? null, transactionId]);
+      const row = await guarded(tx, 'a slot', readSql, [firstRow, key ?? null, transactionId ?? null]);
       const { committed, head } = jsonOf<Found>(row, 'answer');
       return {
         transactionId,
@@ -182,12 +186,15 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         outboxed,
         transactionId ?? null,
       ]);
-      const pending = inserts.get(tx) ?? { transactionId, all: [], isAwaited: false };
+      const pending = inserts.get(tx) ?? { transactionId, all: new Set(), isAwaited: false };
       inserts.set(tx, pending);
-      pending.all.push(insert);
-      insert.catch((error: unknown) => {
-        if (!pending.isAwaited) for (const row of rows) logLost(headersOf(row), row.place?.key, error);
-      });
+      pending.all.add(insert);
+      insert.then(
+        () => pending.all.delete(insert),
+        (error: unknown) => {
+          if (!pending.isAwaited) for (const row of rows) logLost(headersOf(row), row.place?.key, error);
+        },
+      );
       onWrite(rows.length);
     },
   };
