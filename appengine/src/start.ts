@@ -11,7 +11,7 @@ import { untilStopped } from 'pubsub-guarantees/publish';
 import { bytesInFlight, payloadsThatFit } from 'pubsub-guarantees/receive';
 import { lazyLedger } from 'pubsub-guarantees/schedules';
 import { severalQueues } from 'pubsub-guarantees/tasks';
-import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
+import { cloudTasksQueue, taskCreator } from 'pubsub-guarantees/internal/cloud-tasks';
 import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
 import { authentication } from './auth.ts';
@@ -31,7 +31,7 @@ export async function start(
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
   const connected = pubsubPublisher(pubsub, { log });
   const publisher = untilStopped(connected, cutOff.signal);
-  const tasks = cloudTasksClient({ projectId: config.project, emulatorHost: config.emulators.tasks });
+  const tasks = taskCreator({ projectId: config.project, emulatorHost: config.emulators.tasks });
   const { collectionPrefix } = config.firestore;
   const firestore = lazyFirestore(config);
   const room = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'republish' });

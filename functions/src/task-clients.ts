@@ -1,6 +1,5 @@
 /**
- * Creates a function's Cloud Tasks clients. Google's client reads no emulator variable, so the configuration supplies
- * the address.
+ * Creates a function's Cloud Tasks clients. The configuration supplies an emulator's address.
  */
 import type { Clock, Log } from 'pubsub-guarantees/internal';
 import type { WakeTasks } from 'pubsub-guarantees/order';
@@ -11,8 +10,8 @@ import type { DelayConfig } from './delay-config.ts';
 import type { WakeConfig } from './wake-config.ts';
 
 export async function taskQueue(delay: DelayConfig, { tasks }: Emulators, clock: Clock): Promise<TaskQueue> {
-  const { cloudTasksClient, cloudTasksQueue } = await import('pubsub-guarantees/tasks/cloud-tasks');
-  const client = cloudTasksClient({ emulatorHost: tasks });
+  const { cloudTasksQueue, taskCreator } = await import('pubsub-guarantees/internal/cloud-tasks');
+  const client = taskCreator({ emulatorHost: tasks });
   const target = 'service' in delay.republisher ? { appEngine: delay.republisher } : delay.republisher;
   // The queues use the delivery's clock, because they observe its deadline.
   return severalQueues(
@@ -26,11 +25,11 @@ export async function wakePort(
   clock: Clock,
   log: Log,
 ): Promise<WakeTasks> {
-  const [{ cloudTasksClient, cloudTasksQueue }, { wakeTasks }] = await Promise.all([
-    import('pubsub-guarantees/tasks/cloud-tasks'),
+  const [{ cloudTasksQueue, taskCreator }, { wakeTasks }] = await Promise.all([
+    import('pubsub-guarantees/internal/cloud-tasks'),
     import('pubsub-guarantees/order'),
   ]);
-  const client = cloudTasksClient({ emulatorHost: tasks });
+  const client = taskCreator({ emulatorHost: tasks });
   const target = { url: new URL('/wake', url).href, serviceAccount, audience: url };
   return wakeTasks(cloudTasksQueue(client, { queue, target, clock }), { consumer, clock, log });
 }

@@ -123,21 +123,21 @@ test('saga runs the definitions that are packed beside it, and loads no Redis', 
   const body = push(order, { saga: 'food-order', sagaId: 'o1', sagaAction: 'start', sagaVersion: '1' });
   // It is committed, and its command has no topic here: it stays in the outbox for the relay.
   assert.equal((await running.post('/', body)).status, 204);
-  assertLoaded(await running.loaded(), [...FIRESTORE, '@google-cloud/tasks'], ['ioredis']);
+  assertLoaded(await running.loaded(), FIRESTORE, ['ioredis', '@google-cloud/tasks']);
 });
 
 test('delay without a ledger and without payloads never loads Firestore', async (t) => {
   const running = await run('delay', { DELAY_LEDGER: 'off', DELAY_PAYLOADS: 'off' });
   t.after(running.close);
   assert.equal((await running.post('/', push('off', { delay: '3600' }))).status, 204);
-  assertLoaded(await running.loaded(), ['@google-cloud/tasks'], [...FIRESTORE, 'ioredis']);
+  assertLoaded(await running.loaded(), ['google-gax'], [...FIRESTORE, 'ioredis', '@google-cloud/tasks']);
 });
 
 test('delay loads Firestore with the first message that has a schedule key, and not before', async (t) => {
   const running = await run('delay');
   t.after(running.close);
   assert.equal((await running.post('/', push('plain', { delay: '3600' }))).status, 204);
-  assertLoaded(await running.loaded(), ['@google-cloud/tasks'], FIRESTORE);
+  assertLoaded(await running.loaded(), ['google-gax'], FIRESTORE);
   assert.equal((await running.post('/', push('keyed', { delay: '3600', scheduleKey: 'k' }))).status, 204);
   assertLoaded(await running.loaded(), FIRESTORE, ['ioredis']);
 });
@@ -149,5 +149,9 @@ test('the republisher loads no Firestore for a health page and a task that refer
   // No task: it goes to the dead letters, which is a publish as any other.
   const answer = await running.post('/republish', '{', { 'X-AppEngine-QueueName': 'delay-queue' });
   assert.equal(answer.status, 200);
-  assertLoaded(await running.loaded(), ['@google-cloud/pubsub'], [...FIRESTORE, 'ioredis']);
+  assertLoaded(
+    await running.loaded(),
+    ['@google-cloud/pubsub'],
+    [...FIRESTORE, 'ioredis', '@google-cloud/tasks'],
+  );
 });

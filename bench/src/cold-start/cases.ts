@@ -17,7 +17,8 @@ export type Case = Readonly<{
 
 const PUBSUB = '@google-cloud/pubsub';
 const FIRESTORE = '@google-cloud/firestore';
-const TASKS = '@google-cloud/tasks';
+/** Tasks are created through google-gax, without `@google-cloud/tasks`. */
+const TASKS = 'google-gax';
 export const LOCATION = 'projects/demo-project/locations/us-central1';
 export const QUEUE = `${LOCATION}/queues/delay-queue`;
 export const TOPICS = ['incoming', 'out', 'dead-letters'];

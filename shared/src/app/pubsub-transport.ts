@@ -7,7 +7,7 @@ import type { Emulators } from '../environment/index.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { pubsubClient, type PubsubPublisher, pubsubPublisher } from '../publish/pubsub.ts';
 import { receive, type ReceiveOptions, type Receiver } from '../receive/pubsub.ts';
-import { cloudTasksClient, cloudTasksQueue } from '../tasks/cloud-tasks.ts';
+import { cloudTasksQueue, taskCreator } from '../tasks/cloud-tasks-queue.ts';
 import { severalQueues } from '../tasks/several-queues.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import type { Settings } from './settings.ts';
@@ -31,7 +31,7 @@ export class Transport implements Publisher {
   readonly #options: TransportOptions;
   #ownPubsub: PubSub | undefined;
   #publisher: PubsubPublisher | undefined;
-  #tasks: ReturnType<typeof cloudTasksClient> | undefined;
+  #tasks: ReturnType<typeof taskCreator> | undefined;
   #isClosed = false;
 
   constructor(options: TransportOptions) {
@@ -70,7 +70,7 @@ export class Transport implements Publisher {
       );
     }
     const { queues, republisher } = settings.delay;
-    const client = (this.#tasks ??= cloudTasksClient({
+    const client = (this.#tasks ??= taskCreator({
       projectId: settings.project,
       emulatorHost: emulators.tasks,
     }));

@@ -1,75 +1,14 @@
-/**
- * The task queue adapter for Cloud Tasks. Tasks call either App Engine or an HTTP target with an OIDC token.
- *
- * Each call has a timeout. `UNAVAILABLE` and `RESOURCE_EXHAUSTED` are retried with backoff within the delivery, because
- * a nack would use a delivery attempt. The task name makes retries idempotent.
- */
-import { CloudTasksClient } from '@google-cloud/tasks';
-import { type Clock, systemClock } from '../core/clock.ts';
-import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
+/** `pubsub-guarantees/tasks/cloud-tasks`: the Cloud Tasks queue, and Google's client for it. */
+import { createRequire } from 'node:module';
+import type * as Tasks from '@google-cloud/tasks';
+import type { CloudTasksClient } from '@google-cloud/tasks';
+import { ConfigError } from '../core/errors.ts';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
-import { guardedStart } from '../google/client.ts';
-import { retryMomentary } from '../async/backoff.ts';
-import { isAlreadyThere, isMomentary, translate } from './cloud-tasks-errors.ts';
+import { emulatorClients, emulatorOf, type TaskCreator, taskCreator } from './cloud-tasks-grpc.ts';
+import { type CloudTasksOptions, cloudTasksQueue as queueOver } from './cloud-tasks-queue.ts';
 import type { TaskQueue } from './task-queue.ts';
-import { withTimeLimit, noAnswer } from '../async/time-limit.ts';
-import {
-  address,
-  callable,
-  type Check,
-  checkOptions,
-  clock as aClock,
-  duration,
-  durationFrom,
-  hostAndPort,
-  number,
-  port,
-  required,
-  objectOf,
-  text,
-} from '../core/options.ts';
 
-/** The republisher's address: an App Engine service, or a URL that is called with an OIDC token. */
-export type TaskTarget =
-  /** A service of the queue's App Engine application (default: the default service). */
-  | Readonly<{ appEngine: Readonly<{ service?: string }> }>
-  /**
-   * A republisher outside App Engine. If `url` has no path, `/republish` is added. The token is issued for the email
-   * address `serviceAccount` and for `audience` (default: `url` exactly as given).
-   */
-  | Readonly<{ url: string; serviceAccount: string; audience?: string }>;
-
-export type CloudTasksOptions = Readonly<{
-  /** The queue's full name, `projects/…/locations/…/queues/…`. */
-  queue: string;
-  /** The republisher that the tasks call. */
-  target: TaskTarget;
-  /** The timeout of one call (default `10s`, at least `1ms`). The delivery's deadline also limits it. */
-  callTimeout?: Duration;
-  /**
-   * How long to retry if Cloud Tasks is unavailable or over its quota (default `20s`, at least `0s`). `0s` disables retries. The
-   * delivery's deadline also limits it.
-   */
-  retryTimeout?: Duration;
-  /** Default: the system clock. */
-  clock?: Clock;
-  /** The source of backoff jitter (default `Math.random`). */
-  random?: () => number;
-}>;
-
-const PATH = '/republish';
-const HEADERS = { 'Content-Type': 'application/octet-stream' };
-/** An upper estimate of a stored task's framing and timestamps. */
-const FRAME_BYTES = 256;
-const NAME_BYTES = 43;
-/** The time that is reserved for the delivery's response. */
-const RESERVE_MS = 1_000;
-/** The minimum timeout of a call. */
-const LEAST_CALL_MS = 500;
-
-/** Emulator clients, whose tasks may also call `http` URLs. */
-const localClients = new WeakSet<CloudTasksClient>();
+export { type CloudTasksOptions, type TaskTarget, timestampOf } from './cloud-tasks-queue.ts';
 
 /**
  * Returns a task queue backed by Cloud Tasks. Throws ConfigError for an invalid queue name, target or option.
@@ -81,59 +20,15 @@ const localClients = new WeakSet<CloudTasksClient>();
  * });
  */
 export function cloudTasksQueue(client: CloudTasksClient, options: CloudTasksOptions): TaskQueue {
-  port(['createTask'], 'a Cloud Tasks client, for example cloudTasksClient()')('client', client);
-  checkOptions<CloudTasksOptions>(options, {
-    queue: required(queueName),
-    target: required(taskTarget),
-    callTimeout: durationFrom('1ms'),
-    retryTimeout: duration,
-    clock: aClock,
-    random: callable,
-  });
-  const { queue, target, callTimeout = '10s', retryTimeout = '20s' } = options;
-  const { clock = systemClock(), random = Math.random } = options;
-  const callMs = toMilliseconds(callTimeout, 'callTimeout');
-  const retryMs = toMilliseconds(retryTimeout, 'retryTimeout');
-  const requestWith = requestFor(target, localClients.has(client));
-  guardedStart(client);
-  return {
-    overheadBytes:
-      `${queue}/tasks/`.length +
-      NAME_BYTES +
-      FRAME_BYTES +
-      Buffer.byteLength(JSON.stringify(requestWith(''))),
-    async create({ name, scheduleTimeMs, body }, { deadline = Infinity, signal } = {}) {
-      const task = {
-        name: `${queue}/tasks/${name}`,
-        scheduleTime: timestampOf(scheduleTimeMs),
-        ...requestWith(body),
-      };
-      const end = deadline - RESERVE_MS;
-      const until = Math.min(clock.monotonic() + retryMs, end - LEAST_CALL_MS);
-      try {
-        await retryMomentary(clock, { until, signal, isMomentary, random }, () => {
-          const limitMs = Math.min(callMs, Math.max(end - clock.monotonic(), LEAST_CALL_MS));
-          // The client's timeout does not cover credential lookup, so add a second timeout.
-          const call = client.createTask({ parent: queue, task }, { timeout: limitMs });
-          return withTimeLimit(
-            clock,
-            limitMs,
-            () => call,
-            () => noAnswer(`createTask in ${queue}`, limitMs),
-          );
-        });
-        return 'created';
-      } catch (error) {
-        if (isAlreadyThere(error)) return 'exists';
-        throw translate(error, queue);
-      }
-    },
-  };
+  return queueOver(client, options);
 }
 
 /**
  * Creates a Cloud Tasks client, which you must close. With `emulatorHost`, such as `127.0.0.1:8123`, it connects to an
  * emulator without credentials. Google's client does not read an emulator variable.
+ *
+ * Google's package cannot load from a bundle. There, the client has only what `cloudTasksQueue` needs, and `close`. Its
+ * other methods throw ConfigError `CLIENT_MISSING`, unless you mark `@google-cloud/tasks` as external.
  *
  * @example
  * const client = cloudTasksClient({ emulatorHost: process.env['CLOUD_TASKS_EMULATOR_HOST'] });
@@ -141,21 +36,51 @@ export function cloudTasksQueue(client: CloudTasksClient, options: CloudTasksOpt
 export function cloudTasksClient(
   options: Readonly<{ projectId?: string; emulatorHost?: string | undefined }> = {},
 ): CloudTasksClient {
-  checkOptions<{ projectId: string; emulatorHost: string }>(options, {
-    projectId: text,
-    emulatorHost: address,
-  });
-  const { emulatorHost, ...project } = options;
-  if (emulatorHost === undefined) return new CloudTasksClient({ ...project, ...GRPC_KEEPALIVE });
-  const { host, port } = hostAndPort('emulatorHost', emulatorHost);
-  const client = new CloudTasksClient({
-    ...project,
-    apiEndpoint: host,
-    port,
-    ...plaintextChannel(),
-  });
-  localClients.add(client);
+  const emulator = emulatorOf(options);
+  google ??= loadGooglePackage();
+  if ('error' in google) return withoutOtherMethods(taskCreator(options), google.error);
+  const { Client } = google;
+  const { emulatorHost: _parsed, ...project } = options;
+  if (emulator === undefined) return new Client({ ...project, ...GRPC_KEEPALIVE });
+  const { host, port } = emulator;
+  const client = new Client({ ...project, apiEndpoint: host, port, ...plaintextChannel(Client) });
+  emulatorClients.add(client);
   return client;
+}
+
+type GooglePackage = Readonly<{ Client: typeof CloudTasksClient }> | Readonly<{ error: unknown }>;
+
+/** Loaded once, because a bundle returns a half-initialized module on the second attempt. */
+let google: GooglePackage | undefined;
+
+/** A static import would crash a bundle as it loads. Only a bundle has `require`, which reaches external packages. */
+function loadGooglePackage(): GooglePackage {
+  try {
+    const loaded: unknown =
+      typeof require === 'function'
+        ? require('@google-cloud/tasks')
+        : createRequire(import.meta.url)('@google-cloud/tasks');
+    return { Client: (loaded as typeof Tasks).CloudTasksClient };
+  } catch (error) {
+    return { error };
+  }
+}
+
+/** The names of Google's calls and path helpers, such as `getQueue` and `queuePath`. */
+const GOOGLE_METHOD = /Queue|Task|Project|Location|IamP|Path$/;
+
+function withoutOtherMethods(creator: TaskCreator, cause: unknown): CloudTasksClient {
+  const client = new Proxy(creator, {
+    get(target, name): unknown {
+      if (name in target || !GOOGLE_METHOD.test(String(name))) return Reflect.get(target, name);
+      const text = `${String(name)} needs @google-cloud/tasks, which could not be loaded.`;
+      const advice =
+        'In a bundle, mark it as external: --external:@google-cloud/tasks in esbuild, "externals" in webpack or "serverExternalPackages" in Next.js.';
+      throw new ConfigError('CLIENT_MISSING', `${text} ${advice}`, { cause });
+    },
+  });
+  if (emulatorClients.has(creator)) emulatorClients.add(client);
+  return client as CloudTasksClient;
 }
 
 type ClientOptions = NonNullable<ConstructorParameters<typeof CloudTasksClient>[0]>;
@@ -166,66 +91,7 @@ type Gax = Readonly<{ grpc: { credentials: { createInsecure(): NonNullable<Clien
  * that the Tasks client uses. Constructing a client opens no connection. The field is private, so package.json pins
  * the client's version.
  */
-function plaintextChannel(): ClientOptions {
-  const { grpc } = Reflect.get(new CloudTasksClient(), '_gaxGrpc') as Gax;
+function plaintextChannel(Client: typeof CloudTasksClient): ClientOptions {
+  const { grpc } = Reflect.get(new Client(), '_gaxGrpc') as Gax;
   return { sslCreds: grpc.credentials.createInsecure() };
-}
-
-/**
- * Converts milliseconds to a protobuf timestamp. It rounds up to a whole millisecond, so a task is never early.
- *
- * @internal
- * @example
- * const { seconds, nanos } = timestampOf(1_500); // 1 and 500,000,000
- */
-export function timestampOf(milliseconds: number): { seconds: number; nanos: number } {
-  number('milliseconds', milliseconds);
-  const whole = Math.ceil(milliseconds);
-  const seconds = Math.floor(whole / 1_000);
-  return { seconds, nanos: (whole - seconds * 1_000) * 1_000_000 };
-}
-
-const queueName: Check = (path, value) => {
-  if (typeof value !== 'string' || !/^projects\/[^/\s]+\/locations\/[^/\s]+\/queues\/[^/\s]+$/.test(value))
-    throw refused(path, value, 'projects/PROJECT/locations/LOCATION/queues/QUEUE');
-};
-
-const account: Check = (path, value) => {
-  if (typeof value !== 'string' || !/^[^@\s]+@[^@\s]+$/.test(value))
-    throw refused(path, value, 'the email address of a service account');
-};
-
-const taskTarget: Check = (path, value) => {
-  const isAppEngine = typeof value === 'object' && value !== null && 'appEngine' in value;
-  if (!isAppEngine) {
-    const own = { url: required(text), serviceAccount: required(account), audience: text };
-    return checkOptions<{ url: string; serviceAccount: string; audience: string }>(value, own, path);
-  }
-  const service = objectOf<{ service: string }>({ service: text });
-  checkOptions<{ appEngine: object }>(value, { appEngine: required(service) }, path);
-};
-
-function requestFor(target: TaskTarget, isLocal: boolean): (body: Uint8Array | string) => object {
-  const common = { httpMethod: 'POST', headers: HEADERS } as const;
-  if ('appEngine' in target) {
-    const { service } = target.appEngine;
-    const appEngineRouting = service === undefined ? {} : { service };
-    return (body) => ({
-      appEngineHttpRequest: { ...common, relativeUri: PATH, appEngineRouting, body },
-    });
-  }
-  const url = urlOf(target.url, isLocal);
-  const oidcToken = { serviceAccountEmail: target.serviceAccount, audience: target.audience ?? target.url };
-  return (body) => ({ httpRequest: { ...common, url, oidcToken, body } });
-}
-
-/** Cloud Tasks rejects a task with a token and an `http` URL, which would dead-letter every delayed message. */
-function urlOf(text: string, isLocal: boolean): string {
-  const url = URL.parse(text);
-  const isCalled = url?.protocol === 'https:' || (isLocal && url?.protocol === 'http:');
-  if (url === null || !isCalled) {
-    throw refused('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
-  }
-  if (url.pathname === '/') url.pathname = PATH;
-  return url.href;
 }

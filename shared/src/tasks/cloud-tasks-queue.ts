@@ -1,0 +1,179 @@
+/**
+ * The task queue adapter for Cloud Tasks. Tasks call either App Engine or an HTTP target with an OIDC token.
+ *
+ * Each call has a timeout. `UNAVAILABLE` and `RESOURCE_EXHAUSTED` are retried with backoff within the delivery, because
+ * a nack would use a delivery attempt. The task name makes retries idempotent.
+ */
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { refused } from '../core/errors.ts';
+import { guardedStart } from '../google/client.ts';
+import { retryMomentary } from '../async/backoff.ts';
+import { isAlreadyThere, isMomentary, translate } from './cloud-tasks-errors.ts';
+import { emulatorClients, type TaskCreator } from './cloud-tasks-grpc.ts';
+import type { TaskQueue } from './task-queue.ts';
+import { withTimeLimit, noAnswer } from '../async/time-limit.ts';
+import {
+  callable,
+  type Check,
+  checkOptions,
+  clock as aClock,
+  duration,
+  durationFrom,
+  number,
+  port,
+  required,
+  objectOf,
+  text,
+} from '../core/options.ts';
+
+export { taskCreator } from './cloud-tasks-grpc.ts';
+
+/** The republisher's address: an App Engine service, or a URL that is called with an OIDC token. */
+export type TaskTarget =
+  /** A service of the queue's App Engine application (default: the default service). */
+  | Readonly<{ appEngine: Readonly<{ service?: string }> }>
+  /**
+   * A republisher outside App Engine. If `url` has no path, `/republish` is added. The token is issued for the email
+   * address `serviceAccount` and for `audience` (default: `url` exactly as given).
+   */
+  | Readonly<{ url: string; serviceAccount: string; audience?: string }>;
+
+export type CloudTasksOptions = Readonly<{
+  /** The queue's full name, `projects/…/locations/…/queues/…`. */
+  queue: string;
+  /** The republisher that the tasks call. */
+  target: TaskTarget;
+  /** The timeout of one call (default `10s`, at least `1ms`). The delivery's deadline also limits it. */
+  callTimeout?: Duration;
+  /**
+   * How long to retry if Cloud Tasks is unavailable or over its quota (default `20s`, at least `0s`). `0s` disables retries. The
+   * delivery's deadline also limits it.
+   */
+  retryTimeout?: Duration;
+  /** Default: the system clock. */
+  clock?: Clock;
+  /** The source of backoff jitter (default `Math.random`). */
+  random?: () => number;
+}>;
+
+const PATH = '/republish';
+const HEADERS = { 'Content-Type': 'application/octet-stream' };
+/** An upper estimate of a stored task's framing and timestamps. */
+const FRAME_BYTES = 256;
+const NAME_BYTES = 43;
+/** The time that is reserved for the delivery's response. */
+const RESERVE_MS = 1_000;
+/** The minimum timeout of a call. */
+const LEAST_CALL_MS = 500;
+
+/** Throws ConfigError for an invalid queue name, target or option. */
+export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions): TaskQueue {
+  port(['createTask'], 'a Cloud Tasks client, for example cloudTasksClient()')('client', client);
+  checkOptions<CloudTasksOptions>(options, {
+    queue: required(queueName),
+    target: required(taskTarget),
+    callTimeout: durationFrom('1ms'),
+    retryTimeout: duration,
+    clock: aClock,
+    random: callable,
+  });
+  const { queue, target, callTimeout = '10s', retryTimeout = '20s' } = options;
+  const { clock = systemClock(), random = Math.random } = options;
+  const callMs = toMilliseconds(callTimeout, 'callTimeout');
+  const retryMs = toMilliseconds(retryTimeout, 'retryTimeout');
+  const requestWith = requestFor(target, emulatorClients.has(client));
+  guardedStart(client);
+  return {
+    overheadBytes:
+      `${queue}/tasks/`.length +
+      NAME_BYTES +
+      FRAME_BYTES +
+      Buffer.byteLength(JSON.stringify(requestWith(''))),
+    async create({ name, scheduleTimeMs, body }, { deadline = Infinity, signal } = {}) {
+      const task = {
+        name: `${queue}/tasks/${name}`,
+        scheduleTime: timestampOf(scheduleTimeMs),
+        ...requestWith(body),
+      };
+      const end = deadline - RESERVE_MS;
+      const until = Math.min(clock.monotonic() + retryMs, end - LEAST_CALL_MS);
+      try {
+        await retryMomentary(clock, { until, signal, isMomentary, random }, () => {
+          const limitMs = Math.min(callMs, Math.max(end - clock.monotonic(), LEAST_CALL_MS));
+          // The client's timeout does not cover credential lookup, so add a second timeout.
+          const call = client.createTask({ parent: queue, task }, { timeout: limitMs });
+          return withTimeLimit(
+            clock,
+            limitMs,
+            () => call,
+            () => noAnswer(`createTask in ${queue}`, limitMs),
+          );
+        });
+        return 'created';
+      } catch (error) {
+        if (isAlreadyThere(error)) return 'exists';
+        throw translate(error, queue);
+      }
+    },
+  };
+}
+
+/**
+ * Converts milliseconds to a protobuf timestamp. It rounds up to a whole millisecond, so a task is never early.
+ *
+ * @internal
+ * @example
+ * const { seconds, nanos } = timestampOf(1_500); // 1 and 500,000,000
+ */
+export function timestampOf(milliseconds: number): { seconds: number; nanos: number } {
+  number('milliseconds', milliseconds);
+  const whole = Math.ceil(milliseconds);
+  const seconds = Math.floor(whole / 1_000);
+  return { seconds, nanos: (whole - seconds * 1_000) * 1_000_000 };
+}
+
+const queueName: Check = (path, value) => {
+  if (typeof value !== 'string' || !/^projects\/[^/\s]+\/locations\/[^/\s]+\/queues\/[^/\s]+$/.test(value))
+    throw refused(path, value, 'projects/PROJECT/locations/LOCATION/queues/QUEUE');
+};
+
+const account: Check = (path, value) => {
+  if (typeof value !== 'string' || !/^[^@\s]+@[^@\s]+$/.test(value))
+    throw refused(path, value, 'the email address of a service account');
+};
+
+const taskTarget: Check = (path, value) => {
+  const isAppEngine = typeof value === 'object' && value !== null && 'appEngine' in value;
+  if (!isAppEngine) {
+    const own = { url: required(text), serviceAccount: required(account), audience: text };
+    return checkOptions<{ url: string; serviceAccount: string; audience: string }>(value, own, path);
+  }
+  const service = objectOf<{ service: string }>({ service: text });
+  checkOptions<{ appEngine: object }>(value, { appEngine: required(service) }, path);
+};
+
+function requestFor(target: TaskTarget, isLocal: boolean): (body: Uint8Array | string) => object {
+  const common = { httpMethod: 'POST', headers: HEADERS } as const;
+  if ('appEngine' in target) {
+    const { service } = target.appEngine;
+    const appEngineRouting = service === undefined ? {} : { service };
+    return (body) => ({
+      appEngineHttpRequest: { ...common, relativeUri: PATH, appEngineRouting, body },
+    });
+  }
+  const url = urlOf(target.url, isLocal);
+  const oidcToken = { serviceAccountEmail: target.serviceAccount, audience: target.audience ?? target.url };
+  return (body) => ({ httpRequest: { ...common, url, oidcToken, body } });
+}
+
+/** Cloud Tasks rejects a task with a token and an `http` URL, which would dead-letter every delayed message. */
+function urlOf(text: string, isLocal: boolean): string {
+  const url = URL.parse(text);
+  const isCalled = url?.protocol === 'https:' || (isLocal && url?.protocol === 'http:');
+  if (url === null || !isCalled) {
+    throw refused('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
+  }
+  if (url.pathname === '/') url.pathname = PATH;
+  return url.href;
+}
