@@ -5,6 +5,7 @@ import { contextFor } from '../core/context.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { SweepContext } from '../core/handler.ts';
 import type { Log } from '../core/log.ts';
+import { untraced } from '../telemetry/spans.ts';
 import type { AppClock } from './time.ts';
 
 const SWEEP_INTERVAL_MS = 60_000;
@@ -40,7 +41,7 @@ export class Background {
     const { signal } = this.#waiting;
     const loop = async (): Promise<void> => {
       while (!signal.aborted) {
-        const startedMs = await this.#run(task);
+        const startedMs = await untraced(() => this.#run(task));
         await this.#clock.sleepUntil(startedMs + SWEEP_INTERVAL_MS, signal);
       }
     };
@@ -52,7 +53,7 @@ export class Background {
     const { signal } = this.#waiting;
     const waitAndRun = async (): Promise<void> => {
       await this.#clock.sleepUntil(atMs, signal);
-      if (!signal.aborted) await this.#run(task);
+      if (!signal.aborted) await untraced(() => this.#run(task));
     };
     this.#track(waitAndRun());
   }

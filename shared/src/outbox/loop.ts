@@ -2,6 +2,7 @@
 import { onAbort } from '../async/on-abort.ts';
 import { type Cancel, type Clock, sleep } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';
+import { untraced } from '../telemetry/spans.ts';
 
 /** Reports commits of outbox rows. A report is only a hint: polling finds any row whose report is lost. */
 export type OutboxTail = Readonly<{
@@ -37,7 +38,7 @@ export async function runPasses(
   const watching = tail?.watch(onCommit, { clock, log, signal });
   while (!signal.aborted) {
     wakeUp = new AbortController();
-    const isBehind = await pass();
+    const isBehind = await untraced(pass);
     if (isBehind) continue;
     const backoffMs = isBehind === undefined ? Math.min(FAILURE_BACKOFF_MS, intervalMs) : 0;
     await Promise.all([

@@ -1,7 +1,7 @@
 /**
  * Converts outgoing messages to outbox rows and back.
  *
- * A row stores the final bytes, number and `dedupId`, so every publish of it is identical.
+ * A row stores the final bytes, number, `dedupId` and trace context, so every publish of it is identical.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { PermanentError } from '../core/errors.ts';
@@ -10,6 +10,7 @@ import { withNumber } from '../sequence/sequencer.ts';
 import { fullTopicName } from '../publish/topic-name.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
+import { withActiveTrace } from '../telemetry/trace-context.ts';
 
 /** Identifies an outbox stream. A replaced counter has a new epoch and therefore starts a new stream. */
 export type StreamRef = Readonly<{ key: string; epoch: string }>;
@@ -67,14 +68,17 @@ export function rowOf(
   checkOutgoing(whole, limits.maxBytes);
   // A message that consumers reject, such as a delayed one, would leave a gap in the stream.
   if (place !== undefined) parseDeliveryOptions({ ...whole, publishTime: new Date(limits.nowMs) });
-  const { topic, data, attributes, orderingKey } = whole;
-  const bytes = encodeMessage({
-    id,
-    data: payload === undefined ? Buffer.from(data) : Buffer.alloc(0),
-    attributes,
-    ...(orderingKey !== undefined && { orderingKey }),
-    publishTime: new Date(limits.nowMs),
-  });
+  const { topic, data, orderingKey } = whole;
+  const encode = ({ attributes }: OutgoingMessage): Buffer =>
+    encodeMessage({
+      id,
+      data: payload === undefined ? Buffer.from(data) : Buffer.alloc(0),
+      attributes,
+      ...(orderingKey !== undefined && { orderingKey }),
+      publishTime: new Date(limits.nowMs),
+    });
+  const traced = encode(withActiveTrace(whole, limits.maxBytes));
+  const bytes = traced.length > limits.maxMessageBytes ? encode(whole) : traced;
   if (bytes.length > limits.maxMessageBytes) {
     const text = `An outgoing message takes ${bytes.length} bytes in the outbox.`;
     const advice = `The limit is ${limits.maxMessageBytes} bytes. For a larger message, pass the "payloads" option and call prepare() first.`;

@@ -7,6 +7,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
 import { systemClock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { byteLength, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
@@ -14,7 +15,8 @@ import { checkSequenceKey } from '../sequence/sequencer.ts';
 import { type Added, ANY_PROJECT, outbox, type OutboxOptions } from './outbox.ts';
 import { isLarge } from './large.ts';
 import type { OutboxWriter } from './outbox-store.ts';
-import { rowOf } from './rows.ts';
+import { outgoingOf, type Row, rowOf } from './rows.ts';
+import { untraced } from '../telemetry/spans.ts';
 import { callable } from '../core/options.ts';
 
 /** Runs `work` in a transaction and commits it, like Firestore's `runTransaction`. */
@@ -93,9 +95,10 @@ export function outboxSender<Tx extends object>(
       const maxMessageBytes = options.payloads === undefined ? writer.maxMessageBytes : Infinity;
       const limits = { maxMessageBytes, maxBytes, project: ANY_PROJECT, nowMs: clock.now() };
       const longest = { key: sequenceKey, epoch: newId(), number: Number.MAX_SAFE_INTEGER, after: 0 };
-      for (const message of messages) rowOf('i'.repeat(ID_LENGTH), message, limits, longest);
+      const copies = messages.map((message) =>
+        withTraceOf(rowOf('i'.repeat(ID_LENGTH), message, limits, longest), message),
+      );
       if (messages.length === 0) return [];
-      const copies = messages.map((message) => ({ ...message, attributes: { ...message.attributes } }));
       const isApart = (message: OutgoingMessage): boolean =>
         options.payloads !== undefined &&
         isLarge(message, { ...limits, maxMessageBytes: writer.maxMessageBytes });
@@ -103,9 +106,18 @@ export function outboxSender<Tx extends object>(
         const own = messageBytes(message) - (isApart(message) ? message.data.length : 0);
         return sum + own + byteLength(sequenceKey) + ROW_BYTES;
       }, 0);
-      return sendAll(sequenceKey, { messages: copies, bytes });
+      // A commit serves several callers, so it must not run in the trace of the first.
+      return untraced(() => sendAll(sequenceKey, { messages: copies, bytes }));
     },
   };
+}
+
+/** Copies the message, with the caller's trace context if its row had room for that. */
+function withTraceOf(row: Row, message: OutgoingMessage): OutgoingMessage {
+  const trace = Object.entries(outgoingOf(row).attributes).filter(
+    ([name]) => name === ATTRIBUTE.traceparent || name === ATTRIBUTE.tracestate,
+  );
+  return { ...message, attributes: { ...message.attributes, ...Object.fromEntries(trace) } };
 }
 
 /** The length of a row ID. */

@@ -12,9 +12,10 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { guardedStart } from '../google/client.ts';
 import { consoleLog, type Log } from '../core/log.ts';
-import { checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { checkOutgoing, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { checkEmulator, checkNode, textWithAdvice } from '../google/pubsub-start.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
+import { withActiveTrace } from '../telemetry/trace-context.ts';
 import { batching, timedOut } from './batching.ts';
 import { publishError } from './pubsub-errors.ts';
 import { MAX_REQUEST_BYTES, type Publisher } from './publisher.ts';
@@ -163,14 +164,14 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     async publish(message) {
       assertOpen();
       checkOutgoing(message, maxBytes);
-      return batches.publish(copyOf(message));
+      return batches.publish(copyOf(withActiveTrace(message, maxBytes)));
     },
     // Bypasses `batches`, which splits a rejected request and continues after the rejected message.
     async publishBatch(messages) {
       assertOpen();
       checkBatch(messages, maxBytes);
       if (messages.length === 0) return [];
-      const copies = messages.map(copyOf);
+      const copies = tracedBatch(messages, maxBytes).map(copyOf);
       const request = withTimeLimit(
         clock,
         timeoutMs,
@@ -222,6 +223,13 @@ function checkBatch(messages: readonly OutgoingMessage[], maxBytes: number): voi
       'The messages of a batch have different topics or ordering keys. Publish them in separate batches.',
     );
   }
+}
+
+/** A batch is one request, so it gets no trace context if that would make the request too large. */
+function tracedBatch(messages: readonly OutgoingMessage[], maxBytes: number): readonly OutgoingMessage[] {
+  const traced = messages.map((message) => withActiveTrace(message, maxBytes));
+  const bytes = traced.reduce((sum, message) => sum + messageBytes(message), 0);
+  return bytes > MAX_REQUEST_BYTES ? messages : traced;
 }
 
 /** Copies the message, because the caller may change it while it waits. An empty ordering key counts as none. */

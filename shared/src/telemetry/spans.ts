@@ -4,7 +4,9 @@
  */
 import {
   type Attributes,
+  type Context,
   context as contexts,
+  createContextKey,
   isSpanContextValid,
   type Link,
   ProxyTracerProvider,
@@ -26,6 +28,29 @@ export type SpanParts = Readonly<{
 }>;
 
 const NO_SPAN = trace.wrapSpanContext({ traceId: '0'.repeat(32), spanId: '0'.repeat(16), traceFlags: 0 });
+
+/** The key of `suppressTracing` in `@opentelemetry/core`, which is not a dependency. Keys with one name are equal. */
+const SUPPRESSED = createContextKey('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
+/** Distinguishes the suppression of `untraced` from the user's, which the library's spans respect. */
+const UNTRACED = createContextKey('pubsub-guarantees untraced');
+
+/**
+ * Runs work that belongs to no request, such as a sweep. Database clients record no spans in it, because each query
+ * would start a trace. A message or job that the work finds is traced as usual.
+ */
+export function untraced<Value>(work: () => Value): Value {
+  if (!isTracing()) return work();
+  return contexts.with(
+    trace.deleteSpan(contexts.active()).setValue(SUPPRESSED, true).setValue(UNTRACED, true),
+    work,
+  );
+}
+
+/** Returns the active context without the effect of `untraced`. */
+function tracedContext(): Context {
+  const active = contexts.active();
+  return active.getValue(UNTRACED) === true ? active.deleteValue(SUPPRESSED).deleteValue(UNTRACED) : active;
+}
 
 /** Runs `work` in a span. `parts` is called only if a tracer is registered, which keeps the untraced path cheap. */
 export function inSpan<Value>(
@@ -58,7 +83,7 @@ async function traced<Value>(
   const run = (): Promise<Value> => (result ??= (async () => work(span))());
   quietly(() => {
     span = start(parts(), remote);
-    void contexts.with(trace.setSpan(contexts.active(), span), run).catch(() => {});
+    void contexts.with(trace.setSpan(tracedContext(), span), run).catch(() => {});
   });
   try {
     return await run();
@@ -107,7 +132,7 @@ function start(
   { name, kind = SpanKind.INTERNAL, attributes = {} }: SpanParts,
   remote: SpanContext | undefined,
 ): Span {
-  const active = contexts.active();
+  const active = tracedContext();
   if (remote === undefined) return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes }, active);
   const around = trace.getSpanContext(active);
   const links: Link[] = around !== undefined && isSpanContextValid(around) ? [{ context: around }] : [];

@@ -55,6 +55,23 @@ export function withTraceContext(
   return roomy ?? outgoing;
 }
 
+/**
+ * Later hops treat a publisher's trace context as the publisher's own attributes. It must therefore leave room for
+ * everything that they add: an identity, a sequence number, a schema, retry counts and a dead letter's error.
+ */
+const RESERVED = { attributes: 20, bytes: 8_192 };
+
+/**
+ * Adds the active span to a valid message that is about to be published or stored. The message is returned unchanged if
+ * it has a trace context already, or if it is close to a limit.
+ */
+export function withActiveTrace(message: OutgoingMessage, maxBytes: number): OutgoingMessage {
+  if (message.attributes[ATTRIBUTE.tracestate] !== undefined) return message;
+  const traced = withTraceContext(message, {}, maxBytes - RESERVED.bytes);
+  if (traced === message) return message;
+  return Object.keys(traced.attributes).length > LIMITS.attributes - RESERVED.attributes ? message : traced;
+}
+
 /** Returns the active span as a `traceparent` string, for storing in a record such as a job. */
 export function activeTraceparent(): string | undefined {
   const context = activeContext();
