@@ -6,10 +6,13 @@ locals {
   # its authority signs only for this instance, so verify-ca identifies the server.
   endpoint = "${google_sql_database_instance.claims.private_ip_address}:5432/${google_sql_database.claims.name}?uselibpqcompat=true&sslmode=verify-ca&sslrootcert=/etc/postgres/ca.pem"
 
-  flags = {
-    "cloudsql.iam_authentication" = var.iam_authentication ? "on" : "off"
-    max_connections               = tostring(var.max_connections)
-  }
+  flags = merge(
+    {
+      "cloudsql.iam_authentication" = var.iam_authentication ? "on" : "off"
+      max_connections               = tostring(var.max_connections)
+    },
+    var.logical_decoding ? { "cloudsql.logical_decoding" = "on" } : {},
+  )
 }
 
 # --- Private services access. A network has one such connection for all Google services.

@@ -76,6 +76,12 @@ variable "max_connections" {
   default     = 400
 }
 
+variable "logical_decoding" {
+  description = "Whether to set `cloudsql.logical_decoding`, which an outbox relay needs for `--tail`. Changing it restarts the instance."
+  type        = bool
+  default     = false
+}
+
 variable "high_availability" {
   description = "Whether to run a standby in another zone, which doubles the price. Without a standby, messages wait during a zone outage."
   type        = bool
