@@ -4,8 +4,8 @@
  */
 
 import { describeError } from './error-text.ts';
-import { type Fault, faultOfCode, faultOfStatus, isDatabaseFault } from './faults.ts';
-import { shownValue } from './shown-value.ts';
+import { type Fault, faultOfCode, faultOfStatus, isDatabaseFault, isFetchNetworkError } from './faults.ts';
+import { propertyOf, shownValue } from './shown-value.ts';
 
 type Options = Readonly<{ cause?: unknown }>;
 
@@ -115,6 +115,22 @@ const WRAPPERS: ReadonlySet<string> = new Set(['DEAD_LETTER_UNPUBLISHED']);
 export function countsAsAttempt(error: unknown, countRemoteFailures = false): boolean {
   const fault = faultOf(error);
   return fault === 'message' || (countRemoteFailures && fault !== 'store' && !(error instanceof CodedError));
+}
+
+/** A chain of causes can be circular. */
+const MAX_CAUSES = 8;
+
+/**
+ * Whether something other than the message caused a failure. Unlike `faultOf`, it also reads the causes of a foreign
+ * error, because `fetch` and ORMs wrap the error of the connection.
+ */
+export function isOutage(error: unknown): boolean {
+  for (let depth = 0; depth <= MAX_CAUSES && error !== undefined; depth += 1) {
+    if (faultOf(error) !== 'message' || isFetchNetworkError(error)) return true;
+    if (error instanceof CodedError) return false;
+    error = propertyOf(error, 'cause');
+  }
+  return false;
 }
 
 /** Returns the code of one of the library's errors, the name of any other error, or the type of a thrown value. */

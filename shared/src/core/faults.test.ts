@@ -18,6 +18,8 @@ import {
 import { statusOf } from './faults.ts';
 import { contextFor } from './context.ts';
 import { compose } from './handler.ts';
+import { retry } from './outcome.ts';
+import { failureOf } from '../order/failure.ts';
 import { orderedDelivery } from '../order/in-order.ts';
 import { memoryStreams } from '../order/memory.ts';
 import type { OutgoingMessage } from './message.ts';
@@ -154,3 +156,23 @@ for (const [what, status] of [
     assert.deepEqual([blocked.streams.length, out.length], [0, 40]);
   });
 }
+
+test('a failed fetch uses no attempt in a stream, but counts for jobs and retryLater', () => {
+  const failed = (code: string): Error =>
+    new TypeError('fetch failed', { cause: Object.assign(new Error('failed'), { code }) });
+  const countsInStream = (error: unknown): boolean => failureOf(retry(error), false).counts;
+  const outages = ['ECONNREFUSED', 'ENOTFOUND', 'UND_ERR_SOCKET', 'UND_ERR_CONNECT_TIMEOUT'].map(failed);
+  for (const error of [...outages, new Error('Could not ship.', { cause: outages[0] })])
+    assert.deepEqual([countsInStream(error), countsAsAttempt(error)], [false, true]);
+  const circular = new Error('circular');
+  circular.cause = circular;
+  const permanent = new PermanentError('NO_SUCH_HOST', 'The host is wrong.', { cause: outages[1] });
+  for (const error of [
+    failed('ERR_INVALID_URL'),
+    failed('UND_ERR_HEADERS_TIMEOUT'),
+    circular,
+    permanent,
+    undefined,
+  ])
+    assert.equal(countsInStream(error), true);
+});

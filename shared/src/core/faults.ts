@@ -222,6 +222,11 @@ const NETWORK: ReadonlySet<unknown> = new Set([
   'ETIMEDOUT',
 ]);
 
+/** What Node's `fetch` reports where `node:http` reports ECONNRESET or ETIMEDOUT. */
+const FETCH_NETWORK: ReadonlySet<unknown> = new Set(['UND_ERR_SOCKET', 'UND_ERR_CONNECT_TIMEOUT']);
+
+export const isFetchNetworkError = (error: unknown): boolean => FETCH_NETWORK.has(propertyOf(error, 'code'));
+
 /**
  * The gRPC status of an error from one of Google's clients, or NaN if it has none. Their REST fallback and authentication
  * library report HTTP statuses and network errors, which are mapped. For an error of unknown origin, check `isGrpcError` first.

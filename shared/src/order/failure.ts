@@ -7,7 +7,7 @@
  * in between duplicates the dead letter, and a failed publish leaves the stream where it is.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { codeOf, countsAsAttempt, PermanentError, textOf } from '../core/errors.ts';
+import { codeOf, isOutage, PermanentError, textOf } from '../core/errors.ts';
 import { compose, type Context, type Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { cutText } from '../dead-letter/cut-text.ts';
@@ -78,7 +78,7 @@ export const exhausted = (attempts: number): Failure => ({
 export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, aborted: boolean): Failure {
   return {
     error: outcome.error,
-    counts: !aborted && countsAsAttempt(outcome.error) && !isMissingHere(outcome.error),
+    counts: !aborted && !isOutage(outcome.error) && !isMissingHere(outcome.error),
     permanent: !aborted && outcome.kind === 'deadLetter' && !isMissingHere(outcome.error),
     published: outcome.kind === 'deadLetter' && outcome.published === true,
     afterMs: askedPauseMs(outcome),
