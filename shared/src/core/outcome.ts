@@ -77,8 +77,8 @@ export function askedPauseMs(outcome: Exclude<Outcome, { kind: 'ack' }>): number
   return Math.max(after, askedPauseOf(outcome.error));
 }
 
-/** The retry delay that an error asks for with `retryAfterMs`. */
+/** The retry delay that an error asks for with `retryAfterMs`, rounded up to whole milliseconds. */
 export const askedPauseOf = (error: unknown): number => {
   const wanted = error instanceof TransientError ? (error.retryAfterMs ?? 0) : 0;
-  return Number.isNaN(wanted) ? 0 : wanted;
+  return Number.isNaN(wanted) ? 0 : Math.ceil(wanted);
 };

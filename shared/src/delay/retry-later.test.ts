@@ -339,3 +339,18 @@ test('options that are not valid are refused at the start', () => {
     assert.throws(make(change), refusal(Object.keys(change)[0] ?? ''));
   }
 });
+
+test('a fractional retryAfterMs is rounded up, and NaN is a plain nack', async () => {
+  const asking = (retryAfterMs: number) =>
+    world([retry(new TransientError('BUSY', 'busy', { retryAfterMs }))]);
+  const fractional = asking(1000.5);
+  await fractional.deliver(fractional.message());
+  await fractional.clock.runToIdle();
+  assert.deepEqual(
+    fractional.runs.map(({ atMs }) => atMs),
+    [0, 1001],
+  );
+  const invalid = asking(NaN);
+  await invalid.deliver(invalid.message());
+  assert.deepEqual([invalid.nacks(), invalid.warnings], [1, []]);
+});

@@ -126,7 +126,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     // A clock that is behind must not cut the pause short: the message was published before now.
     const { publishTime, assumedPublishTime } = message;
     const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : -Infinity;
-    const dueTimeMs = Math.max(clock.now(), publishedMs) + pauseMs;
+    const dueTimeMs = Math.ceil(Math.max(clock.now(), publishedMs) + pauseMs);
     // Use the message ID, not `dedupId`, so that a retried dead letter does not collide with its earlier task names.
     const key = messageKey(message, context);
     const plain = rescheduledMessage(message, context, attempt);
@@ -205,7 +205,8 @@ function askedBy(error: unknown, { inProgressMs, contentionMs }: Pauses): number
   const askedMs = error.retryAfterMs ?? (code === 'IN_PROGRESS_ELSEWHERE' ? inProgressMs : ownMs);
   if (askedMs > LONGEST_DELAY_SECONDS * 1_000)
     throw refused('retryAfterMs', askedMs, `at most ${LONGEST_PAUSE}`);
-  return Math.max(askedMs, 0);
+  // NaN, for example from a missing Retry-After header, asks for no delay.
+  return askedMs > 0 ? askedMs : 0;
 }
 
 /** Failures of one key that last until an operator repairs its record. */

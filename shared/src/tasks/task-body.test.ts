@@ -216,3 +216,12 @@ test('the header holds only the known fields, in the order of the first task or 
     `{"key":"k","topic":"t","dueTimeMs":2,"scheduleTimeMs":1,"attempt":0,"hop":0,${references}}`,
   );
 });
+
+test('a fractional time is rounded up when it is written, and when a stored task has one', () => {
+  const rounded = { ...delayed, dueTimeMs: 1_001, scheduleTimeMs: 1_001 };
+  assert.deepEqual(taskFor({ ...delayed, dueTimeMs: 1_000.5, scheduleTimeMs: 1_000.5 }), taskFor(rounded));
+  // The placeholder has the fraction's length, so the header's length stays valid.
+  const placeholder = encodeDelayed({ ...delayed, dueTimeMs: 777_777, scheduleTimeMs: 777_777 });
+  const stored = Buffer.from(placeholder.toString('latin1').replaceAll('777777', '1000.5'), 'latin1');
+  assert.deepEqual(decodeDelayed(stored), rounded);
+});

@@ -12,7 +12,16 @@ import { type Attributes, byteLength, type Message } from '../core/message.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
 import { bytes as areBytes } from '../core/options.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
-import { checkMessage, entryIn, parseHeader, payloadIn, text, unreadable, whole } from './task-header.ts';
+import {
+  checkMessage,
+  entryIn,
+  parseHeader,
+  payloadIn,
+  text,
+  time,
+  unreadable,
+  whole,
+} from './task-header.ts';
 import type { Task } from './task-queue.ts';
 
 /** A delayed message, as its task carries it. */
@@ -59,9 +68,9 @@ const ENVELOPE_ATTRIBUTES: readonly string[] = [
  */
 export function taskFor(delayed: Delayed, body: Uint8Array = encodeDelayed(delayed)): Task {
   const { key, topic, dueTimeMs, attempt, hop, entry } = delayed;
-  const parts = [key, topic, String(dueTimeMs), String(attempt), String(hop)];
+  const parts = [key, topic, String(Math.ceil(dueTimeMs)), String(attempt), String(hop)];
   const name = hashOf(...parts, ...(entry === undefined ? [] : [entry.generation]));
-  return { name, scheduleTimeMs: delayed.scheduleTimeMs, body };
+  return { name, scheduleTimeMs: Math.ceil(delayed.scheduleTimeMs), body };
 }
 
 /** Returns the owner of a payload. Redeliveries and hops share an owner, but different messages never do. */
@@ -98,8 +107,8 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
     key: text(header, 'key'),
     topic: text(header, 'topic'),
     // The first release stored the due time as `instantMs`, and a task cannot be rewritten in its queue.
-    dueTimeMs: whole(header, 'instantMs' in header && !('dueTimeMs' in header) ? 'instantMs' : 'dueTimeMs'),
-    scheduleTimeMs: whole(header, 'scheduleTimeMs'),
+    dueTimeMs: time(header, 'instantMs' in header && !('dueTimeMs' in header) ? 'instantMs' : 'dueTimeMs'),
+    scheduleTimeMs: time(header, 'scheduleTimeMs'),
     attempt: whole(header, 'attempt'),
     hop: whole(header, 'hop'),
     ...(version === VERSION && { ...entryIn(header), ...payloadIn(header) }),
@@ -109,15 +118,16 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
 
 /**
  * Each stored name is spelled out here, so renaming a property of `Delayed` cannot change the format. Fields are written
- * in the order of the caller's properties, which differs between a first task and a later hop.
+ * in the order of the caller's properties, which differs between a first task and a later hop. Times are rounded up,
+ * because older republishers read only integers.
  */
 function encodeHeader(delayed: Delayed): string {
   const { entry, payload } = delayed;
   const stored: Readonly<Record<keyof Delayed, object>> = {
     key: { key: delayed.key },
     topic: { topic: delayed.topic },
-    dueTimeMs: { dueTimeMs: delayed.dueTimeMs },
-    scheduleTimeMs: { scheduleTimeMs: delayed.scheduleTimeMs },
+    dueTimeMs: { dueTimeMs: Math.ceil(delayed.dueTimeMs) },
+    scheduleTimeMs: { scheduleTimeMs: Math.ceil(delayed.scheduleTimeMs) },
     attempt: { attempt: delayed.attempt },
     hop: { hop: delayed.hop },
     entry: { entry: entry && { id: entry.id, generation: entry.generation } },

@@ -42,6 +42,12 @@ export function whole(header: Header, name: string): number {
   return Number(value);
 }
 
+/** Reads a time in milliseconds. A task in a queue can hold a fraction, which is rounded up so that nothing is early. */
+export function time(header: Header, name: string): number {
+  const value = header[name];
+  return whole({ [name]: typeof value === 'number' ? Math.ceil(value) : value }, name);
+}
+
 export function entryIn(header: Header): { entry?: Readonly<{ id: string; generation: string }> } {
   if (header['entry'] === undefined) return {};
   const entry = object(header['entry'], 'The task field entry');
