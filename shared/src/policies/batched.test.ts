@@ -1,11 +1,11 @@
 /** Batches on virtual time. proofs/src/app/policies.test.ts covers the pull receiver's concurrency and its close. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError } from '../core/errors.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
 import { compose, type Handler } from '../core/handler.ts';
 import { silent } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
-import { ack, deadLetter, type Outcome } from '../core/outcome.ts';
+import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { dedup } from '../dedup/dedup.ts';
 import { inbox } from '../dedup/inbox/inbox.ts';
 import { guarded } from '../guarded.ts';
@@ -16,7 +16,7 @@ import { type BatchHandler, batched } from './batched.ts';
 import { latest } from './latest.ts';
 import { memoryLatest } from './latest/memory.ts';
 
-function setUp(handle: BatchHandler = async () => ack(), isDeduplicated = false) {
+function setUp(handle: BatchHandler = async () => ack(), isDeduplicated = false, maxMessages = 3) {
   const clock = virtualClock();
   const batches: string[][] = [];
   const outcomes: Record<string, string | undefined> = {};
@@ -25,7 +25,7 @@ function setUp(handle: BatchHandler = async () => ack(), isDeduplicated = false)
     return handle(messages, context);
   };
   const stages = isDeduplicated ? [dedup(memoryClaims({ clock }), { clock })] : [];
-  const handler = compose(batched(record, { maxMessages: 3, maxWait: '10s', clock }), stages);
+  const handler = compose(batched(record, { maxMessages, maxWait: '10s', clock }), stages);
   function send(id: string, options: Partial<DeliverOptions> = {}): void {
     const message: Message = {
       id,
@@ -70,6 +70,59 @@ test('no outcome takes effect before the handler ends, and a throw retries only 
   reject(new PermanentError('BULK', 'one of the rows is invalid'));
   await clock.advance(0);
   assert.deepEqual(outcomes, { a: 'handled', b: 'deadLetter POISON', c: 'retry BULK' });
+});
+
+const FIFTY = Array.from({ length: 50 }, (_, index) => String(index));
+
+/** Delivers one batch of 50 messages. Returns the number of calls and the messages that were not handled. */
+async function runFifty(errorFor: (ids: readonly string[], call: number) => Error | undefined) {
+  const { clock, batches, outcomes, send } = setUp(
+    async (messages) => {
+      const error = errorFor(
+        messages.map(({ id }) => id),
+        batches.length,
+      );
+      if (error !== undefined) throw error;
+      return ack();
+    },
+    true,
+    FIFTY.length,
+  );
+  for (const id of FIFTY) send(id);
+  await clock.advance(10_000);
+  assert.equal(Object.keys(outcomes).length, FIFTY.length);
+  return { calls: batches.length, failed: FIFTY.filter((id) => outcomes[id] !== 'handled') };
+}
+
+test('a failed batch is split until only the bad messages fail', async () => {
+  for (const bad of [['25'], ['0'], ['49'], ['0', '1', '2', '3'], ['0', '17', '30', '49']]) {
+    const { calls, failed } = await runFifty((ids) =>
+      ids.some((id) => bad.includes(id)) ? new Error('The row violates a constraint.') : undefined,
+    );
+    assert.deepEqual(failed, bad);
+    assert.ok(calls <= 2 + 12 * bad.length, `${calls} calls`);
+  }
+});
+
+test('an outage does not split a batch, and costs three more calls if its error is unknown', async () => {
+  const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
+  for (const [error, calls] of [
+    [refused, 1],
+    [new TypeError('fetch failed', { cause: refused }), 1],
+    [new TransientError('BUSY', 'busy', { retryAfterMs: 1_000 }), 1],
+    [new Error('The database is down.'), 4],
+  ] as const) {
+    assert.deepEqual(await runFifty(() => error), { calls, failed: FIFTY });
+  }
+  const duringSplit = await runFifty((_ids, call) => [new Error('bad row'), undefined, refused][call - 1]);
+  assert.deepEqual(duringSplit, { calls: 3, failed: FIFTY.slice(1) });
+});
+
+test('a batch whose handler returns a retry is not split', async () => {
+  const { clock, batches, send } = setUp(async () => retry(new Error('later')));
+  for (const id of 'abc') send(id);
+  await clock.advance(10_000);
+  assert.equal(batches.length, 1);
 });
 
 test('a result that is not an outcome for the whole batch acknowledges nothing', async () => {

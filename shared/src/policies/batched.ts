@@ -3,29 +3,13 @@ import { onAbort } from '../async/on-abort.ts';
 import { batchHandlers, RECEIVER, type ReceiverState } from '../core/batching.ts';
 import { type Cancel, type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
-import { type Context, noOutcome, type SweepContext } from '../core/handler.ts';
+import type { Context } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, clock as aClock, durationFrom, required, whole } from '../core/options.ts';
-import { isOutcome, type Outcome, retry } from '../core/outcome.ts';
+import { type Outcome, retry } from '../core/outcome.ts';
+import { type BatchHandler, type BatchMessage, type Member, runBatch } from './run-batch.ts';
 
-/** A message in a batch. */
-export type BatchMessage<Base = Message> = Base &
-  Readonly<{
-    /** The context of this message's delivery, with its own fencing token. */
-    context: Context;
-    /** Sets this message's outcome, which takes effect when the handler ends. The last call counts. */
-    settle(outcome: Outcome): void;
-  }>;
-
-/**
- * Returns the outcome of every message that it has not settled. If it throws, even a PermanentError, those messages
- * are retried. The context has the batch's earliest deadline, and its signal aborts if any delivery is aborted.
- */
-export type BatchHandler<Base = Message> = (
-  messages: readonly BatchMessage<Base>[],
-  context: SweepContext,
-) => Promise<Outcome>;
+export type { BatchHandler, BatchMessage };
 
 /** The options of `batched`. */
 export type BatchOptions = Readonly<{
@@ -39,13 +23,11 @@ export type BatchOptions = Readonly<{
 
 export const BATCH_SHAPE = { maxMessages: required(whole(1)), maxWait: required(durationFrom('1ms', '60m')) };
 
-type Delivery<Base> = Readonly<{
-  message: Base;
-  context: Context;
-  resolve(outcome: Outcome): void;
-  /** Removes the timer and the listeners of the wait. */
-  stopWaiting: Cancel;
-}>;
+type Delivery<Base> = Member<Base> &
+  Readonly<{
+    /** Removes the timer and the listeners of the wait. */
+    stopWaiting: Cancel;
+  }>;
 
 /**
  * Returns a handler for bulk writes. Place it inside `dedup`, so that duplicates never reach a batch. Closing the
@@ -67,16 +49,14 @@ export function batched<Base extends Message = Message>(
   const { maxMessages, clock = systemClock() } = options;
   const maxWaitMs = toMilliseconds(options.maxWait);
   const open = new Set<Delivery<Base>>();
+  let batches = 0;
 
   function flush(): void {
     const batch = [...open];
     open.clear();
     for (const delivery of batch) delivery.stopWaiting();
-    // One abort can end several deliveries, whose listeners may not all have run yet.
-    const live = batch.filter(({ context }) => !context.signal.aborted);
-    for (const { context, resolve } of batch)
-      if (context.signal.aborted) resolve(retry(context.signal.reason));
-    void runBatch(handler, live);
+    void runBatch(handler, batch, batches);
+    batches += 1;
   }
 
   const collect = (message: Base, context: Context & { [RECEIVER]?: ReceiverState }): Promise<Outcome> =>
@@ -105,39 +85,4 @@ export function batched<Base extends Message = Message>(
     });
   batchHandlers.add(collect);
   return collect;
-}
-
-/** Never rejects. */
-async function runBatch<Base>(handler: BatchHandler<Base>, batch: readonly Delivery<Base>[]): Promise<void> {
-  if (batch[0] === undefined) return;
-  const { consumer, now, log } = batch[0].context;
-  const deadline = batch.reduce((earliest, { context }) => Math.min(earliest, context.deadline), Infinity);
-  const signal = AbortSignal.any(batch.map(({ context }) => context.signal));
-  const outcomes = new Map<number, Outcome>();
-  const messages = batch.map(({ message, context }, index) => ({
-    ...message,
-    context,
-    settle(outcome: Outcome): void {
-      if (!isOutcome(outcome)) throw refused('outcome', outcome, 'ack(), retry(error) or deadLetter(error)');
-      outcomes.set(index, outcome);
-    },
-  }));
-  let rest: Outcome;
-  try {
-    rest = sharedOutcome(await handler(messages, { consumer, now, log, deadline, signal }));
-  } catch (error) {
-    rest = retry(error);
-  }
-  for (const [index, { resolve }] of batch.entries()) resolve(outcomes.get(index) ?? rest);
-}
-
-/** Throws unless `result` can be the outcome of many messages. */
-function sharedOutcome(result: unknown): Outcome {
-  if (!isOutcome(result)) throw noOutcome(result, false);
-  if (result.kind !== 'ack' || result.publish === undefined) return result;
-  throw refused(
-    'publish',
-    result.publish,
-    'no messages to publish in the outcome of a whole batch. Pass that outcome to message.settle()',
-  );
 }
