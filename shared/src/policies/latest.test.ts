@@ -4,11 +4,13 @@ import { setTimeout } from 'node:timers/promises';
 import { latestStoreContract } from '../contracts/latest/store.ts';
 import { sleep } from '../core/clock.ts';
 import { compose, type Handler } from '../core/handler.ts';
+import { silent } from '../core/log.ts';
 import { ack } from '../core/outcome.ts';
 import { memoryClaims } from '../dedup/memory.ts';
 import { aContext, aMessage } from '../fixtures/deliveries.ts';
 import { guarded } from '../guarded.ts';
 import { forward } from '../publish/forward.ts';
+import { cloudEventHandler } from '../receive/cloud-event-handler.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { latest } from './latest.ts';
@@ -48,6 +50,22 @@ test("a forwarded message has the key as its ordering key, in place of the publi
     publisher.published.map(({ orderingKey }) => orderingKey),
     ['doc-1', 'doc-1'],
   );
+});
+
+test('a different snapshot event with the same time is a conflict, and a copy is a duplicate', async () => {
+  class Snapshot {
+    readonly exists = true;
+  }
+  const ran: string[] = [];
+  const newest = latest(memoryLatest(), { key: 'attribute:ce-subject', version: 'attribute:ce-time' });
+  const handler = compose(async ({ id }) => (ran.push(id), ack()), [newest]);
+  const trigger = cloudEventHandler(handler, { consumer: 'prices', log: silent });
+  const event = { source: 'firestore', type: 'written', subject: 'products/7', time: '2030-01-01T10:00:06Z' };
+  const send = (id: string) => trigger({ ...event, id, data: new Snapshot() });
+  await send('created');
+  await send('created');
+  await assert.rejects(send('deleted'), /VERSION_CONFLICT/);
+  assert.deepEqual(ran, ['created']);
 });
 
 test('invalid options are rejected at startup', () => {

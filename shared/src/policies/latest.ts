@@ -13,6 +13,7 @@ import { checkOptions, callable, required } from '../core/options.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { runClaimed } from '../dedup/run-claimed.ts';
 import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from '../dedup/settings.ts';
+import { isEventWithoutData } from '../receive/event-message.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { parseSelector, readSelector, type Selector, selectorFailed } from './selector.ts';
@@ -89,6 +90,7 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
         owner: settings.newId(),
         fingerprint: hashOf(message.data),
         messageId: message.id,
+        isDataOmitted: isEventWithoutData(message),
         leaseMs,
         retentionMs,
         mayTakeOver: true,

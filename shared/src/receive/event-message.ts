@@ -70,6 +70,10 @@ function encodeData(data: unknown): Buffer {
   return Buffer.from(isInstance || data === undefined ? '' : JSON.stringify(data));
 }
 
+/** Whether the message stands for an event of another service, and has no data that could tell two events apart. */
+export const isEventWithoutData = ({ id, data, attributes }: Message): boolean =>
+  data.length === 0 && attributes['ce-id'] === id;
+
 /**
  * Returns the event that `cloudEventHandler` received, unchanged. The type argument is not checked. Throws ConfigError
  * `INVALID_OPTION` if the message has no event, such as a message that `inOrder` has stored and runs later.

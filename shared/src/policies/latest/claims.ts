@@ -10,10 +10,13 @@ import { parseVersion, type Version } from './version.ts';
 type Rejection =
   | Readonly<{ kind: 'stale' | 'duplicate' }>
   | Readonly<{ kind: 'inProgress'; remainingMs: number }>
-  /** `data`: the version was completed with other data. `format`: an integer cannot be compared with a time. */
+  /** `data`: the version was completed by a different change. `format`: an integer cannot be compared with a time. */
   | Readonly<{ kind: 'conflict'; cause: 'data' | 'format'; record: LatestRecord }>;
 
 export type VersionAnswer = Extract<ClaimAnswer, { kind: 'claimed' }> | Rejection;
+
+/** With `isDataOmitted`, all messages have the same fingerprint, so only the message ID identifies a copy. */
+type VersionRequest = ClaimRequest & Readonly<{ isDataOmitted?: boolean }>;
 
 /** The number of write conflicts after which an operation gives up. */
 const MAX_CONFLICTS = 3;
@@ -21,7 +24,7 @@ const MAX_CONFLICTS = 3;
 /** Returns the reason why the version may not start now, or undefined if it may. */
 function judge(
   { record, ageMs }: FoundRecord,
-  request: ClaimRequest,
+  request: VersionRequest,
   version: Version,
 ): Rejection | undefined {
   if (ageMs >= record.retentionMs) return undefined;
@@ -29,7 +32,8 @@ function judge(
   if (started?.kind !== version.kind) return { kind: 'conflict', cause: 'format', record };
   if (version.value < started.value) return { kind: 'stale' };
   if (version.value === started.value && record.state === 'done') {
-    return record.fingerprint === request.fingerprint
+    const isOtherEvent = request.isDataOmitted === true && record.messageId !== request.messageId;
+    return record.fingerprint === request.fingerprint && !isOtherEvent
       ? { kind: 'duplicate' }
       : { kind: 'conflict', cause: 'data', record };
   }
@@ -41,7 +45,7 @@ function judge(
 /** The operations of one delivery on the record of its key. */
 export type VersionClaim = HeldClaims & Readonly<{ claim(mayStart: boolean): Promise<VersionAnswer> }>;
 
-export function versionClaim(store: LatestStore, request: ClaimRequest, version: Version): VersionClaim {
+export function versionClaim(store: LatestStore, request: VersionRequest, version: Version): VersionClaim {
   const { key, owner, fingerprint, messageId, leaseMs, retentionMs } = request;
   const fields = { version: version.text, owner, fingerprint, messageId, leaseMs, retentionMs };
   const write = (state: LatestRecord['state'], revision: string | undefined, nonce = 0) =>
