@@ -5,6 +5,7 @@
  * message is retried with backoff until the cause is fixed. A service's status that is missing from these tables is
  * not blamed on the message.
  */
+import { driverErrorOf } from './driver-error.ts';
 import { propertyOf } from './shown-value.ts';
 
 export type Fault =
@@ -181,7 +182,8 @@ const MONGO_UNREACHABLE: ReadonlySet<unknown> = new Set([
 const POSTGRES_CONTENTION: ReadonlySet<unknown> = new Set(['40001', '40P01', '55P03']);
 
 /** Whether a driver's error from a handler's own statement reports contention, or a MongoDB server that is unreachable. */
-export function isDatabaseFault(error: unknown): boolean {
+export function isDatabaseFault(thrown: unknown): boolean {
+  const error = driverErrorOf(thrown);
   const code = propertyOf(error, 'code');
   if (!isMongoError(error))
     return POSTGRES_CONTENTION.has(code) && propertyOf(error, 'severity') !== undefined;
