@@ -81,8 +81,8 @@ const FILES: readonly (readonly [option: string, text: string | Buffer, says: Re
   ['faults', '{ "rules": [{ "service": "redis" }] }', /^\S+: rules\[0\]\.service is "redis"/],
   ['load', '{', /^\S+:1: not JSON \(column 2: the text ends/],
   ['load', 'a\nb', /^\S+:1: not JSON \(column 1: expected a string/],
-  ['seed', MANY_ALIASES, /^\S+: Excessive alias count/],
-  ['faults', MANY_ALIASES, /^\S+: Excessive alias count/],
+  ['seed', MANY_ALIASES, /^\S+: there are more than 250000 values when aliases are expanded/],
+  ['faults', MANY_ALIASES, /^\S+: there are more than 250000 values when aliases are expanded/],
   [
     'seed',
     Buffer.from('topics:\r\n  - Zürich', 'latin1'),

@@ -42,6 +42,19 @@ test('reads YAML keys as they are written, merge keys, and flow style', () => {
   assert.deepEqual(read('{ url: http://127.0.0.1/ }'), { url: 'http://127.0.0.1/' });
 });
 
+test('reads any number of aliases whose expansion is within the limits', () => {
+  const entries = Array.from({ length: 300 }, (_, n) => `s${n}: { <<: *b, n: ${n} }`);
+  const value = read(['a: &a { x: 1 }', 'b: &b { <<: *a, y: 2 }', ...entries].join('\n'));
+  assert.deepEqual(Reflect.get(value as object, 's299'), { x: 1, y: 2, n: 299 });
+});
+
+/** Each line uses the previous line's anchor twice. */
+const doubling = (first: string, lines: number, twice: (alias: string) => string): string =>
+  [
+    `a0: &a0 ${first}`,
+    ...Array.from({ length: lines }, (_, n) => `a${n + 1}: &a${n + 1} ${twice(`*a${n}`)}`),
+  ].join('\n');
+
 const REJECTED: readonly (readonly [
   cause: string,
   content: string | Buffer,
@@ -66,6 +79,14 @@ const REJECTED: readonly (readonly [
   ['a YAML set', 'a: !!set { b }', /^f:1: YAML timestamps, binary values, sets/],
   ['an unknown alias', 'a: 1\nb: *.png', /^f:2: the alias \*\.png has no anchor/],
   ['a circular alias', 'a: &a [*a]', /^f:1: .*nested more than 100 levels/],
+  ['a circular merge', 'a: &a { <<: *a }', /^f:1: .*nested more than 100 levels/],
+  ['aliases that multiply', doubling('x', 40, (a) => `[${a}, ${a}]`), /^f:18: .*250000 values when aliases/],
+  ['merges that multiply', doubling('{ x: 1 }', 40, (a) => `{ <<: [${a}, ${a}] }`), /^f:17: .*250000 values/],
+  [
+    'a long string that multiplies',
+    doubling('x'.repeat(100_000), 13, (a) => `[${a}, ${a}]`),
+    /^f:13: .*characters when/,
+  ],
   ['a second document', 'a: 1\n---\nb: 2', /^f:2: a second YAML document/],
   ['deep JSON', '['.repeat(100_000), /^f:1: .*nested more than 100 levels/],
   ['deep flow YAML', `a: ${'['.repeat(100_000)}`, /^f:1: .*nested more than 100 levels/],

@@ -24,6 +24,9 @@ const loadYaml = (): typeof Yaml => createRequire(import.meta.url)('yaml') as ty
 const maxYamlTokens = (): number =>
   Math.min(500_000, Math.floor(getHeapStatistics().heap_size_limit / 3_000));
 
+/** Half of V8's longest string, so that the expanded value can be written as JSON. */
+const MAX_EXPANDED_CHARACTERS = 250_000_000;
+
 /** Throws an InputError that names the line. */
 export function parseYamlOrJson(source: string, name: string): Document {
   const text = normalize(source);
@@ -66,11 +69,12 @@ function parseYaml(text: string, name: string): Document {
   }
   if (document === undefined) return documentOf(undefined, new Map());
   checkNodes(document, source);
+  checkExpandedSize(document, source);
   let value: unknown;
   try {
-    value = document.toJS() ?? undefined;
+    value = document.toJS({ maxAliasCount: -1 }) ?? undefined;
   } catch (error) {
-    // Aliases of aliases that would expand to more than the memory holds.
+    // For example, a merge key whose value is not a map.
     throw new InputError(name, undefined, error instanceof Error ? error.message : String(error));
   }
   return documentOf(value, memberLines(document.contents, value, source));
@@ -125,6 +129,38 @@ function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): 
   });
 }
 
+type Size = Readonly<{ values: number; characters: number }>;
+
+/** Measures the document as if every alias were written out, without expanding any. Also rejects circular aliases. */
+function checkExpandedSize(document: Yaml.Document, { yaml, reject }: Source): void {
+  const anchors = new Map<string, unknown>();
+  const sizes = new Map<unknown, Size>();
+  function measure(node: unknown): Size {
+    if (yaml.isPair(node)) {
+      const [key, value] = [measure(node.key), measure(node.value)];
+      return { values: value.values, characters: key.characters + value.characters };
+    }
+    if (!yaml.isNode(node)) return { values: 1, characters: 0 };
+    const [offset = 0] = node.range ?? [];
+    // An anchor has no size until its node ends, so an alias without a size is inside its own anchor.
+    if (yaml.isAlias(node)) return sizes.get(anchors.get(node.source)) ?? reject(offset, TOO_DEEP);
+    if (node.anchor !== undefined) anchors.set(node.anchor, node);
+    const size = { values: 1, characters: yaml.isScalar(node) ? (node.source?.length ?? 0) : 0 };
+    for (const item of yaml.isCollection(node) ? node.items : []) {
+      const { values, characters } = measure(item);
+      size.values += values;
+      size.characters += characters;
+    }
+    if (size.values > MAX_DOCUMENT_VALUES) reject(offset, `${TOO_MANY_VALUES} when aliases are expanded`);
+    if (size.characters > MAX_EXPANDED_CHARACTERS) {
+      reject(offset, `there are more than ${MAX_EXPANDED_CHARACTERS} characters when aliases are expanded`);
+    }
+    if (node.anchor !== undefined) sizes.set(node, size);
+    return size;
+  }
+  measure(document.contents);
+}
+
 /** A no-break space after a colon or a dash, or as indentation, joins the structure around it into one string. */
 function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: Source): void {
   yaml.visit(document, {
@@ -137,10 +173,9 @@ function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: So
   });
 }
 
-/** Walks the value beside its nodes. Aliases are expanded here, so this also limits their depth and ends their cycles. */
+/** Walks the value beside its nodes. Aliases are expanded here, so this also limits their depth. */
 function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }: Source): MemberLines {
   const lines: MemberLines = new Map();
-  let count = 0;
   const offsetOf = (node: unknown): number | undefined => (yaml.isNode(node) ? node.range?.[0] : undefined);
   const membersOf = (
     node: unknown,
@@ -149,7 +184,6 @@ function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }:
     return yaml.isMap(node) ? node.items.map(({ key, value }) => [String(key), [key, value]]) : [];
   };
   function walk(node: unknown, value: unknown, offset: number, depth: number): void {
-    if (++count > MAX_DOCUMENT_VALUES) reject(offset, TOO_MANY_VALUES);
     if (typeof value !== 'object' || value === null) return;
     if (depth > MAX_DOCUMENT_DEPTH) reject(offset, TOO_DEEP);
     const nodes = new Map(membersOf(node));
