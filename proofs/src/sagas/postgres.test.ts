@@ -54,9 +54,56 @@ function contracts(name: string, open: () => Promise<PostgresGround>): void {
   });
 }
 
+function unusualValues(name: string, open: () => Promise<PostgresGround>): void {
+  test(`unusual values in ${name}`, async (t) => {
+    const { inbox, store, records, traces, close } = await open();
+    t.after(close);
+
+    await t.test('an instance ID with U+0000 is a permanent error', async () => {
+      const instance = anInstance({ ref: { consumer: 'sagas', saga: 'order', id: 'a\0' } });
+      await inTransaction(inbox, async (tx) => {
+        assert.throws(() => store.writeIn(tx, instance), {
+          name: 'PermanentError',
+          message: /sagaId.*U\+0000/,
+        });
+      });
+    });
+
+    await t.test('step records and traces are stored despite U+0000', async () => {
+      const ref = { consumer: 'credit', saga: 's\0', id: 'a\0', step: 'b\0' };
+      const record = aRecord({ ref, state: 'refused', code: 'NO\0' });
+      await inTransaction(inbox, async (tx) => {
+        records.writeIn(tx, record);
+        traces.beginIn(tx, 'c\0');
+        traces.endIn(tx, 'c\0', 'completed');
+        const ids = { correlationId: 'c\0', dedupId: 'd\0', causationId: 'e\0' };
+        traces.writeIn(tx, { ...ids, consumer: 'credit', outcome: 'handled', sent: [], atMs: 'commit' });
+      });
+      assert.deepEqual(await inTransaction(inbox, (tx) => records.readIn(tx, ref)), {
+        ...record,
+        code: 'NO?',
+      });
+      const { head, rows } = await traces.read('c\0');
+      assert.deepEqual([head?.end, rows.map(({ dedupId }) => dedupId)], ['completed', [String.raw`d\u{0}`]]);
+    });
+
+    await t.test('a page of large instances ends early, and the next page has the rest', async () => {
+      const data = JSON.stringify('x'.repeat(850_000));
+      await inTransaction(inbox, async (tx) => {
+        for (let n = 0; n < 12; n += 1)
+          store.writeIn(tx, anInstance({ ref: { consumer: 'large', saga: 'order', id: String(n) }, data }));
+      });
+      const query = { consumer: 'large', limit: 100 };
+      const page = await store.list(query);
+      const rest = await store.list({ ...query, after: page.next ?? '' });
+      assert.deepEqual([page.items.length, rest.items.length, rest.next], [10, 2, undefined]);
+    });
+  });
+}
+
 for (const [index, binary] of binaries.entries()) {
   const name = `Postgres ${binary.name}`;
-  const open = sharing(index === 0 ? 4 : 2, async () => {
+  const open = sharing(index === 0 ? 5 : 2, async () => {
     const server = await startPostgres(binary);
     return postgresGround(server.config, () => server.close());
   });
@@ -64,6 +111,7 @@ for (const [index, binary] of binaries.entries()) {
   if (index > 0) continue;
   sagaRules(`in ${name}`, open);
   choreographyContract(`in ${name}`, open);
+  unusualValues(name, open);
 }
 
 const [first] = binaries;

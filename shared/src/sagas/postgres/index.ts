@@ -7,12 +7,12 @@
 import type { WithDeleteExpired } from '../../postgres/cleanup.ts';
 import { type Growth, pauseAfter } from '../../async/backoff.ts';
 import { sleep } from '../../core/clock.ts';
-import { storeUnavailable, TransientError } from '../../core/errors.ts';
+import { PermanentError, storeUnavailable, TransientError } from '../../core/errors.ts';
 import { commitAfter } from '../../postgres/begin.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
 import { asQueries, lockedIn, sendIn, statementIn } from '../../postgres/statements.ts';
-import { asciiJson } from '../../postgres/text.ts';
+import { asciiJson, storableText } from '../../postgres/text.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { dueMsOf, LAST } from '../../core/shards.ts';
 import { instanceId, isEnded } from '../instance.ts';
@@ -21,7 +21,13 @@ import { instanceOf, recordOf, type StoredInstance, type StoredStep, VERSION } f
 import { SAGA_TABLES } from './tables.ts';
 import { SAGA_TIMES, type SagaStore } from '../saga-store.ts';
 import { dueRange, isListed, listRange, sortKeys } from '../sort-keys.ts';
-import { STEP_RETENTION_MS, type StepRecord, stepRecordId, type StepRecords } from '../step-records.ts';
+import {
+  STEP_RETENTION_MS,
+  type StepRecord,
+  stepRecordId,
+  type StepRecords,
+  type StepRef,
+} from '../step-records.ts';
 
 export type { WithDeleteExpired };
 export type { PostgresSagasOptions } from './calls.ts';
@@ -41,6 +47,8 @@ const LAST_ASCII = '~';
 const PAUSES: Growth = { minMs: 20, maxMs: 1_000 };
 /** The maximum attempts to change a step record under contention. */
 const TRIES = 10;
+/** A page ends after this many bytes of instances, so that it arrives within the call timeout. */
+const MAX_PAGE_BYTES = 8_000_000;
 
 /**
  * Creates or upgrades the tables for sagas, step records and traces. Several processes can call it at once. Rejects
@@ -88,6 +96,11 @@ export function postgresSagas(
     },
     writeIn(tx, instance) {
       const { ref, state, version, startedAtMs, atMs } = instance;
+      // The sweep reads the ID from its column, so an escaped ID would wake the wrong instance.
+      if (ref.id.includes('\0')) {
+        const problem = 'Attribute sagaId contains U+0000, which Postgres cannot store. Use another ID.';
+        throw new PermanentError('INVALID_ATTRIBUTE', problem);
+      }
       const { wake, byState } = sortKeys(instance, SHARDS);
       const text = `insert into ${s}.saga as t (id, v, consumer, saga, saga_id, state, version, started_ms, instance,
           written_ms, wake, by_state, expires_ms)
@@ -139,8 +152,12 @@ export function postgresSagas(
     },
     async list(asked) {
       const { from, to } = listRange(asked);
-      const text = `select json_build_object('key', t.by_state, 'stored', ${STORED})::text as answer from ${s}.saga t
-        where t.by_state >= $1 and t.by_state < $2 and t.by_state > $3 order by t.by_state limit $4`;
+      const text = `select json_build_object('key', t.by_state, 'stored', ${STORED}, 'isFull', t.total >= ${MAX_PAGE_BYTES})::text
+          as answer
+        from (select p.*, sum(p.bytes) over (order by p.by_state) as total
+          from (select id, v, written_ms, instance, by_state, octet_length(instance::text) as bytes from ${s}.saga
+            where by_state >= $1 and by_state < $2 and by_state > $3 order by by_state limit $4) p) t
+        where t.total - t.bytes < ${MAX_PAGE_BYTES} order by t.by_state`;
       const rows = await query('sagas', text, [
         from,
         to.replace(LAST, LAST_ASCII),
@@ -148,12 +165,13 @@ export function postgresSagas(
         asked.limit,
       ]);
       const found = rows.map((row) =>
-        jsonOf<Readonly<{ key: string; stored: StoredInstance }>>(row, 'answer'),
+        jsonOf<Readonly<{ key: string; stored: StoredInstance; isFull: boolean }>>(row, 'answer'),
       );
       const items = found
         .map(({ stored }) => instanceOf(stored))
         .filter((instance) => isListed(instance, asked));
-      const next = found.length === asked.limit ? found.at(-1)?.key : undefined;
+      const last = found.at(-1);
+      const next = found.length === asked.limit || last?.isFull === true ? last?.key : undefined;
       return { items, ...(next !== undefined && { next }) };
     },
     deleteExpired: cleanup.deleteExpired,
@@ -197,24 +215,23 @@ export function postgresStepRecords(
       body = excluded.body, written_ms = excluded.written_ms, expires_ms = excluded.expires_ms`;
   const valuesOf = ({ ref, state, reply, code, body }: StepRecord): readonly unknown[] => [
     stepRecordId(ref),
-    ref.consumer,
-    ref.saga,
-    ref.id,
-    ref.step,
+    // A record is found by its hash, so these columns only describe it.
+    ...[ref.consumer, ref.saga, ref.id, ref.step].map((part) => storableText(part, 'UTF8')),
     state,
     reply,
-    code ?? null,
+    // A repeated reply has the code from this column. Escaping could make it too long for a reply.
+    code?.replaceAll('\0', '?') ?? null,
     body ?? null,
   ];
   const what = 'a step record';
-  const read = async (tx: PostgresTransaction, id: string): Promise<StepRecord | undefined> => {
-    const found = await lockedIn<StoredStep>(tx, { what, text: look, id, scope: schema });
-    return found && recordOf(found);
+  const read = async (tx: PostgresTransaction, ref: StepRef): Promise<StepRecord | undefined> => {
+    const found = await lockedIn<StoredStep>(tx, { what, text: look, id: stepRecordId(ref), scope: schema });
+    return found && { ...recordOf(found), ref };
   };
 
   return {
     ...(projectId !== undefined && { project: () => projectId }),
-    readIn: (tx, ref) => read(tx, stepRecordId(ref)),
+    readIn: read,
     writeIn(tx, record) {
       sendIn(tx, write, valuesOf(record));
       cleanup.wrote();
@@ -237,7 +254,7 @@ export function postgresStepRecords(
         try {
           return await commitAfter(await begin(), async ({ query }) => {
             const tx = asQueries(query, what);
-            const { answer, record } = rule(await read(tx, stepRecordId(ref)));
+            const { answer, record } = rule(await read(tx, ref));
             if (record !== undefined) await statementIn(tx, what, write, valuesOf(record));
             return answer;
           });

@@ -5,7 +5,7 @@
 import { TransientError } from '../../core/errors.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { lockedIn, sendIn } from '../../postgres/statements.ts';
-import { asciiJson } from '../../postgres/text.ts';
+import { asciiJson, storableText } from '../../postgres/text.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { type PostgresSagasOptions, sagaCalls } from './calls.ts';
 import {
@@ -20,6 +20,9 @@ import {
 } from '../saga-traces.ts';
 
 const VERSION = 1;
+
+/** Rows are found by a hash, so the IDs in their columns can be escaped. */
+const storable = (text: string): string => storableText(text, 'UTF8');
 
 type StoredHead = Readonly<{
   v: number;
@@ -60,14 +63,14 @@ export function postgresTraces(
       const text = `insert into ${s}.saga_trace as t (id, v, correlation_id, began_ms, expires_ms)
         values ($1, ${VERSION}, $2, ${now}, ${expires})
         on conflict (id) do update set began_ms = excluded.began_ms, expires_ms = excluded.expires_ms`;
-      sendIn(tx, text, [correlationName(correlationId), correlationId]);
+      sendIn(tx, text, [correlationName(correlationId), storable(correlationId)]);
     },
     endIn(tx, correlationId, end) {
       const text = `insert into ${s}.saga_trace as t (id, v, correlation_id, ended_ms, ending, expires_ms)
         values ($1, ${VERSION}, $2, ${now}, $3, ${expires})
         on conflict (id) do update set ended_ms = excluded.ended_ms, ending = excluded.ending,
           expires_ms = excluded.expires_ms`;
-      sendIn(tx, text, [correlationName(correlationId), correlationId, end]);
+      sendIn(tx, text, [correlationName(correlationId), storable(correlationId), end]);
     },
     writeIn(tx, row) {
       const { correlationId, consumer, dedupId, causationId, outcome, sent } = row;
@@ -79,10 +82,10 @@ export function postgresTraces(
       sendIn(tx, text, [
         rowName(row),
         correlationName(correlationId),
-        consumer,
-        dedupId,
-        causationId ?? null,
-        outcome,
+        storable(consumer),
+        storable(dedupId),
+        causationId === undefined ? null : storable(causationId),
+        storable(outcome),
         asciiJson(sent),
       ]);
       cleanup.wrote();
