@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { type BodySchema, withBody } from './body-schema.ts';
+import { type BodySchema, parseBody, validateBody, withBody } from './body-schema.ts';
 import type { Context } from './core/handler.ts';
+import { silent } from './core/log.ts';
 import { ack } from './core/outcome.ts';
+import { jsonOf } from './sagas/json.ts';
 
 async function bodyOf(schema: BodySchema<unknown>, json: string): Promise<unknown> {
   let seen: unknown;
@@ -11,18 +13,20 @@ async function bodyOf(schema: BodySchema<unknown>, json: string): Promise<unknow
     seen = body;
     return ack();
   });
-  await handler(
-    { id: '1', data: Buffer.from(json), attributes: {}, publishTime: new Date(0) },
-    {} as Context,
-  );
+  await handler({ id: '1', data: Buffer.from(json), attributes: {}, publishTime: new Date(0) }, {
+    log: silent,
+  } as Context);
   return seen;
 }
 
-test('a 64-bit integer is exact, ignored or rejected as the schema says, and never rounded', async () => {
+test('a 64-bit integer is exact, ignored or rejected as the schema says', async () => {
   const json = '{"id":9007199254740993,"count":2}';
   assert.deepEqual(await bodyOf(z.object({ id: z.bigint() }), json), { id: 9007199254740993n });
   assert.deepEqual(await bodyOf(z.object({ count: z.number() }), json), { count: 2 });
-  await assert.rejects(bodyOf(z.object({ id: z.number() }), json), { code: 'INVALID_DATA', message: /id: / });
+  await assert.rejects(validateBody(z.object({ id: z.number() }), Buffer.from(json)), {
+    code: 'INVALID_DATA',
+    message: /id: /,
+  });
 });
 
 test('deeply nested data is rejected before it reaches the schema', async () => {
@@ -30,4 +34,47 @@ test('deeply nested data is rejected before it reaches the schema', async () => 
     code: 'INVALID_DATA',
     message: /nested more than 1000 levels deep/,
   });
+});
+
+test('an integer that a number prints correctly reaches each field in the type that it accepts', async () => {
+  const digits = '820982911946154500';
+  const fields = [
+    [z.coerce.bigint(), BigInt(digits)],
+    [z.coerce.bigint().transform(String), digits],
+    [z.number(), Number(digits)],
+    [z.number().transform(String), digits],
+    [z.unknown(), Number(digits)],
+    [z.bigint(), BigInt(digits)],
+  ] as const;
+  for (const [schema, expected] of fields) {
+    assert.equal(await validateBody<unknown>(schema, Buffer.from(digits)), expected);
+    const both = z.object({ ids: z.array(z.coerce.bigint()), other: schema });
+    const body = await validateBody(both, Buffer.from(`{"ids":[${digits}],"other":${digits}}`));
+    assert.deepEqual(body, { ids: [BigInt(digits)], other: expected });
+  }
+  assert.equal(
+    await bodyOf(
+      z.any().transform((n) => `${n / 1e18}`),
+      '2000000000000000000',
+    ),
+    '2',
+  );
+  assert.equal(parseBody(Buffer.from(digits)), Number(digits));
+});
+
+test('withBody rounds only the integers for which the schema needs a number', async () => {
+  const schema = z.object({ id: z.coerce.bigint(), nanos: z.number() });
+  assert.deepEqual(await bodyOf(schema, '{"id":9007199254740993,"nanos":1700000000123456789}'), {
+    id: 9007199254740993n,
+    nanos: Number('1700000000123456789'),
+  });
+  await assert.rejects(bodyOf(schema, '{"id":9007199254740993}'), {
+    code: 'INVALID_DATA',
+    message: /nanos: /,
+  });
+});
+
+test('a parsed body is encoded with the same digits', () => {
+  const json = '{"ids":[9007199254740993,820982911946154500,-18446744073709551615]}';
+  assert.equal(jsonOf('body', parseBody(Buffer.from(json))), json);
 });

@@ -5,9 +5,11 @@
  * Invalid data can never succeed, so it is dead-lettered. Only the handler gets the parsed value. Middleware sees
  * bytes.
  */
+import { type Issue, pathOf, validateIntegers, type Verdict } from './core/body-integers.ts';
 import { PermanentError, refused, textOf } from './core/errors.ts';
 import type { Context, Handler } from './core/handler.ts';
 import { decodeJson } from './input/json.ts';
+import { warnOfChange } from './core/lenient-json.ts';
 import type { Message } from './core/message.ts';
 import type { Check } from './core/options.ts';
 import type { Outcome } from './core/outcome.ts';
@@ -23,13 +25,6 @@ export type BodySchema<Body> = Readonly<{
   }>;
 }>;
 
-type Verdict<Body> = Readonly<{ value: Body; issues?: undefined }> | Readonly<{ issues: readonly Issue[] }>;
-
-type Issue = Readonly<{
-  message: string;
-  path?: readonly (PropertyKey | Readonly<{ key: PropertyKey }>)[] | undefined;
-}>;
-
 /** A message with its data parsed and checked by a schema. */
 export type TypedMessage<Body> = Message & Readonly<{ body: Body }>;
 
@@ -42,18 +37,38 @@ const NAMED_ISSUES = 5;
 /**
  * Converts a typed handler to a plain handler. Data that is not UTF-8 JSON, or that fails the schema, is
  * dead-lettered as `INVALID_DATA`. The error names the path, such as `items.0.price: expected number`. An integer
- * that is too large for a number reaches the schema as a bigint.
+ * that is too large for a number reaches the schema as a bigint. If the schema accepts only a number there, the integer
+ * is rounded, with one warning. The schema may run up to four times for a message with such an integer.
  */
 export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<Body>): Handler {
-  return async (message, context) =>
-    handler({ ...message, body: await validateBody(schema, message.data) }, context);
+  return async (message, context) => {
+    const body = await validateBody(schema, message.data, (issues) => {
+      const advice = 'Declare the field with a type that accepts a bigint';
+      warnOfChange(
+        `the schema rejected a bigint (${listed(issues)}), so it was rounded. ${advice}`,
+        context.log,
+      );
+    });
+    return handler({ ...message, body }, context);
+  };
 }
 
-/** Returns the schema's output for the data. Rejects with PermanentError `INVALID_DATA`. */
-export async function validateBody<Body>(schema: BodySchema<Body>, data: Uint8Array): Promise<Body> {
-  const verdict = await schema['~standard'].validate(parseBody(data));
+/**
+ * Returns the schema's output for the data. Rejects with PermanentError `INVALID_DATA`. An integer is rounded only if
+ * `onRounded` is given.
+ */
+export async function validateBody<Body>(
+  schema: BodySchema<Body>,
+  data: Uint8Array,
+  onRounded?: (issues: readonly Issue[]) => void,
+): Promise<Body> {
+  const verdict = await validateIntegers(
+    (value) => schema['~standard'].validate(value),
+    parseBody(data),
+    onRounded,
+  );
   if (verdict.issues === undefined) return verdict.value;
-  throw invalid(verdict.issues.slice(0, NAMED_ISSUES).map(shown).join('; '));
+  throw invalid(listed(verdict.issues));
 }
 
 export const standardSchema: Check = (path, value) => {
@@ -70,9 +85,11 @@ export function parseBody(data: Uint8Array): unknown {
   }
 }
 
-function shown({ message, path = [] }: Issue): string {
-  const keys = path.map((part) => String(typeof part === 'object' ? part.key : part));
-  return keys.length === 0 ? message : `${keys.join('.')}: ${message}`;
+const listed = (issues: readonly Issue[]): string => issues.slice(0, NAMED_ISSUES).map(shown).join('; ');
+
+function shown(issue: Issue): string {
+  const keys = pathOf(issue);
+  return keys.length === 0 ? issue.message : `${keys.join('.')}: ${issue.message}`;
 }
 
 const invalid = (what: string, cause?: unknown): PermanentError =>

@@ -43,7 +43,7 @@ const CALL = {
 
 function parseReply(text: string, label: string): unknown {
   try {
-    return decodeJson(text, label);
+    return decodeJson(text, label, BigInt);
   } catch (error) {
     if (error instanceof Error && error.cause instanceof SyntaxError) p.reject(label, text, 'JSON');
     throw error;

@@ -11,18 +11,37 @@ export class JsonError extends Error {
   override readonly name = 'JsonError';
 }
 
+/** Returns a value that `JSON.stringify` writes as `text`. Node 22 has it, but TypeScript's library for ES2024 does not. */
+export const { rawJSON: rawJson } = JSON as JSON & Readonly<{ rawJSON: (text: string) => unknown }>;
+
+/** Whether a bigint may be written as its digits. */
+export type BigintRule = (value: bigint) => boolean;
+
+const withDigits = (value: unknown, allows: BigintRule | undefined): unknown =>
+  typeof value === 'bigint' && allows?.(value) === true ? rawJson(String(value)) : value;
+
+/** `JSON.stringify` that writes the allowed bigints, and returns undefined instead of throwing. */
+export function stringify(value: unknown, allows?: BigintRule): string | undefined {
+  try {
+    return JSON.stringify(value, allows && ((_key, member: unknown) => withDigits(member, allows)));
+  } catch {
+    return undefined;
+  }
+}
+
 /**
  * `JSON.stringify` that throws a JsonError instead of changing a value. The error gives the value's path, starting
  * with `name`. As in `JSON.stringify`, `toJSON` is called (so a Date becomes a string) and undefined properties are omitted.
  */
-export function encodeJson(value: unknown, name: string): string {
+export function encodeJson(value: unknown, name: string, allows?: BigintRule): string {
   const holders: unknown[] = [];
   const keys: string[] = [];
   const reject = (problem: string): JsonError => {
     const steps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(holders[index])));
     return new JsonError(`${name}${steps.join('').slice(0, 200)} ${problem}`);
   };
-  function check(this: Readonly<Record<string, unknown>>, key: string, member: unknown): unknown {
+  function check(this: Readonly<Record<string, unknown>>, key: string, given: unknown): unknown {
+    const member = withDigits(given, allows);
     while (holders.length > 0 && holders.at(-1) !== this) holders.pop();
     keys.length = holders.length;
     keys.push(key);
@@ -99,6 +118,32 @@ export function isRoundedInteger(literal: string): boolean {
 /** Text without a match has no number that `JSON.parse` changes, and needs no reviver. */
 const LARGE_NUMBER = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/;
 
+/** `JSON.parse` that passes the digits of an integer that a number would round to `onLargeInteger`, with its key. */
+export function parseJson(
+  text: string,
+  onLargeInteger: (digits: string, key: string) => unknown,
+  onOverflow?: (key: string) => never,
+): unknown {
+  function revive(key: string, value: unknown, context?: Readonly<{ source?: string }>): unknown {
+    if (typeof value !== 'number') return value;
+    if (!Number.isFinite(value)) onOverflow?.(key);
+    const literal = context?.source ?? '';
+    return isRoundedInteger(literal) ? onLargeInteger(literal.replace(/\.0+$/, ''), key) : value;
+  }
+  return LARGE_NUMBER.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
+}
+
+/** Returns the result of `parse`. Throws a JsonError for invalid UTF-8, invalid JSON and too much nesting. */
+export function readJson(json: string | Uint8Array, name: string, parse: (text: string) => unknown): unknown {
+  checkJsonDepth(json, name);
+  try {
+    return parse(typeof json === 'string' ? json : new TextDecoder('utf-8', { fatal: true }).decode(json));
+  } catch (cause) {
+    if (cause instanceof JsonError) throw cause;
+    throw new JsonError(`${name} is not ${cause instanceof SyntaxError ? 'JSON' : 'UTF-8'}`, { cause });
+  }
+}
+
 /**
  * `JSON.parse` for input. Throws a JsonError for invalid UTF-8, invalid JSON, too much nesting, and a number that
  * overflows. An integer that a number would round is rejected too, unless `onLargeInteger` converts its digits.
@@ -108,23 +153,15 @@ export function decodeJson(
   name: string,
   onLargeInteger?: (digits: string) => unknown,
 ): unknown {
-  checkJsonDepth(json, name);
-  function revive(key: string, value: unknown, context?: Readonly<{ source?: string }>): unknown {
-    if (typeof value !== 'number') return value;
-    const where = key === '' ? '' : ` at ${JSON.stringify(key.slice(0, 60))}`;
-    if (!Number.isFinite(value)) throw new JsonError(`${name} has a number${where} that is too large`);
-    const literal = context?.source ?? '';
-    if (!isRoundedInteger(literal)) return value;
-    if (onLargeInteger !== undefined) return onLargeInteger(literal.replace(/\.0+$/, ''));
+  const where = (key: string): string => (key === '' ? '' : ` at ${JSON.stringify(key.slice(0, 60))}`);
+  const convert = (digits: string, key: string): unknown => {
+    if (onLargeInteger !== undefined) return onLargeInteger(digits);
     throw new JsonError(
-      `${name} has an integer${where} beyond 2^53, which would be rounded. Write it as a string`,
+      `${name} has an integer${where(key)} beyond 2^53, which would be rounded. Write it as a string`,
     );
-  }
-  try {
-    const text = typeof json === 'string' ? json : new TextDecoder('utf-8', { fatal: true }).decode(json);
-    return LARGE_NUMBER.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
-  } catch (cause) {
-    if (cause instanceof JsonError) throw cause;
-    throw new JsonError(`${name} is not ${cause instanceof SyntaxError ? 'JSON' : 'UTF-8'}`, { cause });
-  }
+  };
+  const rejectOverflow = (key: string): never => {
+    throw new JsonError(`${name} has a number${where(key)} that is too large`);
+  };
+  return readJson(json, name, (text) => parseJson(text, convert, rejectOverflow));
 }

@@ -8,7 +8,7 @@
  */
 import { type Duration, DURATION_FORM, parseDuration } from '../core/duration.ts';
 import { PermanentError, textOf } from '../core/errors.ts';
-import { encodeJson } from '../input/json.ts';
+import { encodeLeniently } from '../core/lenient-json.ts';
 import { byteLength, type OutgoingMessage } from '../core/message.ts';
 import { shownValue } from '../core/shown-value.ts';
 import { activeTraceparent } from '../telemetry/trace-context.ts';
@@ -220,7 +220,7 @@ function checkPayload(path: string, payload: unknown): void {
   if (payload === undefined || payload instanceof Promise) throw invalid(path, payload, 'a JSON value');
   let text: string;
   try {
-    text = encodeJson(payload, path);
+    text = encodeLeniently(payload, path);
   } catch (error) {
     throw new PermanentError('INVALID_JOB', textOf(error));
   }

@@ -6,6 +6,8 @@
  */
 import { sleep } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
+import { reportStall, STALLED_AFTER_MS } from '../core/stall.ts';
+import { isStall, judge, thresholdsOf } from './health.ts';
 import type { JobStore } from './job-store.ts';
 import { measureRescued, measureVitals } from './measures.ts';
 import type { OutageTracker } from './outage.ts';
@@ -30,6 +32,8 @@ export type MaintenancePorts = Readonly<{
 
 const TIDY_EVERY_MS = 60_000;
 const BATCH = 500;
+/** A store limits the records that one call deletes, so a call that deletes this many may have left more. */
+const LARGE_CLEANUP = 1_000;
 
 /** Resolves after `stop` is aborted and the open passes have ended. Never rejects. */
 export async function maintenance<Tx>(
@@ -51,6 +55,7 @@ export async function maintenance<Tx>(
     { clock, log },
   );
   let tidyAtMs = clock.monotonic() + TIDY_EVERY_MS * random();
+  let watchAtMs = clock.monotonic() + STALLED_AFTER_MS;
 
   const rescueBatch = async (): Promise<boolean> => {
     const sentMs = clock.monotonic();
@@ -84,8 +89,18 @@ export async function maintenance<Tx>(
   const tidy = async (): Promise<void> => {
     if (clock.monotonic() < tidyAtMs) return;
     tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
-    await bounded(() => store.tidy(), TIDY_EVERY_MS);
+    const { keys, logged } = await bounded(() => store.tidy(), TIDY_EVERY_MS);
+    if (keys + logged >= LARGE_CLEANUP) tidyAtMs = clock.monotonic();
     await bounded(() => measureVitals(store));
+  };
+
+  /** Covers every role that the account can see, so it also reports a role that has no worker. */
+  const reportStalls = async (): Promise<void> => {
+    if (clock.monotonic() < watchAtMs) return;
+    watchAtMs = clock.monotonic() + STALLED_AFTER_MS;
+    const thresholds = thresholdsOf({});
+    const { problems } = judge(await bounded(() => store.vitals(thresholds.backlogForMs)), thresholds);
+    for (const { code, text } of problems.filter(isStall)) reportStall(log, 'job', text, { code });
   };
 
   const createRecurring = async (): Promise<void> => {
@@ -122,7 +137,7 @@ export async function maintenance<Tx>(
         kinds: [...new Set(ports.runningKinds())].join(' '),
       });
     }
-    for (const task of [rescue, tidy, createRecurring]) startUnlessOpen(task);
+    for (const task of [rescue, tidy, reportStalls, createRecurring]) startUnlessOpen(task);
   }
   await Promise.all(open.values());
 }

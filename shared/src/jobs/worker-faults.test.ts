@@ -191,10 +191,25 @@ test('a settlement that meets contention is sent again, and the handler does not
   assert.deepEqual([runs, ends()], [1, ['done 1 0']]);
 });
 
-test('a payload that JSON would change is rejected with the path of the value', async () => {
+test('a payload that has no JSON text is rejected with the path of the value', async () => {
   const { submit } = setUp();
-  for (const value of [new Map([[1, 2]]), new Set([1]), NaN]) {
+  for (const value of [1n, 2n ** 60n]) {
     const submitting = submit({ payload: { items: [value] } as never });
     await assert.rejects(submitting, { code: 'INVALID_JOB', message: /^jobs\[0\]\.payload\.items\[0\] is / });
   }
+});
+
+test('cleanup continues without a pause of a minute while a backlog remains', async () => {
+  const { clock, start, work } = setUp();
+  const backlog = { left: 90_000, calls: 0 };
+  // The database stores delete at most 20,000 records in one call.
+  const tidy = async () => {
+    const logged = Math.min(backlog.left, 20_000);
+    backlog.left -= logged;
+    backlog.calls += 1;
+    return { keys: 0, logged };
+  };
+  start(work, {}, { tidy });
+  await clock.advance(30_000);
+  assert.deepEqual(backlog, { left: 0, calls: 6 });
 });

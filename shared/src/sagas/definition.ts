@@ -9,7 +9,7 @@ import { refused, refusedAs } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { callable, checkOptions, durationFrom, isObject, required, text, whole } from '../core/options.ts';
 import type { StepKind, StepPlan } from './instance.ts';
-import { jsonOf } from './json.ts';
+import { sagaJsonOf } from './json.ts';
 import { startMessage } from './messages.ts';
 import { checkStartData } from './size.ts';
 
@@ -176,7 +176,7 @@ function stage<Start, Data>(definition: SagaDefinition): CompensableStage<Start,
     retriableGroup: (steps) => then('retriable', grouped(steps)),
     start: (id, data, options) => {
       checkOptions<StartOptions>(options, { topic: required(text) });
-      const body = jsonOf('data', data);
+      const body = sagaJsonOf('data', data);
       checkStartData(body);
       return startMessage(options.topic, { saga: definition.name, id, version: definition.version, body });
     },

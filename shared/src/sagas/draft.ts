@@ -4,6 +4,7 @@
  */
 import { cutText } from '../dead-letter/cut-text.ts';
 import { textOf } from '../core/errors.ts';
+import { warnOfChange } from '../core/lenient-json.ts';
 import { byteLength } from '../core/message.ts';
 import type { SagaDefinition } from './definition.ts';
 import {
@@ -15,7 +16,7 @@ import {
   type StepState,
   type StepStatus,
 } from './instance.ts';
-import { jsonOf, valueOf } from './json.ts';
+import { sagaJsonOf, valueOf } from './json.ts';
 import type { Sending } from './messages.ts';
 import { BODY_NOT_STORED, checkBytes, MAX_COMMAND_BYTES, MAX_COMMIT_BYTES, MAX_TEXT_BYTES } from './size.ts';
 
@@ -66,7 +67,7 @@ export function call(
     throw new Error(
       `Step ${name} has no "${what}" function in version ${definition.version}. Restore it, and use a new version for changed steps.`,
     );
-  const answer: unknown = run(valueOf(data), valueOf(reply));
+  const answer: unknown = withIntegers(`the "${what}" function of step ${name}`, run, data, reply);
   if (answer instanceof Promise) {
     // An unhandled rejection would end the process, and the promise would be serialized as `{}`.
     answer.catch(() => undefined);
@@ -75,10 +76,37 @@ export function call(
   return answer;
 }
 
+/**
+ * Arithmetic on a bigint throws a TypeError, so a function that calculates with a large integer, such as a time in
+ * nanoseconds, is called again with numbers. That is safe because the function is pure.
+ */
+function withIntegers(
+  which: string,
+  run: (data: unknown, reply: unknown) => unknown,
+  data: string,
+  reply: string | undefined,
+): unknown {
+  let hasBigint = false;
+  const toBigint = (digits: string): bigint => {
+    hasBigint = true;
+    return BigInt(digits);
+  };
+  try {
+    return run(valueOf(data, toBigint), valueOf(reply, toBigint));
+  } catch (error) {
+    if (!hasBigint || !(error instanceof TypeError)) throw error;
+    const answer = run(valueOf(data, Number), valueOf(reply, Number));
+    warnOfChange(
+      `${which} failed on a bigint, so it received rounded numbers. Convert the bigint with Number()`,
+    );
+    return answer;
+  }
+}
+
 const bodyOf = (draft: Draft, name: string, action: Action): string =>
   action === 'withdraw'
     ? ''
-    : jsonOf(`${action} of ${name}`, call(draft, name, action, stepOf(draft.steps, name).reply));
+    : sagaJsonOf(`${action} of ${name}`, call(draft, name, action, stepOf(draft.steps, name).reply));
 
 /**
  * Sends the first command of an action. The body is stored, so a resend is identical even if the saga's data changes.

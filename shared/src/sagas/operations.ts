@@ -86,5 +86,13 @@ export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: '
       'A settle message needs a step, a reason and an outcome (done, refused or undone).',
     );
   jsonText({ data: Buffer.from(reply ?? '') }, 'the reply');
-  return { step, outcome: outcome as SettledOutcome, reason, ...(reply !== undefined && { reply }) };
+  // JSON can escape a lone surrogate, but Firestore stores only well-formed strings.
+  return {
+    step: step.toWellFormed(),
+    outcome: outcome as SettledOutcome,
+    reason: reason.toWellFormed(),
+    ...(reply !== undefined && {
+      reply: reply.replace(/\p{Cs}/gu, (half) => JSON.stringify(half).slice(1, -1)),
+    }),
+  };
 }

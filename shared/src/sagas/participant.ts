@@ -11,7 +11,7 @@ import { callable, checkOptions, isObject, listOf, port, required, text } from '
 import { ack, type Outcome, retry } from '../core/outcome.ts';
 import { checkCode, type Command, parseCommand } from './attributes.ts';
 import { NAME } from './definition.ts';
-import { jsonOf, jsonText, valueOf } from './json.ts';
+import { sagaJsonOf, jsonText, valueOf } from './json.ts';
 import { replyMessage } from './messages.ts';
 import { fullIn, ownTopic } from './own-topics.ts';
 import { observe } from './report.ts';
@@ -38,7 +38,7 @@ export type Undone = Readonly<{ kind: 'undone'; reply: string }>;
 
 /**
  * Reports that the step succeeded. `reply` is sent as JSON to the definition's `replied` function. Throws
- * PermanentError `INVALID_DATA` for a value that JSON cannot represent, and `LIMIT_EXCEEDED` above 900,000 bytes.
+ * PermanentError `INVALID_DATA` for a value without JSON text, such as a cycle, and `LIMIT_EXCEEDED` above 900,000 bytes.
  *
  * @example
  * const result = done({ charge: 'ch-17' });
@@ -71,7 +71,7 @@ export function refused(code: string): Refused {
  */
 export const undone = (reply?: unknown): Undone => ({ kind: 'undone', reply: textOf(reply) });
 
-const textOf = (reply: unknown): string => (reply === undefined ? '' : jsonOf('the reply', reply));
+const textOf = (reply: unknown): string => (reply === undefined ? '' : sagaJsonOf('the reply', reply));
 
 /** The context of a participant's handler: its transaction, and the step that it runs. */
 export type StepContext<Tx> = InboxContext<Tx> & Readonly<{ saga: SagaStep }>;

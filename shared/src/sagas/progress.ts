@@ -4,7 +4,7 @@
  */
 import { call, type Draft, groupsOf, send, closeStep, statusOf } from './draft.ts';
 import { isDecided, type StepPlan } from './instance.ts';
-import { jsonOf } from './json.ts';
+import { sagaJsonOf } from './json.ts';
 
 /** Continues in the saga's current direction. */
 export function advance(draft: Draft): void {
@@ -55,7 +55,7 @@ export function stepSucceeded(draft: Draft, { name }: StepPlan, reply: string): 
   closeStep(draft, name, 'done', reply);
   delete draft.reason;
   if (draft.definition.functions[name]?.replied !== undefined)
-    draft.data = jsonOf(`replied of ${name}`, call(draft, name, 'replied', reply));
+    draft.data = sagaJsonOf(`replied of ${name}`, call(draft, name, 'replied', reply));
   forward(draft);
 }
 

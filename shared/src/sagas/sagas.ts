@@ -26,7 +26,7 @@ import {
 import type { Publisher } from '../publish/publisher.ts';
 import type { OperatorAction } from './attributes.ts';
 import { type Instance, isEnded, type SagaState } from './instance.ts';
-import { jsonOf } from './json.ts';
+import { sagaJsonOf } from './json.ts';
 import { operatorMessage } from './messages.ts';
 import { checkSettleSize, type OperatorAnswer, type SettledOutcome } from './operations.ts';
 import type { SagaStore } from './saga-store.ts';
@@ -236,8 +236,8 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
         reply: () => undefined,
       });
       const { outcome, reason, reply } = given;
-      const said = reply === undefined ? {} : { reply: jsonOf('reply', reply) };
-      const body = jsonOf('settle', { step, outcome, reason, ...said });
+      const said = reply === undefined ? {} : { reply: sagaJsonOf('reply', reply) };
+      const body = sagaJsonOf('settle', { step, outcome, reason, ...said });
       checkSettleSize(body);
       return asked(saga, id, 'settle', body, given);
     },

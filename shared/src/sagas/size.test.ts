@@ -96,7 +96,7 @@ test('an oversized instance that an older release parked at its start can be can
 
 for (const [name, command, problem] of [
   ['is too large', (data: unknown) => [data, data, data], /NOT_SENT The command is \d+ bytes/],
-  ['cannot be computed', () => new Map(), /NOT_SENT undo of placed is a Map/],
+  ['cannot be computed', () => 1n, /NOT_SENT undo of placed is a bigint/],
 ] as const) {
   test(`if every command ${name}, an operator can still cancel and settle`, () => {
     const saga = defineSaga('s', { version: 1 })
@@ -120,7 +120,6 @@ test('input that could never be stored or read is rejected where it enters', () 
   assert.throws(() => done(text(900_000)), { code: 'LIMIT_EXCEEDED' });
   assert.throws(settle({ reason: text(900_000) }), { code: 'LIMIT_EXCEEDED' });
   assert.throws(settle({ reply: '{' }), { code: 'INVALID_DATA' });
-  assert.throws(settle({ reply: '9007199254740993' }), { code: 'INVALID_DATA' });
-  assert.throws(() => order.start('i', { tags: new Set() }, { topic: 'saga' }), /data\.tags is a Set/);
-  assert.throws(() => done({ total: NaN }), { code: 'INVALID_DATA' });
+  assert.throws(() => order.start('i', { total: 1n }, { topic: 'saga' }), /data\.total is a bigint/);
+  assert.throws(() => done(JSON.parse('['.repeat(1_001) + ']'.repeat(1_001))), { code: 'INVALID_DATA' });
 });

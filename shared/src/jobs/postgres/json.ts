@@ -2,6 +2,7 @@
  * Reads JSON that contains job payloads without rounding their numbers. `jsonb` stores any decimal exactly, so a
  * program in another language can enqueue a number that a JavaScript number cannot hold, such as a 64-bit ID.
  */
+import { rawJson } from '../../input/json.ts';
 import { jsonOf, type PostgresRow } from '../../postgres/connection.ts';
 
 /**
@@ -12,9 +13,6 @@ const LONG_NUMBER = /(?<!Ms" : |"token" : "|[\d.])[\d.]{16}/;
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|(?<!Ms" : |[\d.-])-?\d[\d.]*/g;
 /** No string in Postgres contains NUL, so this prefix is unambiguous. */
 const MARK = '\0';
-
-/** Node 22 has it, but TypeScript's library for ES2024 does not declare it. */
-const { rawJSON } = JSON as JSON & Readonly<{ rawJSON: (text: string) => unknown }>;
 
 /**
  * Like `jsonOf`, but a payload number that would be rounded becomes a `JSON.rawJSON` object: `JSON.stringify` writes
@@ -33,7 +31,7 @@ export function jobJsonOf<Value>(row: PostgresRow | undefined, column: string): 
     if (typeof holder !== 'object' || holder === null) continue;
     for (const [name, value] of Object.entries(holder)) {
       if (typeof value === 'string' && value.startsWith(MARK))
-        Reflect.set(holder, name, rawJSON(value.slice(1)));
+        Reflect.set(holder, name, rawJson(value.slice(1)));
       else pending.push(value);
     }
   }

@@ -1,7 +1,7 @@
 /** Converts the messages that a test provides into the input of a run. */
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { refused, textOf } from '../../core/errors.ts';
-import { encodeJson } from '../../input/json.ts';
+import { encodeLeniently } from '../../core/lenient-json.ts';
 import type { Message } from '../../core/message.ts';
 import { type MessageParts, outgoing } from '../../publish/compose-message.ts';
 
@@ -39,7 +39,7 @@ export function messagesOf(given: readonly GivenMessage[], startMs: number): rea
 function bodyOf(path: string, data: unknown): MessageParts['data'] {
   if (data === undefined || typeof data === 'string' || data instanceof Uint8Array) return data;
   try {
-    return encodeJson(data, path);
+    return encodeLeniently(data, path);
   } catch (error) {
     throw refused(path, data, `a string, bytes or a JSON-serializable value (${textOf(error)})`);
   }

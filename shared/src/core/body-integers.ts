@@ -1,0 +1,92 @@
+/**
+ * Chooses the type in which a schema receives each integer beyond 2^53.
+ *
+ * Most of them are parsed as a bigint. A few, such as 820982911946154500, are parsed as a number, because the number
+ * prints the same digits. Its true value is 820982911946154496, so a schema that converts it with `BigInt` must receive
+ * a bigint. Standard Schema does not describe its fields, so the only way to find out is to validate.
+ */
+import { propertyOf } from './shown-value.ts';
+
+export type Verdict<Body> =
+  | Readonly<{ value: Body; issues?: undefined }>
+  | Readonly<{ issues: readonly Issue[] }>;
+
+export type Issue = Readonly<{
+  message: string;
+  path?: readonly (PropertyKey | Readonly<{ key: PropertyKey }>)[] | undefined;
+}>;
+
+type Path = readonly string[];
+type Validate<Body> = (value: unknown) => Verdict<Body> | Promise<Verdict<Body>>;
+
+export const pathOf = ({ path = [] }: Issue): Path =>
+  path.map((part) => String(typeof part === 'object' ? part.key : part));
+
+/**
+ * Validates parsed JSON, at most three times. A large number stays a number if the schema returns it as one or rejects
+ * a bigint in its place. `onRounded` allows a fourth attempt, which rounds the bigints that the schema has rejected, and
+ * is called if that attempt succeeds.
+ */
+export async function validateIntegers<Body>(
+  validate: Validate<Body>,
+  parsed: unknown,
+  onRounded?: (issues: readonly Issue[]) => void,
+): Promise<Verdict<Body>> {
+  if (!hasLeaf(parsed, (leaf) => isLargeNumber(leaf) || typeof leaf === 'bigint')) return validate(parsed);
+  // Each attempt gets a copy, because a schema may modify its input.
+  const attempt = async (value: unknown): Promise<Verdict<Body>> => validate(structuredClone(value));
+  let input = parsed;
+  let verdict = await attempt(input);
+
+  if (hasLeaf(parsed, isLargeNumber)) {
+    const output = verdict.issues === undefined ? verdict.value : undefined;
+    const exact = mapLeaves(parsed, (leaf, path) =>
+      isLargeNumber(leaf) && typeof path.reduce(propertyOf, output) !== 'number'
+        ? BigInt(String(leaf))
+        : leaf,
+    );
+    // A transformation that expects a number throws on a bigint.
+    const second = await attempt(exact).catch(() => undefined);
+    if (second !== undefined) {
+      input = toNumbers(exact, second.issues ?? [], (leaf) => String(Number(leaf)) === String(leaf));
+      verdict = second.issues === undefined ? second : await attempt(input).catch(() => verdict);
+    }
+  }
+
+  if (verdict.issues === undefined || onRounded === undefined) return verdict;
+  const rounded = await attempt(toNumbers(input, verdict.issues, () => true));
+  if (rounded.issues !== undefined) return verdict;
+  onRounded(verdict.issues);
+  return rounded;
+}
+
+/** From 1e21, a number prints an exponent, so integer digits are always parsed as a bigint. */
+const isLargeNumber = (leaf: unknown): leaf is number =>
+  typeof leaf === 'number' && Math.abs(leaf) > Number.MAX_SAFE_INTEGER && Math.abs(leaf) < 1e21;
+
+/** Converts the allowed bigints at or below the path of an issue. */
+function toNumbers(value: unknown, issues: readonly Issue[], allows: (leaf: bigint) => boolean): unknown {
+  const rejected = new Set(issues.map((issue) => JSON.stringify(pathOf(issue))));
+  const isRejected = (path: Path): boolean =>
+    rejected.has('[]') || path.some((_key, index) => rejected.has(JSON.stringify(path.slice(0, index + 1))));
+  return mapLeaves(value, (leaf, path) =>
+    typeof leaf === 'bigint' && allows(leaf) && isRejected(path) ? Number(leaf) : leaf,
+  );
+}
+
+const hasLeaf = (value: unknown, matches: (leaf: unknown) => boolean): boolean =>
+  typeof value === 'object' && value !== null
+    ? Object.values(value).some((member) => hasLeaf(member, matches))
+    : matches(value);
+
+function mapLeaves(
+  value: unknown,
+  convert: (leaf: unknown, path: Path) => unknown,
+  path: Path = [],
+): unknown {
+  if (typeof value !== 'object' || value === null) return convert(value, path);
+  const entries = Object.entries(value).map(
+    ([key, member]) => [key, mapLeaves(member, convert, [...path, key])] as const,
+  );
+  return Array.isArray(value) ? entries.map(([, member]) => member) : Object.fromEntries(entries);
+}

@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { driver } from '../fixtures/saga-driver.ts';
+import { defineSaga } from './definition.ts';
+import { jsonText, printableValueOf } from './json.ts';
+import { parseSettle } from './operations.ts';
+
+type Reply = Readonly<{ id: bigint; nanos: number }>;
+
+/** Returns the body of the command that follows the reply. */
+function nextCommand(reply: string, replied: (data: unknown, reply: Reply) => unknown): string | undefined {
+  const saga = defineSaga('order', { version: 1 })
+    .pivot('charge', { topic: 'payments', do: () => ({}), replied })
+    .retriable('ship', { topic: 'shipping', do: (data) => data });
+  const play = driver(saga);
+  play.start();
+  return play.reply('charge', 'done', 'do', jsonText({ data: Buffer.from(reply) })).commands[0]?.body;
+}
+
+test('a 64-bit ID in a reply keeps its digits in the next command and in a view', () => {
+  const reply = '{"id":9007199254740993,"other":820982911946154500}';
+  assert.equal(
+    nextCommand(reply, (_data, value) => value),
+    reply,
+  );
+  assert.equal(
+    nextCommand(reply, (_data, { id }) => [id, NaN]),
+    '[9007199254740993,null]',
+  );
+  assert.equal(JSON.stringify(printableValueOf(reply)), reply);
+});
+
+test('a function that calculates with a large integer receives a number', () => {
+  const reply = '{"nanos":1700000000123456789,"unused":1e999}';
+  assert.equal(
+    nextCommand(reply, (_data, { nanos }) => Math.floor(nanos / 1e9)),
+    '1700000000',
+  );
+});
+
+test('a settle call with lone surrogates yields well-formed strings and the same reply', () => {
+  const call = { step: 'a', outcome: 'done', reason: 'cut \ud83d', reply: '"\ud83d"' };
+  const { reason, reply } = parseSettle(JSON.stringify(call));
+  assert.deepEqual([reason, reply], ['cut \ufffd', String.raw`"\ud83d"`]);
+});
