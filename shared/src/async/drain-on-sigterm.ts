@@ -1,34 +1,108 @@
 /**
- * On SIGTERM, closes every receiver and then lets the process exit. If the process is killed first, its unfinished
- * messages are redelivered.
+ * On SIGTERM or SIGINT, closes every receiver and worker and then ends the process. If the process is killed first,
+ * its unfinished messages are redelivered.
+ *
+ * The program's own listener takes precedence: after SIGTERM it decides when to exit, and SIGINT is left to it entirely.
  */
+import { constants } from 'node:os';
+import { propertyOf } from '../core/shown-value.ts';
 
-type Close = () => Promise<void>;
+type Signal = 'SIGTERM' | 'SIGINT';
+type Drainable = Readonly<{ close: () => Promise<void>; hurry: (() => void) | undefined }>;
 
-/** All receivers share one listener, because Node warns about more than ten. */
-const receivers = new Set<Close>();
-let isDraining = false;
+/** Marks the listeners of every copy of this library in the process. */
+const DRAINS = Symbol.for('pubsub-guarantees.drains');
+/** npm forwards Ctrl-C to a process that has already received it from the terminal. */
+const FORWARDED_WITHIN_MS = 1_000;
+/** How long a raised signal has to end the process. */
+const RAISE_MS = 200;
 
-/** Registers `close`, which must not reject. Returns a function that unregisters it. */
-export function drainOnSigterm(close: Close): () => void {
-  // Runs first, so that it can count the application's listeners, including those added with `once`.
-  if (receivers.size === 0 && !isDraining) process.prependListener('SIGTERM', onSigterm);
-  receivers.add(close);
+/** They all share one listener for each signal, because Node warns about more than ten. */
+const registered = new Set<Drainable>();
+let drain: { endBy: Signal | undefined } | undefined;
+let listeners: Readonly<Record<Signal, () => void>> | undefined;
+
+/**
+ * Registers `close`, which must not reject and must have a deadline. A SIGTERM during the drain calls `hurry`. Returns
+ * a function that unregisters both.
+ */
+export function drainOnSigterm(close: () => Promise<void>, hurry?: () => void): () => void {
+  const drainable = { close, hurry };
+  registered.add(drainable);
+  listen();
   return () => {
-    receivers.delete(close);
-    if (receivers.size === 0 && !isDraining) process.off('SIGTERM', onSigterm);
+    registered.delete(drainable);
+    if (registered.size === 0 && drain === undefined) stopListening();
   };
 }
 
+/** Returns a SIGINT listener that calls `listener` once for each Ctrl-C, even if npm forwards it. */
+export function oncePerInterrupt(listener: (isFirst: boolean) => void): () => void {
+  let previousMs: number | undefined;
+  return () => {
+    const isFirst = previousMs === undefined;
+    if (performance.now() - (previousMs ?? -Infinity) < FORWARDED_WITHIN_MS) return;
+    previousMs = performance.now();
+    listener(isFirst);
+  };
+}
+
+function listen(): void {
+  if (listeners !== undefined) return;
+  listeners = { SIGTERM: () => onSigterm(), SIGINT: oncePerInterrupt(onSigint) };
+  // Runs first, so that it can count the program's listeners, including those added with `once`.
+  for (const [signal, listener] of Object.entries(listeners))
+    process.prependListener(signal as Signal, Object.assign(listener, { [DRAINS]: true }));
+}
+
+function stopListening(): void {
+  for (const [signal, listener] of Object.entries(listeners ?? {})) process.off(signal, listener);
+  listeners = undefined;
+}
+
 function onSigterm(): void {
-  // A second signal must not cut the drain short; SIGKILL does that.
-  if (isDraining) return;
-  isDraining = true;
-  const isAlone = process.listenerCount('SIGTERM') === 1;
-  void Promise.all([...receivers].map((close) => close())).then(() => {
-    isDraining = false;
-    process.off('SIGTERM', onSigterm);
-    // If the application has its own listener, that listener decides when to exit.
-    if (isAlone) process.kill(process.pid, 'SIGTERM');
-  });
+  // Platforms may send SIGTERM twice, so a second one does not end the process.
+  if (drain !== undefined) for (const { hurry } of registered) hurry?.();
+  else void drainAll(hasOwnListener('SIGTERM') ? undefined : 'SIGTERM');
+}
+
+function onSigint(isFirst: boolean): void {
+  if (hasOwnListener('SIGINT')) return;
+  if (!isFirst) end('SIGINT');
+  else if (drain === undefined) void drainAll('SIGINT');
+  else drain.endBy ??= 'SIGINT';
+}
+
+async function drainAll(endBy: Signal | undefined): Promise<void> {
+  const current = { endBy };
+  drain = current;
+  const closing = [...registered];
+  await Promise.all(closing.map(({ close }) => close()));
+  for (const closed of closing) registered.delete(closed);
+  drain = undefined;
+  if (current.endBy !== undefined) end(current.endBy);
+  else if (registered.size === 0) stopListening();
+}
+
+/** Raises the signal again, so that the parent process sees it and the hooks of signal-exit run. */
+function end(signal: Signal): void {
+  stopListening();
+  // Another copy of the library is still draining, and ends the process afterwards.
+  if (process.listeners(signal).some((listener) => DRAINS in listener)) return;
+  // The kernel drops a signal that a container's first process does not handle.
+  if (!hasOwnListener(signal)) setTimeout(() => process.exit(128 + constants.signals[signal]), RAISE_MS);
+  process.kill(process.pid, signal);
+}
+
+/**
+ * The package signal-exit, which many others use, ends the process only if no other listener exists. Its versions 4
+ * and 3 publish how many listeners they have added.
+ */
+function hasOwnListener(signal: Signal): boolean {
+  const emitters: readonly unknown[] = [
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+    Reflect.get(process, '__signal_exit_emitter__'),
+  ];
+  const passive = emitters.reduce<number>((sum, one) => sum + (Number(propertyOf(one, 'count')) || 0), 0);
+  return process.listeners(signal).filter((listener) => !(DRAINS in listener)).length > passive;
 }

@@ -3,10 +3,14 @@ import { systemClock } from '../core/clock.ts';
 import type { Printed } from './usage.ts';
 
 /** Closes the clients after `work` succeeds. After a failure they stay open: closing a client that still retries crashes. */
-export async function closeAfter(work: Promise<Printed>, close: () => Promise<void>): Promise<Printed> {
+export async function closeAfter(
+  work: Promise<Printed>,
+  close: () => Promise<void>,
+  timeoutMs = 10_000,
+): Promise<Printed> {
   const printed = await work;
   // A client waits for its open calls when it closes. A silent server must not hold back the result.
   const closed = close().then(() => true);
-  const isClosed = await inTime(systemClock(), 10_000, new AbortController().signal, closed);
+  const isClosed = await inTime(systemClock(), timeoutMs, new AbortController().signal, closed);
   return isClosed ? printed : { ...printed, hasOpenClient: true };
 }

@@ -1,4 +1,5 @@
 /** Runs `outbox relay`. A killed relay loses nothing: the next relay takes over its rows when their leases expire. */
+import { oncePerInterrupt } from '../async/drain-on-sigterm.ts';
 import { inTime } from '../async/time-limit.ts';
 import { systemClock } from '../core/clock.ts';
 import type { Duration } from '../core/duration.ts';
@@ -55,8 +56,8 @@ export async function runRelay(request: RelayRequest): Promise<number> {
 
   const [stop, force] = [new AbortController(), new AbortController()];
   const stopping = new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
-  for (const name of ['SIGTERM', 'SIGINT'])
-    process.on(name, () => (stop.signal.aborted ? force : stop).abort());
+  const onSignal = (): void => (stop.signal.aborted ? force : stop).abort();
+  process.on('SIGTERM', onSignal).on('SIGINT', oncePerInterrupt(onSignal));
   log.info('The relay has started.', { event: 'outbox_relay_started', schema, port: listening });
   const finished = messages.run(stop.signal).then(() => Promise.all([publisher.close(), close()]));
   await Promise.race([stopping, finished]);

@@ -5,12 +5,14 @@
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { oncePerInterrupt } from '../async/drain-on-sigterm.ts';
 import { refusedAs, textOf } from '../core/errors.ts';
 import type { JobOutboxOf, JobStore } from '../jobs/job-store.ts';
 import { mongodbJobs } from '../jobs/mongodb/index.ts';
 import { postgresJobs } from '../jobs/postgres/index.ts';
 import { worker } from '../jobs/worker.ts';
 import type { RoleOptions, WorkerOptions } from '../jobs/worker-options.ts';
+import { closeAfter } from './closing.ts';
 import { type Database, isMongodb } from './database-options.ts';
 import { openMongodb } from './mongodb-jobs.ts';
 import { openDatabase } from './postgres-jobs.ts';
@@ -31,6 +33,7 @@ type Work = Extract<JobsCommand, Readonly<{ kind: 'work' }>>;
 const ACCEPTED = 'a file that exports "roles" in the format of worker(store, roles)';
 /** In addition to one per handler: for claiming jobs, for maintenance, and for jobs that handlers enqueue. */
 const OTHER_CONNECTIONS = 3;
+const CLOSE_MS = 2_000;
 
 /** Resolves when the worker has stopped. Rejects with ConfigError before it claims any job. */
 export async function workJobs(line: Database, command: Work): Promise<Printed> {
@@ -49,12 +52,12 @@ export async function workJobs(line: Database, command: Work): Promise<Printed> 
     process.stderr.write(
       `Running ${names.join(', ')} with concurrency ${concurrency}. Stop with Ctrl-C or SIGTERM.\n`,
     );
-    await asked(() => running.stop());
-    await close();
-    return {
+    const stopped = asked(() => running.stop()).then(() => ({
       object: { roles: names, stopped: true },
       lines: ['The worker has stopped. Its jobs have finished or were returned to the queue.'],
-    };
+    }));
+    // A handler that ignores its signal may still hold a connection, which the pool would wait for.
+    return closeAfter(stopped, close, CLOSE_MS);
   };
   if (isMongodb(line.url)) {
     const db = await openMongodb(line.url);
@@ -73,7 +76,7 @@ export async function workJobs(line: Database, command: Work): Promise<Printed> 
 /** The worker handles SIGTERM itself, including a second one, so Ctrl-C is forwarded as SIGTERM. */
 function asked(stop: () => Promise<void>): Promise<void> {
   return new Promise((resolved) => {
-    const again = (): void => void process.kill(process.pid, 'SIGTERM');
+    const again = oncePerInterrupt(() => process.kill(process.pid, 'SIGTERM'));
     process.on('SIGINT', again);
     process.on('SIGTERM', () => {
       void stop().then(() => {

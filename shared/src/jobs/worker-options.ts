@@ -65,7 +65,7 @@ export type WorkerOptions = Readonly<{
   ageing?: Duration | 'off';
   /** Jobs to enqueue on a cron schedule, keyed by name (default: none). Their roles may be run by other workers. */
   recurring?: Readonly<Record<string, Recurrence>>;
-  /** Whether SIGTERM stops the worker (default true). A second SIGTERM aborts the running jobs at once. */
+  /** Whether SIGTERM and SIGINT stop the worker (default true). A second SIGTERM aborts the running jobs at once. */
   drainOnSigterm?: boolean;
   /** Default: the system clock. */
   clock?: Clock;

@@ -152,8 +152,6 @@ class WorkerLifecycle<Tx> {
       const { clock, graceMs } = this.#settings;
       const nowMs = clock.monotonic();
       this.#state = { name: 'draining', stopAskedMs: nowMs, untilMs: nowMs + graceMs };
-      // The first SIGTERM started the drain. The second ends it.
-      if (this.#settings.drainOnSigterm) process.on('SIGTERM', this.#abortRuns);
       this.#link.resetBackoff();
       this.#endSleep();
     }
@@ -171,7 +169,7 @@ class WorkerLifecycle<Tx> {
   async #run(background: Promise<unknown>): Promise<void> {
     const { clock } = this.#settings;
     const removeSigtermHandler = this.#settings.drainOnSigterm
-      ? drainOnSigterm(() => this.stop())
+      ? drainOnSigterm(() => this.stop(), this.#abortRuns)
       : undefined;
     while (!this.#isFinished()) {
       if (this.#state.name === 'draining' && clock.monotonic() >= this.#state.untilMs) this.#abortRuns();
@@ -184,7 +182,6 @@ class WorkerLifecycle<Tx> {
       this.#stateEndsAtMs() - clock.monotonic() + (this.#state.name === 'draining' ? ABORT_MS : 0);
     this.#state = { name: 'stopped' };
     this.#stopped.abort();
-    process.off('SIGTERM', this.#abortRuns);
     removeSigtermHandler?.();
     await Promise.race([background, sleep(this.#callClock, Math.min(leftMs, BACKGROUND_MS))]);
     this.#callClock.cancelAll();

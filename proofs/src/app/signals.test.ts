@@ -1,0 +1,57 @@
+/** Who ends a real process after SIGTERM and SIGINT. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { until } from 'pubsub-guarantees-emulator';
+
+/** Starts the program, sends the signal and waits for the first reaction. */
+async function signalled(t: TestContext, signal: NodeJS.Signals, ...parts: readonly string[]) {
+  const program = join(import.meta.dirname, 'signals-program.ts');
+  const child = spawn(process.execPath, [program, ...parts], { stdio: ['ignore', 'pipe', 'inherit'] });
+  t.after(() => child.kill('SIGKILL'));
+  let output = '';
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
+  // On a slow machine, the fallback exit with the signal's code can precede signal-exit's listener.
+  const ended = once(child, 'close').then(
+    ([code, by]) => (code === 143 ? 'SIGTERM' : (by ?? code)) as unknown,
+  );
+  await until(() => output === 'ready\n');
+  child.kill(signal);
+  await until(() => output !== 'ready\n');
+  const result = async () => [await ended, ...output.split('\n').slice(1, -1)];
+  return { child, result };
+}
+
+for (const version of ['signal-exit-3', 'signal-exit-4']) {
+  test(`SIGTERM ends the process beside ${version}`, async (t) => {
+    const { child, result } = await signalled(t, 'SIGTERM', version);
+    child.kill('SIGUSR2');
+    assert.deepEqual(await result(), ['SIGTERM', 'draining', 'drained']);
+  });
+}
+
+test('SIGTERM ends the process after two copies of the library have drained', async (t) => {
+  const { child, result } = await signalled(t, 'SIGTERM', 'second-copy');
+  child.kill('SIGUSR2');
+  assert.deepEqual(await result(), ['SIGTERM', 'draining', 'draining', 'drained', 'drained']);
+});
+
+test('SIGINT drains, and its forwarded copy is ignored', async (t) => {
+  const { child, result } = await signalled(t, 'SIGINT', 'forwarded');
+  child.kill('SIGUSR2');
+  assert.deepEqual(await result(), ['SIGINT', 'draining', 'drained']);
+});
+
+test('a later SIGINT ends the process without waiting for the drain', async (t) => {
+  const { child, result } = await signalled(t, 'SIGINT');
+  await until(() => !child.kill('SIGINT'), 'the process to end', 100);
+  assert.deepEqual(await result(), ['SIGINT', 'draining']);
+});
+
+test("SIGINT is left to the program's own listener", async (t) => {
+  const { child, result } = await signalled(t, 'SIGINT', 'own-sigint');
+  child.kill('SIGKILL');
+  assert.deepEqual(await result(), ['SIGKILL', 'own']);
+});
