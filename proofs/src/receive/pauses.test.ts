@@ -4,6 +4,7 @@ import test, { type TestContext } from 'node:test';
 import { type Message as ClientMessage, PubSub, type Subscription } from '@google-cloud/pubsub';
 import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
 import { deadLettering } from '../../../shared/src/dead-letter/dead-lettering.ts';
+import { sleep } from '../../../shared/src/core/clock.ts';
 import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
 import { compose, type Handler } from '../../../shared/src/core/handler.ts';
 import { jsonLog, silent } from '../../../shared/src/core/log.ts';
@@ -23,7 +24,7 @@ const failing: Handler = async () => retry(new Error('no'));
 function startReceiver(handler: Handler, options: Partial<ReceiveOptions> = {}) {
   const clock = virtualClock();
   const events = new EventEmitter();
-  const flow: { maxMessages?: number } = {};
+  const flow: { maxMessages?: number; maxExtensionMinutes?: number } = {};
   const subscription = Object.assign(events, {
     name: 'projects/p/subscriptions/s',
     pubsub: { projectId: 'p' },
@@ -33,16 +34,17 @@ function startReceiver(handler: Handler, options: Partial<ReceiveOptions> = {}) 
   const answers: string[] = [];
   const runs: { id: string; at: number }[] = [];
   const lines: string[] = [];
-  const send = (id: string): void => {
+  const send = (id: string, deliveryAttempt = 0): void => {
     const received = {
       id,
+      deliveryAttempt,
       data: Buffer.from(id),
       attributes: {},
       publishTime: Object.assign(new Date(0), { getMicroseconds: () => 0, getNanoseconds: () => 0 }),
       ackWithResponse: async () => void answers.push(`ack ${id}`),
       nackWithResponse: async () => {
         answers.push(`nack ${id}`);
-        if (!closed) setImmediate(() => send(id));
+        if (!closed) setImmediate(() => send(id, deliveryAttempt && deliveryAttempt + 1));
       },
     };
     events.emit('message', received as unknown as ClientMessage);
@@ -162,6 +164,50 @@ test('no more messages pause than there are places: beyond them each occupies it
     ['a', 'b', 'c'],
   );
   assert.equal(flow.maxMessages, 3);
+  await close();
+});
+
+const rateLimited: Handler = async ({ id }) => (id === 'healthy' ? ack() : retry(new Error('429'), '20s'));
+
+test('long requested delays leave the slots to other messages, and no handler runs early', async () => {
+  const { send, runs, run, close, lines, answers } = startReceiver(rateLimited, {
+    concurrency: 2,
+    maxWaiting: 1,
+  });
+  for (const id of ['a', 'b', 'c', 'd', 'healthy']) send(id);
+  await run(19_000);
+  assert.deepEqual(
+    runs.map(({ id }) => id),
+    ['a', 'b', 'c', 'd', 'healthy'],
+  );
+  assert.ok(answers.length < 60, `${answers.length} acks and nacks`);
+  assert.equal(lines.filter((line) => /later: true.*retry_returned_early/.test(line)).length, 1);
+  await run(3_000);
+  for (const id of ['a', 'b', 'c', 'd']) assert.equal(timesOf(runs, id).length, 2, id);
+  await close();
+});
+
+test('without a retry policy, early nacks do not use up the attempts of a dead-letter policy', async () => {
+  const { send, run, close, answers } = startReceiver(rateLimited, { maxWaiting: 0 });
+  send('a', 1);
+  await run(10_000);
+  assert.deepEqual(answers, ['nack a']);
+  await close();
+});
+
+test('a prefetched message starts only while its lease can outlast its handler', async () => {
+  const slow: Handler = () => sleep(clock, 800).then(() => ack());
+  const options = { concurrency: 1, maxWaiting: 3, handlerTimeout: '1s', maxExtension: '1s' } as const;
+  const { send, runs, run, close, answers, flow, clock } = startReceiver(slow, options);
+  for (const id of ['a', 'b', 'c']) send(id);
+  await run(1_100);
+  assert.deepEqual(answers, ['ack a', 'nack c']);
+  assert.ok((timesOf(runs, 'b')[0] ?? Infinity) + 1_000 <= (flow.maxExtensionMinutes ?? 0) * 60_000);
+  await run(1_500);
+  assert.deepEqual(
+    runs.map(({ id }) => id),
+    ['a', 'b', 'c'],
+  );
   await close();
 });
 

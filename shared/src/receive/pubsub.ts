@@ -4,8 +4,8 @@
  * Google's client extends the ack deadlines of messages in flight. After a crash they expire, and the messages are
  * redelivered. If Pub/Sub rejects an ack, that is logged and the message is redelivered too.
  *
- * A failed message waits here during its backoff (pauses.ts) and is then nacked. It counts toward the client's flow
- * control meanwhile. Closing the receiver nacks it immediately.
+ * A failed message waits here during its backoff (pauses.ts, retry-waits.ts) and is then nacked. It counts toward the
+ * client's flow control meanwhile. Closing the receiver nacks it immediately.
  */
 import {
   Duration as ClientDuration,
@@ -19,7 +19,7 @@ import { codeOf, ConfigError, textOf } from '../core/errors.ts';
 import { guardedPubsub } from '../google/client.ts';
 import type { Handler } from '../core/handler.ts';
 import { type Log, consoleLog, fullConsoleLog } from '../core/log.ts';
-import type { Outcome } from '../core/outcome.ts';
+import { askedPauseMs, type Outcome } from '../core/outcome.ts';
 import {
   callable,
   checkAtMost,
@@ -44,9 +44,12 @@ import { drainAndClose } from '../google/pubsub-versions.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { deliver, logOutcome } from './deliver.ts';
 import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
+import { withTimeLimit } from '../async/time-limit.ts';
 import { type Failed, growingPauses } from './pauses.ts';
 import { answer, codeOfClient, nameOf, toMessage } from './pubsub-message.ts';
+import { retryWaits } from './retry-waits.ts';
 import { settle } from './settle.ts';
+import { slotQueue } from './slot-queue.ts';
 
 export { subscriptionWindows } from './pubsub-windows.ts';
 
@@ -73,15 +76,20 @@ export type ReceiveOptions = Readonly<{
   retry?: RetryPauses;
   /**
    * How many failed messages can wait in backoff without reducing `concurrency` (default half of `concurrency`, at
-   * least 0). Each further failed message occupies a handler's slot while it waits.
+   * least 0). Each further failed message occupies a handler's slot while it waits. If the handler requested a delay
+   * of more than ten seconds, the message is nacked early instead.
    */
   maxWaiting?: number;
-  /** How long the client keeps extending a message's ack deadline (default `60m`, at least `handlerTimeout`). */
+  /**
+   * How long a message's ack deadline is extended after its handler starts (default `60m`, at least `handlerTimeout`).
+   * A message can wait equally long for a free handler, and is then nacked.
+   */
   maxExtension?: Duration;
   /** How long `close` waits for running handlers before it aborts their signals (default `30s`, at least `0s`). */
   closeTimeout?: Duration;
   /**
-   * Closes the receiver on SIGTERM (default true). The process then exits, unless you have your own SIGTERM listener.
+   * Closes the receiver on SIGTERM and SIGINT (default true). The process then exits, unless you have your own
+   * SIGTERM listener. If you listen for SIGINT, the receiver ignores that signal.
    * Keep `closeTimeout` below your platform's grace period, which is 10 s on Cloud Run.
    */
   drainOnSigterm?: boolean;
@@ -95,8 +103,8 @@ export type ReceiveOptions = Readonly<{
 /** A pull subscriber that is running. */
 export type Receiver = Readonly<{
   /**
-   * Stops pulling, waits for running handlers and nacks the other messages. It never rejects, and you can call it
-   * more than once.
+   * Stops pulling, waits for running handlers and nacks the other messages. It resolves within four seconds after
+   * `closeTimeout`, even if Pub/Sub is down. It never rejects, and you can call it more than once.
    */
   close(): Promise<void>;
 }>;
@@ -149,13 +157,23 @@ export function receive(subscription: Subscription, handler: Handler, options: R
     throw new ConfigError('SUBSCRIPTION_IN_USE', text);
   }
 
-  const waiting: Arrived[] = [];
+  const waiting = slotQueue<ClientMessage>(
+    clock,
+    maxExtensionMs,
+    (received) => void answer(received, false, log),
+  );
   /** Deliveries that have started and are not yet acked or nacked. */
   const begun = new Set<Promise<void>>();
   let running = 0;
-  let pausing = 0;
   const stop = new AbortController();
   const handlerStop = new AbortController();
+  const waits = retryWaits({
+    clock,
+    log,
+    maxWaiting,
+    subscription: () => nameOf(subscription),
+    stop: stop.signal,
+  });
   let closing: Promise<void> | undefined;
   const state: ReceiverState = { concurrency, closing: stop.signal };
   const withState: Handler = (message, context) =>
@@ -180,20 +198,22 @@ export function receive(subscription: Subscription, handler: Handler, options: R
       return { kind: 'retry', error };
     }
   };
-  /** Waits out the backoff. The handler's slot is freed unless `maxWaiting` messages are already waiting. */
-  const pause = async ({ received, at }: Arrived, outcome: Failed, free: () => void): Promise<void> => {
-    const pauseMs = pauses.failed(received.id, outcome, maxExtensionMs - (clock.monotonic() - at));
-    if (pauses.noOutcomes(received.id) >= MOST_NO_OUTCOMES) return stopFor(received.id);
-    const isAside = pausing < maxWaiting;
-    if (isAside) {
-      pausing += 1;
-      free();
+  /** Runs the handler and waits out the backoff after a failure. Returns whether to ack. */
+  const attempt = async (received: ClientMessage, free: () => void): Promise<boolean> => {
+    const leaseEndsMs = clock.monotonic() + maxExtensionMs;
+    const outcome = await outcomeFor(received);
+    if (settle(outcome) === 'ack') {
+      pauses.forget(received.id);
+      return true;
     }
-    await sleep(clock, pauseMs, stop.signal);
-    if (isAside) pausing -= 1;
+    if (closing !== undefined) return false;
+    const failed = asFailed(outcome);
+    const pauseMs = pauses.failed(received.id, failed, leaseEndsMs - clock.monotonic());
+    if (pauses.noOutcomes(received.id) >= MOST_NO_OUTCOMES) stopFor(received.id);
+    else await waits.wait(received, { pauseMs, askedMs: askedPauseMs(failed) }, free);
+    return false;
   };
-  const handle = async (arrived: Arrived): Promise<void> => {
-    const { received } = arrived;
+  const handle = async (received: ClientMessage): Promise<void> => {
     let hasPlace = true;
     const free = (): void => {
       if (!hasPlace) return;
@@ -202,10 +222,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
       fill();
     };
     running += 1;
-    const outcome = await outcomeFor(received);
-    const isDone = settle(outcome) === 'ack';
-    if (isDone) pauses.forget(received.id);
-    else if (closing === undefined) await pause(arrived, asFailed(outcome), free);
+    const isDone = await (waits.resume(received, free)?.then(() => false) ?? attempt(received, free));
     await answer(received, isDone, log);
     free();
   };
@@ -219,7 +236,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   };
   const onMessage = (received: ClientMessage): void => {
     if (closing !== undefined) return void answer(received, false, log);
-    waiting.push({ received, at: clock.monotonic() });
+    waiting.push(received);
     fill();
   };
   /** Stops the receiver, because the handler has a bug that would affect other messages too. */
@@ -254,16 +271,18 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   guardedPubsub(subscription.pubsub);
   // Messages leave the client at once and wait here: the client's own close would leave them unanswered.
   // Version 4 reads `maxExtensionMinutes` instead of `maxExtensionTime`.
+  // The client counts from a message's arrival, so its limit must also cover the wait for a slot.
+  const clientExtensionMs = 2 * maxExtensionMs;
   const flowControl = {
     maxMessages: concurrency + maxWaiting,
     allowExcessMessages: true,
-    maxExtensionMinutes: maxExtensionMs / 60_000,
+    maxExtensionMinutes: clientExtensionMs / 60_000,
   };
   subscription.setOptions({
     flowControl,
     // Each additional stream would fetch the same number of messages.
     streamingOptions: { maxStreams: 1 },
-    maxExtensionTime: ClientDuration.from({ milliseconds: maxExtensionMs }),
+    maxExtensionTime: ClientDuration.from({ milliseconds: clientExtensionMs }),
     batching: { maxMilliseconds: ACK_DELAY_MS },
     closeOptions: {
       behavior: 'WAIT',
@@ -276,14 +295,20 @@ export function receive(subscription: Subscription, handler: Handler, options: R
 
   const shutDown = async (): Promise<void> => {
     stop.abort();
-    for (const { received } of waiting.splice(0)) void answer(received, false, log);
+    waiting.evictAll();
     const cancel = clock.after(closeTimeoutMs, () => {
       log.warn('closeTimeout has passed, so the running handlers are aborted.', { handlers: running });
       handlerStop.abort();
     });
-    // Ends the stream immediately, then waits until every message in flight is acked or nacked.
-    await drainAndClose(subscription, () => Promise.all(begun)).catch(onError);
-    await Promise.all(begun);
+    const drain = async (): Promise<void> => {
+      // Ends the stream immediately, then waits until every message in flight is acked or nacked.
+      await drainAndClose(subscription, () => Promise.all(begun)).catch(onError);
+      await Promise.all(begun);
+    };
+    // While Pub/Sub is down, the client retries an ack for minutes.
+    const late = (): Error =>
+      new Error('Pub/Sub did not confirm the last acks, so their messages may be redelivered.');
+    await withTimeLimit(clock, closeTimeoutMs + CLIENT_CLOSE_MS, drain, late).catch(onError);
     cancel();
     subscription.off('message', onMessage);
     subscription.off('close', onClose);
@@ -320,12 +345,6 @@ const RECEIVE_SHAPE: Shape<Required<ReceiveOptions>> = {
   drainOnSigterm: flag,
   reopenAfter: duration,
 };
-
-type Arrived = Readonly<{
-  received: ClientMessage;
-  /** The arrival time on the monotonic clock. */
-  at: number;
-}>;
 
 /** How often a handler may return no outcome for one message before that counts as a bug. */
 const MOST_NO_OUTCOMES = 3;

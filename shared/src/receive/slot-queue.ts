@@ -1,0 +1,37 @@
+/** The prefetched messages that wait for a handler's slot, oldest first. */
+import type { Cancel, Clock } from '../core/clock.ts';
+
+export type SlotQueue<Item> = Readonly<{
+  push(item: Item): void;
+  shift(): Item | undefined;
+  /** Evicts every item and cancels the timer. */
+  evictAll(): void;
+}>;
+
+/** An item that has waited for `maxWaitMs` is removed and passed to `evict`. One timer serves the whole queue. */
+export function slotQueue<Item>(
+  clock: Clock,
+  maxWaitMs: number,
+  evict: (item: Item) => void,
+): SlotQueue<Item> {
+  const entries: Readonly<{ item: Item; untilMs: number }>[] = [];
+  let cancel: Cancel | undefined;
+  const watch = (): void => {
+    cancel?.();
+    const [oldest] = entries;
+    cancel = oldest && clock.after(oldest.untilMs - clock.monotonic(), () => evictDue(clock.monotonic()));
+  };
+  const evictDue = (nowMs: number): void => {
+    const due = entries.splice(0, entries.findLastIndex(({ untilMs }) => untilMs <= nowMs) + 1);
+    for (const { item } of due) evict(item);
+    watch();
+  };
+  return {
+    push(item) {
+      entries.push({ item, untilMs: clock.monotonic() + maxWaitMs });
+      if (cancel === undefined) watch();
+    },
+    shift: () => entries.shift()?.item,
+    evictAll: () => evictDue(Infinity),
+  };
+}
