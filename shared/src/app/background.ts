@@ -23,7 +23,7 @@ export class Background {
   readonly #clock: AppClock;
   readonly #log: Log;
   readonly #sweeps = new Set<string>();
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new Map<Promise<void>, Task>();
   readonly #waiting = new AbortController();
   readonly #working = new AbortController();
 
@@ -45,7 +45,7 @@ export class Background {
         await this.#clock.sleepUntil(startedMs + SWEEP_INTERVAL_MS, signal);
       }
     };
-    this.#track(loop());
+    this.#track(task, loop());
   }
 
   /** Runs the task once. It is lost if the process ends first, so a sweep must cover the same work. */
@@ -55,7 +55,7 @@ export class Background {
       await this.#clock.sleepUntil(atMs, signal);
       if (!signal.aborted) await untraced(() => this.#run(task));
     };
-    this.#track(waitAndRun());
+    this.#track(task, waitAndRun());
   }
 
   /** Starts no more tasks. Running tasks continue. */
@@ -63,16 +63,23 @@ export class Background {
     this.#waiting.abort();
   }
 
+  /** After `pause`, resolves when the consumer's running tasks have ended. */
+  async finished(consumer: string): Promise<void> {
+    await Promise.all(
+      [...this.#running].flatMap(([work, task]) => (task.consumer === consumer ? [work] : [])),
+    );
+  }
+
   /** Aborts the running tasks and waits for them. */
   async stop(): Promise<void> {
     this.pause();
     this.#working.abort();
-    await Promise.all(this.#running);
+    await Promise.all(this.#running.keys());
   }
 
-  #track(work: Promise<void>): void {
+  #track(task: Task, work: Promise<void>): void {
     const tracked = work.finally(() => this.#running.delete(tracked));
-    this.#running.add(tracked);
+    this.#running.set(tracked, task);
   }
 
   /** Returns the wall time at which the run started. Never rejects. */

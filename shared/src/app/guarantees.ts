@@ -1,6 +1,7 @@
 /** One object for a program's subscribers, publishers and sagas. */
+import type { Duration } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
-import { checkOptions, log as aLog, port } from '../core/options.ts';
+import { checkOptions, duration, log as aLog, port } from '../core/options.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/shown-value.ts';
 import { checkedFirestore } from '../firestore/copy.ts';
@@ -35,6 +36,11 @@ export type GuaranteesOptions = Readonly<{
   firestore?: Firestore;
   /** Default: JSON lines on standard error, or readable lines under `dev`. */
   log?: Log;
+  /**
+   * How long a shutdown waits for running handlers before it aborts their signals (default `30s`, at least `0s`).
+   * Everything ends within seven more seconds, so use `3s` on Cloud Run, which allows ten.
+   */
+  closeTimeout?: Duration;
   /** The project ID (default: from PUBSUB_GUARANTEES, then from `pubsub`, then GOOGLE_CLOUD_PROJECT). */
   projectId?: string;
   /** The prefix of collection names (default: from PUBSUB_GUARANTEES, or `pubsub-guarantees`). */
@@ -73,15 +79,16 @@ export type Guarantees = Readonly<{
     steps?: Readonly<Record<string, AppStep>>,
   ): AppSaga<Data>;
   /**
-   * Waits for publishes and, for up to 30 seconds, for running handlers. Then it closes the clients that it created.
-   * It never rejects. Do not await it inside a handler, which would wait for itself.
+   * Waits for publishes and, for up to `closeTimeout`, for running handlers. Then it closes the clients that it
+   * created. It resolves within seven more seconds, even during an outage, and never rejects.
+   * Do not await it inside a handler, which would wait for itself.
    */
   close(): Promise<void>;
 }>;
 
 /**
  * Reads the variable PUBSUB_GUARANTEES, which `pubsub-guarantees dev` and a deployment supply. Throws ConfigError if
- * it is invalid, or if it is missing and the options do not replace it. SIGTERM drains the subscribers.
+ * it is invalid, or if it is missing and the options do not replace it. SIGTERM and SIGINT drain the subscribers.
  *
  * @example
  * const app = guarantees();
@@ -93,6 +100,7 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
     firestore: (_path, client) => void checkedFirestore(client as Firestore),
     log: aLog,
+    closeTimeout: duration,
     ...OVERRIDES_SHAPE,
   });
   const settings = readSettings(process.env, options, projectOfClient(options.pubsub));

@@ -83,11 +83,14 @@ export class Transport implements Publisher {
     );
   }
 
-  /** Leaves the caller's client open. */
-  async close(): Promise<void> {
+  /**
+   * Leaves the caller's client open. With `isRetrying` its own Pub/Sub client stays open too, because the next retry of
+   * an ack on a closed client is an unhandled rejection.
+   */
+  async close(isRetrying: boolean): Promise<void> {
     this.#isClosed = true;
     await this.#publisher?.close();
-    await Promise.all([this.#ownPubsub?.close(), this.#tasks?.close()]);
+    await Promise.all([isRetrying ? undefined : this.#ownPubsub?.close(), this.#tasks?.close()]);
   }
 
   #pubsub(): PubSub {

@@ -1,5 +1,12 @@
-/** The shared state of one `guarantees()` object, and its shutdown order. */
+/**
+ * The shared state of one `guarantees()` object, and its shutdown.
+ *
+ * Receivers, streams and sweeps stop starting work together. Running handlers have `closeTimeout`, and everything
+ * else must end by one deadline after that. Work that misses the deadline is abandoned, which is as safe as a crash.
+ */
 import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
+import { withTimeLimit } from '../async/time-limit.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { ConfigError, textOf } from '../core/errors.ts';
 import { compose, type Handler, type Middleware } from '../core/handler.ts';
 import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
@@ -22,7 +29,14 @@ export type Consumer = Readonly<{
   stop?: () => Promise<void>;
 }>;
 
-type Given = Readonly<{ pubsub?: PubSub; firestore?: Firestore; log?: Log }>;
+type Given = Readonly<{ pubsub?: PubSub; firestore?: Firestore; log?: Log; closeTimeout?: Duration }>;
+
+/** The deadline after `closeTimeout`. With CLIENTS_MS, it leaves a second of the promised seven for the exit. */
+const DEADLINE_MS = 5_000;
+/** How long aborted handlers have to return, so that their messages, claims and streams are released. */
+const RELEASE_MS = 2_000;
+/** A client closes at once, unless it is waiting for a call that it keeps retrying. */
+const CLIENTS_MS = 1_000;
 
 const DEV_VARIABLES = ['PUBSUB_GUARANTEES', 'LOCAL_STACK_CONTROL', 'PUBSUB_EMULATOR_HOST'];
 
@@ -38,12 +52,20 @@ export class Runtime {
   readonly #consumers = new Map<string, Consumer>();
   readonly #receivers: Receiver[] = [];
   readonly #calls = new Set<Promise<unknown>>();
+  /** Includes handlers that are still running after their delivery was aborted. */
+  readonly #handlers = new Set<Promise<unknown>>();
+  readonly #closeTimeoutMs: number;
   readonly #closed = new AbortController();
   readonly #removeSigtermHandler: () => void;
+  /** On the monotonic clock. */
+  #deadlineMs = -Infinity;
+  #areReceiversClosed = false;
   #draining: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(settings: Settings, environment: Environment, { pubsub, firestore, log }: Given) {
+  constructor(settings: Settings, environment: Environment, given: Given) {
+    const { pubsub, firestore, log, closeTimeout = '30s' } = given;
+    this.#closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
     const clock = appClock(environment);
     this.settings = settings;
     this.clock = clock;
@@ -87,21 +109,25 @@ export class Runtime {
 
   /** Makes a shutdown wait for the call. */
   track<Result>(call: Promise<Result>): Promise<Result> {
-    const tracked = call.finally(() => this.#calls.delete(tracked));
-    this.#calls.add(tracked);
-    return tracked;
+    return trackIn(this.#calls, call);
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#drain().then(async () => {
-      await Promise.allSettled(this.#calls);
+    this.#closing ??= (async () => {
+      // A program with its own SIGTERM listener may publish and close long after the drain.
+      if (this.clock.monotonic() > this.#deadlineMs) this.#setDeadline();
+      await this.#drain();
+      await this.#waitUntil(this.#deadlineMs, this.#calls);
       this.#closed.abort();
-      for (const result of await Promise.allSettled([this.transport.close(), this.stores.close()])) {
-        if (result.status === 'rejected')
-          this.log.warn('Could not close a client.', { error: textOf(result.reason) });
-      }
+      const clients = [this.transport.close(!this.#areReceiversClosed), this.stores.close()].map((closing) =>
+        closing.catch((error: unknown) =>
+          this.log.warn('Could not close a client.', { error: textOf(error) }),
+        ),
+      );
+      if (!(await this.#waitUntil(this.clock.monotonic() + CLIENTS_MS, clients)))
+        this.log.warn('A client is still retrying a call, and closes when the call ends.');
       this.#removeSigtermHandler();
-    });
+    })();
     return this.#closing;
   }
 
@@ -109,11 +135,12 @@ export class Runtime {
     const { name, subscription, returnSubscription } = consumer.subscriber;
     const syncClock: Middleware = (next) => async (message, context) => {
       await this.clock.sync();
-      return next(message, context);
+      return trackIn(this.#handlers, next(message, context));
     };
     const handler = compose(consumer.handler, [syncClock]);
     // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
-    const options = { ...consumer.options, consumer: name, source: subscription };
+    const closeTimeout: Duration = `${this.#closeTimeoutMs}ms`;
+    const options = { ...consumer.options, consumer: name, source: subscription, closeTimeout };
     const log = this.#logFor(name);
     this.#receivers.push(this.transport.receive(subscription, handler, { ...options, ...(log && { log }) }));
     if (returnSubscription !== undefined) {
@@ -127,13 +154,48 @@ export class Runtime {
 
   #drain(): Promise<void> {
     this.#draining ??= (async () => {
+      this.#setDeadline();
+      const abortAtMs = this.#deadlineMs - DEADLINE_MS;
+      const ordered = [...this.#consumers.values()].filter(({ stop }) => stop !== undefined);
+      const stopStreams = () => ordered.map(async ({ stop }) => stop?.());
       this.background.pause();
-      await Promise.all(this.#receivers.map((receiver) => receiver.close()));
-      // A sweep may be running the user's handler. The streams wait for it before the sweep is aborted.
-      await Promise.all([...this.#consumers.values()].map(async ({ stop }) => stop?.()));
-      await this.background.stop();
-      await Promise.allSettled(this.#calls);
+      const receivers = this.#receivers.map((receiver) => receiver.close());
+      // The sweep of an ordered subscriber may be running the user's handler.
+      const sweeps = ordered.map(({ subscriber }) => this.background.finished(subscriber.name));
+      await this.#waitUntil(abortAtMs, [...receivers, ...stopStreams(), ...sweeps]);
+
+      const releasing = [this.background.stop(), ...stopStreams()];
+      const releasedMs = this.clock.monotonic() + RELEASE_MS;
+      this.#areReceiversClosed = await this.#waitUntil(releasedMs, receivers);
+      await this.#waitUntil(releasedMs, [...releasing, ...this.#handlers]);
+      const isDone = await this.#waitUntil(this.#deadlineMs, [
+        ...receivers,
+        ...stopStreams(),
+        ...this.#calls,
+      ]);
+      if (isDone) return;
+      this.log.error('The shutdown passed its deadline and abandoned unfinished work.', {
+        event: 'stopped_late',
+        inFlight: this.#handlers.size + this.#calls.size,
+      });
     })();
     return this.#draining;
   }
+
+  #setDeadline(): void {
+    this.#deadlineMs = this.clock.monotonic() + this.#closeTimeoutMs + DEADLINE_MS;
+  }
+
+  /** Returns whether all of the work settled in time. Never rejects. */
+  #waitUntil(untilMs: number, work: Iterable<Promise<unknown>>): Promise<boolean> {
+    const leftMs = Math.max(0, untilMs - this.clock.monotonic());
+    const settle = () => Promise.allSettled(work).then(() => true);
+    return withTimeLimit(this.clock, leftMs, settle, () => new Error('late')).catch(() => false);
+  }
+}
+
+function trackIn<Result>(pending: Set<Promise<unknown>>, work: Promise<Result>): Promise<Result> {
+  const tracked = work.finally(() => pending.delete(tracked));
+  pending.add(tracked);
+  return tracked;
 }

@@ -1,0 +1,32 @@
+/**
+ * Runs ordered, batched and delayed work with `closeTimeout: '3s'`, and prints each body that it starts and finishes.
+ * The handler of a body that ends in `stuck` never returns. SIGUSR2 calls `close()` and then exits.
+ */
+import { setTimeout } from 'node:timers/promises';
+import { guarantees } from 'pubsub-guarantees/app';
+
+const print = (line: string): boolean => process.stdout.write(`${line}\n`);
+const app = guarantees({ closeTimeout: '3s' });
+const handlerTimeout = '60m';
+
+async function handle(message: { json(): unknown }): Promise<void> {
+  const body = String(message.json());
+  print(`start ${body}`);
+  await (body.endsWith('stuck') ? new Promise(() => {}) : setTimeout(300));
+  print(`done ${body}`);
+}
+
+app.subscribe('ordered', handle);
+app.subscribe('delayed', handle, { handlerTimeout });
+app.subscribe('batched', (messages) => Promise.all(messages.map(handle)), {
+  handlerTimeout,
+  batch: { maxMessages: 2, maxWait: '10m' },
+});
+process.once('SIGUSR2', () => {
+  void app.close().then(async () => {
+    print('closed');
+    // Long enough for the clients' next retries, which must not crash the process.
+    await setTimeout(2_000);
+    process.exit(0);
+  });
+});
