@@ -108,6 +108,16 @@ if [ -n "$monitoring" ]; then
   log_alert memory 'A function is rejecting deliveries because too many bytes are in flight' \
     "$on_run $(either "${every[@]}") AND jsonPayload.event = $(either memory_full)" WARNING 3600s \
     'Each rejection counts as a delivery attempt, so messages can become dead letters. Give the function more memory. See docs/operations.md#memory-limit.'
+  # Your own programs run anywhere, so these two filters name no resource.
+  printf -v not_functions ' AND NOT resource.labels.service_name = "%s"' "${every[@]}"
+  log_alert 'blocked subscribers' "A subscriber's stream, outbox or saga needs an operator" \
+    "jsonPayload.event = $(either order_blocked order_gap_old outbox_blocked outbox_failed saga_parked)$not_functions" ERROR 604800s \
+    'The log line names the stream or the saga. Run npx pubsub-guarantees desk overview. See docs/operations.md#alerts.'
+  stall_events=(work_stalled outbox_stalled outbox_relay_failed outbox_write_failed outbox_event_refused schedule_refused deployment_fault receiver_stopped)
+  [ -n "$jobs" ] || stall_events+=(job_dead)
+  log_alert 'stalled work' 'A stream, outbox row, schedule, saga or job has stopped moving' \
+    "jsonPayload.event = $(either "${stall_events[@]}")" ERROR 3600s \
+    'The log line names the work and its last error. Run npx pubsub-guarantees desk overview. See docs/operations.md#stalled-work.'
   swept=()
   for name in "${every[@]}"; do
     ! is_swept "$name" || swept+=("$name-sweep")

@@ -106,6 +106,12 @@ const poison = (onPoison: 'block' | 'skip') => (log: unknown) => {
   const ended = { kind: onPoison === 'skip' ? 'skipped' : 'failed', entry: { number: 7 }, verdict };
   return reportEvents({ onPoison }, { log }, ref, { ended, takesOver: false, unknownStale: [] });
 };
+/** The fifth timeout in a row, none of which used an attempt. */
+const timedOut = (log: unknown) => {
+  const verdict = { attempts: 0, uncounted: 5, isPoison: false, failure: { error: new Error('late') } };
+  const ended = { kind: 'failed', entry: { number: 7 }, verdict };
+  return reportEvents({ onPoison: 'skip' }, { log }, ref, { ended, takesOver: false, unknownStale: [] });
+};
 const oldGap = (log: unknown) => {
   const state = { waitingSince: 0, last: 1 };
   const streams = [{ ref, state, nowMs: 400_000 }];
@@ -202,7 +208,7 @@ const filtersOf = (resources: readonly Planned[]): ReadonlyMap<string, string> =
       .map(
         ({ address, values }) =>
           [
-            /\["(\w+)"\]$/.exec(address)?.[1] ?? /\.(\w+)\[0\]$/.exec(address)?.[1] ?? '',
+            /\["(\w+)"\]$/.exec(address)?.[1] ?? /\.(\w+)(?:\[0\])?$/.exec(address)?.[1] ?? '',
             text(at(values, 'conditions', 'condition_matched_log', 'filter')),
           ] as const,
       )
@@ -221,7 +227,17 @@ const alertsOf = async (
   );
 };
 
-const EVERYWHERE = ['app', 'blocked', 'gaps', 'memory', 'refused', 'republisher_memory', 'sweep_failures'];
+const EVERYWHERE = [
+  'app',
+  'blocked',
+  'gaps',
+  'memory',
+  'refused',
+  'republisher_memory',
+  'stalled',
+  'subscribers',
+  'sweep_failures',
+];
 test('those of the outbox and of sagas are there only where a sweep relays one, and an orchestrator is', async () => {
   assert.deepEqual(
     [...filters.keys()].toSorted(),
@@ -309,6 +325,11 @@ test('alerts that filter on the deprecated events order_halted and outbox_halted
   ]);
 });
 
+test('a stalled stream raises an alert, in a function and in any other program', async () => {
+  for (const resource of [onCloudRun('ledger-fifo'), onCloudRun('shop'), { type: 'k8s_container' }])
+    assert.deepEqual(await alertsOf(resource, timedOut), ['stalled']);
+});
+
 test('an old gap raises an alert', async () => {
   assert.deepEqual(await alertsOf(onCloudRun('ledger-fifo'), oldGap), ['gaps']);
 });
@@ -375,7 +396,13 @@ test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud
     await writeFile(file, watched('module.republisher.service', '[]'));
     const { resources } = await plan(there!, 'existing-project');
     const own = filtersOf(resources);
-    assert.deepEqual([...own.keys()].toSorted(), ['memory', 'refused', 'republisher_memory']);
+    assert.deepEqual([...own.keys()].toSorted(), [
+      'memory',
+      'refused',
+      'republisher_memory',
+      'stalled',
+      'subscribers',
+    ]);
     assert.deepEqual(await alertsOf(onCloudRun('republisher'), full, own), ['republisher_memory']);
     assert.deepEqual(await alertsOf(onCloudRun('republisher'), task(QUEUE), own), ['refused']);
     assert.deepEqual(await alertsOf(onCloudRun('republisher'), task(badProof), own), ['refused']);

@@ -52,6 +52,12 @@ locals {
     }
   }
 
+  # With `jobs`, a dead job has its own alert.
+  stall_events = concat(
+    ["work_stalled", "outbox_stalled", "outbox_relay_failed", "outbox_write_failed", "outbox_event_refused", "schedule_refused", "deployment_fault", "receiver_stopped"],
+    var.jobs == null ? ["job_dead"] : [],
+  )
+
   # Each alert matches the `event` field, never the text, in the logs of Cloud Run or (`is_gae`) App Engine services.
   log_alerts = {
     blocked = {
@@ -507,8 +513,6 @@ resource "google_monitoring_alert_policy" "dead_jobs" {
 # A stream acknowledges the messages that it holds, so the backlog alert misses a blocked one. Subscribers run anywhere, so
 # the filter names no resource and leaves out the functions, which have their own alerts.
 resource "google_monitoring_alert_policy" "subscribers" {
-  count = length(var.subscribers) == 0 ? 0 : 1
-
   project               = var.project_id
   display_name          = "${var.name}: blocked subscribers"
   combiner              = "OR"
@@ -538,6 +542,38 @@ resource "google_monitoring_alert_policy" "subscribers" {
   documentation {
     mime_type = "text/markdown"
     content   = "The log line names the stream or the saga. Open the overview in Desk, or run `npx pubsub-guarantees desk overview`. Depending on the logged `event`, see docs/operations.md#blocked-streams, #outbox-failures or #parked-sagas."
+  }
+}
+
+# Work that is still being retried leaves no backlog and no dead letter. Any program can log these events, so the filter
+# names no resource.
+resource "google_monitoring_alert_policy" "stalled" {
+  project               = var.project_id
+  display_name          = "${var.name}: stalled work"
+  combiner              = "OR"
+  severity              = "ERROR"
+  notification_channels = var.notification_channels
+  user_labels           = var.labels
+
+  conditions {
+    display_name = "A stream, outbox row, schedule, saga or job has stopped moving"
+
+    condition_matched_log {
+      filter = "jsonPayload.event = (${join(" OR ", [for event in local.stall_events : "\"${event}\""])})"
+    }
+  }
+
+  alert_strategy {
+    auto_close = "3600s"
+
+    notification_rate_limit {
+      period = "3600s"
+    }
+  }
+
+  documentation {
+    mime_type = "text/markdown"
+    content   = "The log line names the work and its last error. Open the overview in Desk, or run `npx pubsub-guarantees desk overview`. See docs/operations.md#stalled-work."
   }
 }
 

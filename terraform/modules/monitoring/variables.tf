@@ -23,7 +23,7 @@ variable "functions" {
 }
 
 variable "subscribers" {
-  description = "Your own subscribers, by name. Pass the `names` output of the subscriber module. An alert opens if a backlog is older than 10 minutes. If the subscribers log to Cloud Logging, alerts also open for blocked streams, old gaps and parked sagas."
+  description = "Your own subscribers, by name. Pass the `names` output of the subscriber module. An alert opens if a backlog is older than 10 minutes."
   type = map(object({
     subscription        = string
     return_subscription = string
