@@ -3,7 +3,7 @@ import { type BodySchema, parseBody, standardSchema, validateBody } from '../bod
 import { batchHandlers } from '../core/batching.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
-import type { Context, Handler, SweepContext } from '../core/handler.ts';
+import { compose, type Context, type Handler, type SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, durationFrom, objectOf, oneOf, whole } from '../core/options.ts';
 import { ack, deadLetter, isOutcome, type Outcome } from '../core/outcome.ts';
@@ -15,6 +15,7 @@ import { BATCH_SHAPE, batched, type BatchMessage, type BatchOptions } from '../p
 import type { Consumer, Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
 import { checkRequests, laterStages, payloadSweep, policyStages } from './stages.ts';
+import { streamLimits } from './stream-limits.ts';
 
 /** A message as a subscriber receives it. */
 export type AppMessage<Body = undefined> = Message &
@@ -102,11 +103,10 @@ export function subscriberConsumer<Body>(
   if (!subscriber.inOrder)
     return { subscriber, handler: guarded(plain, guards), sweeps, options: receiveOptions };
 
+  const timeoutMs = toMilliseconds(options.handlerTimeout ?? '60s');
+  const slots = streamLimits(clock, concurrency, timeoutMs);
   // A stream starts handlers during the first third of its lease.
-  const leaseMs = Math.max(
-    MIN_STREAM_LEASE_MS,
-    Math.ceil(1.5 * toMilliseconds(options.handlerTimeout ?? '60s')),
-  );
+  const leaseMs = Math.max(MIN_STREAM_LEASE_MS, Math.ceil(1.5 * timeoutMs));
   const task = { consumer, timeoutMs: leaseMs };
   const streams = orderedDelivery(stores.streams(), {
     clock,
@@ -117,7 +117,7 @@ export function subscriberConsumer<Body>(
     wake: (stream, atMs) =>
       background.runAt(atMs, { ...task, name: 'stream retry', run: (context) => wake(stream, context) }),
   });
-  const handler = guarded(plain, { ...guards, inOrder: streams.middleware });
+  const handler = guarded(compose(plain, [slots.middleware]), { ...guards, inOrder: streams.middleware });
   const wake = streams.wake(handler.inner);
   const streamSweep = { ...task, name: 'stream sweep', run: streams.sweep(handler.inner) };
   return {
@@ -125,7 +125,10 @@ export function subscriberConsumer<Body>(
     handler,
     sweeps: [...sweeps, streamSweep, payloadSweep(runtime)],
     options: receiveOptions,
-    stop: streams.stop,
+    stop() {
+      slots.stop();
+      return streams.stop();
+    },
   };
 }
 

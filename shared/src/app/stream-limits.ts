@@ -1,0 +1,85 @@
+/**
+ * Applies `concurrency` and `handlerTimeout` to an ordered subscriber's handler. The receiver limits only deliveries,
+ * but a stream's retries and sweeps run held messages without one.
+ */
+import { onAbort } from '../async/on-abort.ts';
+import type { Clock } from '../core/clock.ts';
+import { TransientError } from '../core/errors.ts';
+import type { Context, Middleware } from '../core/handler.ts';
+import { type Outcome, outcomeOf, retry } from '../core/outcome.ts';
+
+type StreamLimits = Readonly<{
+  middleware: Middleware;
+  /** Retries the messages that wait for a slot, so that none of them starts during a shutdown. */
+  stop(): void;
+}>;
+
+export function streamLimits(clock: Clock, concurrency: number, timeoutMs: number): StreamLimits {
+  const waiting = new Set<(hasSlot: boolean) => void>();
+  let running = 0;
+  let isStopped = false;
+
+  /** Resolves with false if the wait ends without a slot. */
+  const waitForSlot = (signal: AbortSignal): Promise<boolean> =>
+    new Promise((resolve) => {
+      if (isStopped || signal.aborted) return resolve(false);
+      const end = (hasSlot: boolean): void => {
+        waiting.delete(end);
+        removeListener();
+        resolve(hasSlot);
+      };
+      const removeListener = onAbort(signal, () => end(false));
+      waiting.add(end);
+    });
+
+  function freeSlot(): void {
+    const [first] = waiting;
+    if (first === undefined) running -= 1;
+    else first(true);
+  }
+
+  /** Waits for the handler even after its timeout, because the stream must not retry a message that is still running. */
+  async function runInSlot(
+    handle: (context: Context) => Promise<Outcome>,
+    context: Context,
+  ): Promise<Outcome> {
+    const run = new AbortController();
+    // The abort frees the slot, so that a hung handler does not keep it.
+    const removeRelease = onAbort(run.signal, freeSlot);
+    const removeListener = onAbort(context.signal, () => run.abort(context.signal.reason));
+    // This code uses no attempt, like every other timeout in a stream.
+    const timeOut = (): void =>
+      run.abort(new TransientError('TIMED_OUT', `The handler did not finish within ${timeoutMs} ms.`));
+    const deadline = Math.min(context.deadline, clock.monotonic() + timeoutMs);
+    const cancelTimeout = deadline < context.deadline ? clock.after(timeoutMs, timeOut) : undefined;
+    const outcome = await handle({ ...context, deadline, signal: run.signal }).catch(outcomeOf);
+    cancelTimeout?.();
+    removeListener();
+    removeRelease();
+    if (run.signal.aborted) return outcome.kind === 'ack' ? outcome : retry(run.signal.reason);
+    freeSlot();
+    return outcome;
+  }
+
+  return {
+    middleware: (next) => async (message, context) => {
+      // Delayed messages have a receiver and a limit of their own.
+      if (context.isReturn) return next(message, context);
+      if (running < concurrency) running += 1;
+      else if (!(await waitForSlot(context.signal)))
+        return retry(
+          new TransientError(
+            'STREAM_BUSY',
+            `All ${concurrency} slots of the option concurrency were in use.`,
+          ),
+        );
+      if (!context.signal.aborted) return runInSlot((limited) => next(message, limited), context);
+      freeSlot();
+      return retry(context.signal.reason);
+    },
+    stop() {
+      isStopped = true;
+      for (const end of waiting) end(false);
+    },
+  };
+}
