@@ -1,7 +1,7 @@
 /** Each message policy through `guarantees()`, with Google's clients against `pubsub-guarantees dev`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ack, retry } from 'pubsub-guarantees/app';
+import { ack, retry, TransientError } from 'pubsub-guarantees/app';
 import { until } from 'pubsub-guarantees-emulator';
 import { open, settled, stackState, startSuite, takeDeadLetters } from './suite.ts';
 
@@ -21,6 +21,8 @@ subscribers:
   bystander: { topic: edits }
   newest: { topic: newest, latest: { key: body:/id, version: body:/version } }
   coded: { topic: coded }
+  keyed: { topic: keyed }
+  limited: { topic: limited, inOrder: true }
   batches: { topic: batches, once: true }
 `;
 
@@ -104,7 +106,7 @@ test('newest wins skips older and repeated versions', async (t) => {
 
 test('a selector in code can be a function', async (t) => {
   const select = { dedupId: ({ data }: { data: Buffer }) => data.toString().split(',')[0] };
-  const coded = { deadLetterTopic: 'coded-dead-letters', once: true, select };
+  const coded = { once: true, select };
   const app = open(t, { subscribers: { coded } });
   const seen: string[] = [];
   app.subscribe('coded', (message) => seen.push(message.text()));
@@ -155,4 +157,42 @@ test('close runs the open batch and acknowledges it', async (t) => {
   await app.close();
   assert.deepEqual(batches, [[1, 2]]);
   await settled();
+});
+
+test('an ordering key causes one warning', async (t) => {
+  const app = open(t);
+  app.subscribe('keyed', () => {});
+  for (const step of [1, 2]) await app.publish('keyed', step, { orderingKey: 'row-7' });
+  await settled();
+  assert.equal(app.problems.filter((text) => text.includes('orderingKey')).length, 1);
+});
+
+test('concurrency and handlerTimeout also apply to the retries of streams', async (t) => {
+  const app = open(t);
+  const failed = new Set<string>();
+  const timeLeft: number[] = [];
+  let [running, mostRunning] = [0, 0];
+  app.subscribe(
+    'limited',
+    async (message, { deadline }) => {
+      if (!failed.has(message.id)) {
+        failed.add(message.id);
+        throw new TransientError('BUSY', 'The service is busy.', { retryAfterMs: 600_000 });
+      }
+      mostRunning = Math.max(mostRunning, (running += 1));
+      const leftMs = deadline - performance.now();
+      await app.publish('keyed', undefined, { attributes: { from: 'limited' } });
+      running -= 1;
+      timeLeft.push(leftMs);
+    },
+    { concurrency: 1, handlerTimeout: '20s' },
+  );
+  app.subscribe('keyed', () => {});
+  for (const sequenceKey of 'abcd') await app.publish('limited', 1, { sequenceKey, sequence: 1 });
+  await settled();
+  await dev.advance('11m');
+  await until(() => timeLeft.length === 4, 'the retries');
+  await settled();
+  assert.equal(mostRunning, 1);
+  assert.ok(Math.max(...timeLeft) <= 20_000);
 });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
 import * as z from 'zod';
+import { memoryLog } from '../fixtures/deliveries.ts';
 import { defineSaga, type Guarantees, guarantees, type GuaranteesOptions } from './index.ts';
 import { readSettings } from './settings.ts';
 
@@ -35,7 +36,7 @@ const read = (variable: unknown, overrides = {}) =>
 function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees {
   process.env['PUBSUB_GUARANTEES'] = JSON.stringify(VARIABLE);
   try {
-    const app = guarantees(options);
+    const app = guarantees({ log: memoryLog(), ...options });
     t.after(() => app.close());
     return app;
   } finally {
@@ -75,6 +76,29 @@ test('options in code work without the variable, and a typo in them is rejected'
   assert.throws(() => readSettings({}, { subscribers }), /projectId is not set.*GOOGLE_CLOUD_PROJECT/);
   const misspelt = { billing: { deadLetterTopic: 'dead', inorder: true } };
   assert.throws(() => guarantees({ projectId: 'shop', subscribers: misspelt }), /Did you mean "inOrder"/);
+});
+
+test('an entry without deadLetterTopic is merged with the declared entry, and so are its policies', () => {
+  const key = (): string => 'key';
+  const latest = { key: 'body:/id', version: 'body:/version' };
+  const billing = { ...VARIABLE.subscribers.billing, once: true, expire: { after: '10m' }, latest };
+  const override = { latest: { key }, once: undefined };
+  const settings = read({ ...VARIABLE, subscribers: { billing } }, { subscribers: { billing: override } });
+  assert.deepEqual(settings.subscribers.get('billing')?.policies, { ...billing, latest: { ...latest, key } });
+  assert.deepEqual(settings.replaced, []);
+  assert.throws(
+    () => read(VARIABLE, { subscribers: { biling: override } }),
+    /biling\.deadLetterTopic is missing/,
+  );
+});
+
+test('an entry with deadLetterTopic replaces the declared entry, with a warning', (t) => {
+  const subscribers = { billing: { deadLetterTopic: 'dead' }, own: { deadLetterTopic: 'dead' } };
+  assert.equal(read(VARIABLE, { subscribers }).subscribers.get('billing')?.later, false);
+  const log = memoryLog();
+  open(t, { subscribers, log });
+  assert.equal(log.lines.length, 1);
+  assert.match(log.lines[0]?.message ?? '', /subscribers\.billing replaces/);
 });
 
 test('later requires a return topic that is not the shared topic', () => {

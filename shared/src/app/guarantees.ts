@@ -18,7 +18,7 @@ import {
   findSubscriber,
   OVERRIDES_SHAPE,
   readSettings,
-  type SubscriberSettings,
+  type SubscriberOverride,
 } from './settings.ts';
 import {
   type AppBatchHandler,
@@ -45,8 +45,11 @@ export type GuaranteesOptions = Readonly<{
   projectId?: string;
   /** The prefix of collection names (default: from PUBSUB_GUARANTEES, or `pubsub-guarantees`). */
   prefix?: string;
-  /** Existing subscriptions by subscriber name (default: only those in PUBSUB_GUARANTEES). */
-  subscribers?: Readonly<Record<string, SubscriberSettings>>;
+  /**
+   * Existing subscriptions by subscriber name (default: only those in PUBSUB_GUARANTEES). An entry without
+   * `deadLetterTopic` is merged with the config file's entry. Any other replaces it.
+   */
+  subscribers?: Readonly<Record<string, SubscriberOverride>>;
   /** The queues and the republisher that `later` requires (default: from PUBSUB_GUARANTEES). */
   delay?: DelaySettings;
 }>;
@@ -105,6 +108,11 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
   });
   const settings = readSettings(process.env, options, projectOfClient(options.pubsub));
   const runtime = new Runtime(settings, process.env, options);
+  for (const name of settings.replaced) {
+    runtime.log.warn(
+      `The option subscribers.${name} replaces the config file's whole entry, including its guarantees and policies. To merge the two, remove deadLetterTopic from the option.`,
+    );
+  }
   const sagas = new SagaConsumers(runtime);
   return {
     subscribe<Body>(

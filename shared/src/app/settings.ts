@@ -12,14 +12,14 @@ import {
 } from '../core/options.ts';
 import { DEFAULT_COLLECTION_PREFIX, type Environment, fullName, optional } from '../environment/index.ts';
 import { nearest } from '../input/nearest.ts';
-import { checkSelectors, type PolicySettings } from './policies.ts';
+import { checkSelectors, POLICIES, type PolicySettings } from './policies.ts';
 
 const VARIABLE = 'PUBSUB_GUARANTEES';
 const WHERE_FROM =
   'the value that `pubsub-guarantees dev -- COMMAND` or the `environment` output of a deployment supplies';
 
 /** An existing subscription and its guarantees. Topics and subscriptions are IDs or full names. */
-export type SubscriberSettings = PolicySettings &
+type SubscriberSettings = PolicySettings &
   Readonly<{
     /** The pull subscription (default: the subscriber's name). */
     subscription?: string;
@@ -39,6 +39,13 @@ export type SubscriberSettings = PolicySettings &
     later?: boolean;
   }>;
 
+/**
+ * An entry of the option `subscribers`. Without `deadLetterTopic` it is merged with the config file's entry, and so is
+ * each of its policies. With `deadLetterTopic` it replaces that entry.
+ */
+export type SubscriberOverride = Partial<Omit<SubscriberSettings, keyof PolicySettings>> &
+  Readonly<{ [Policy in keyof PolicySettings]?: Partial<NonNullable<PolicySettings[Policy]>> }>;
+
 /** Where delayed messages wait, and the service that publishes them when they are due. */
 export type DelaySettings = Readonly<{
   /** Full names of Cloud Tasks queues. */
@@ -52,7 +59,7 @@ export type FirestoreNames = Readonly<{ project: string; database: string; prefi
 type Overrides = Readonly<{
   projectId?: string;
   prefix?: string;
-  subscribers?: Readonly<Record<string, SubscriberSettings>>;
+  subscribers?: Readonly<Record<string, SubscriberOverride>>;
   delay?: DelaySettings;
 }>;
 
@@ -69,6 +76,8 @@ export type Settings = FirestoreNames &
     delay: DelaySettings | undefined;
     /** Where the republisher reads schedules and large messages. Unknown without the variable. */
     deployed: FirestoreNames | undefined;
+    /** The subscribers whose entry in the variable is replaced by an entry in code. */
+    replaced: readonly string[];
   }>;
 
 /** A subscriber with full resource names. */
@@ -116,10 +125,10 @@ const SUBSCRIBER: Shape<Required<SubscriberSettings>> = {
 };
 
 const subscribersOf =
-  (object: ObjectCheck): Check =>
+  (checkEntry: Check): Check =>
   (path, value) => {
     isObject(path, value);
-    for (const [name, entry] of Object.entries(value as object)) object(SUBSCRIBER)(`${path}.${name}`, entry);
+    for (const [name, entry] of Object.entries(value as object)) checkEntry(`${path}.${name}`, entry);
   };
 
 const delayOf = (object: ObjectCheck): Check =>
@@ -131,7 +140,7 @@ const delayOf = (object: ObjectCheck): Check =>
 export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
   projectId: text,
   prefix: text,
-  subscribers: subscribersOf(exactly),
+  subscribers: subscribersOf(exactly({ ...SUBSCRIBER, deadLetterTopic: text })),
   delay: delayOf(exactly),
 };
 
@@ -142,7 +151,7 @@ const checkVariable = atLeast({
   }),
   project: required(text),
   firestore: required(atLeast({ database: required(text), prefix: required(text) })),
-  subscribers: required(subscribersOf(atLeast)),
+  subscribers: required(subscribersOf(atLeast(SUBSCRIBER))),
   delay: delayOf(atLeast),
 });
 
@@ -177,15 +186,45 @@ export function readSettings(
   }
   const project = named ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
   if (project === undefined) throw refusedAs('projectId', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
-  const entries = Object.entries({ ...variable?.subscribers, ...overrides.subscribers });
+  const entries = new Map(Object.entries(variable?.subscribers ?? {}));
+  const replaced: string[] = [];
+  for (const [name, override] of Object.entries(overrides.subscribers ?? {})) {
+    const isComplete = override.deadLetterTopic !== undefined;
+    if (isComplete && entries.has(name)) replaced.push(name);
+    entries.set(name, mergeEntry(name, isComplete ? undefined : entries.get(name), override));
+  }
   return {
     project,
     database: variable?.firestore.database ?? '(default)',
     prefix: overrides.prefix ?? variable?.firestore.prefix ?? DEFAULT_COLLECTION_PREFIX,
-    subscribers: new Map(entries.map(([name, entry]) => [name, resolveSubscriber(project, name, entry)])),
+    subscribers: new Map(
+      [...entries].map(([name, entry]) => [name, resolveSubscriber(project, name, entry)]),
+    ),
     delay: overrides.delay ?? variable?.delay,
     deployed: variable && { ...variable.firestore, project: variable.project },
+    replaced,
   };
+}
+
+const withoutUndefined = (object: object = {}): object =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined));
+
+/** Throws ConfigError if neither entry has a `deadLetterTopic`. */
+function mergeEntry(
+  name: string,
+  declared: SubscriberSettings | undefined,
+  override: SubscriberOverride,
+): SubscriberSettings {
+  const merged: Record<string, unknown> = { ...declared, ...withoutUndefined(override) };
+  if (merged['deadLetterTopic'] === undefined) {
+    const accepted = `a topic, because ${VARIABLE} does not declare this subscriber. ${HOW_TO_DECLARE}`;
+    throw refusedAs(`subscribers.${name}.deadLetterTopic`, 'missing', accepted);
+  }
+  for (const policy of POLICIES) {
+    if (declared?.[policy] !== undefined)
+      merged[policy] = { ...declared[policy], ...withoutUndefined(override[policy]) };
+  }
+  return merged as SubscriberSettings;
 }
 
 function resolveSubscriber(project: string, name: string, entry: SubscriberSettings): Subscriber {

@@ -3,7 +3,7 @@ import { checkAttributes } from '../attributes/check.ts';
 import { asksForDelay, ATTRIBUTE } from '../core/attributes.ts';
 import { PermanentError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
-import type { Attributes } from '../core/message.ts';
+import type { Attributes, Message } from '../core/message.ts';
 import { delay } from '../delay/delay.ts';
 import { retryLater } from '../delay/retry-later.ts';
 import type { GuardedOptions } from '../guarded.ts';
@@ -78,9 +78,23 @@ function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
   return (['once', 'inOrder', 'later'] as const).filter((guarantee) => requests[guarantee]);
 }
 
-/** Warns about misspelled attributes, and once about each requested guarantee that the subscriber does not apply. */
+/** A `sequence` either orders the message or has its own warning, and `latest` does not depend on the order. */
+function ignoresOrderingKey(
+  { inOrder, policies }: Subscriber,
+  { orderingKey, attributes }: Message,
+): boolean {
+  if (orderingKey === undefined || policies.latest !== undefined) return false;
+  return inOrder
+    ? attributes[ATTRIBUTE.sequence] === undefined
+    : !requestedGuarantees(attributes).includes('inOrder');
+}
+
+/**
+ * Warns about misspelled attributes. Warns once about an ordering key, and once about each requested guarantee that the
+ * subscriber does not apply.
+ */
 export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middleware {
-  const warned = new Set<Guarantee>();
+  const warned = new Set<Guarantee | 'orderingKey'>();
   const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });
   const advice = (guarantee: Guarantee): string =>
     `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
@@ -96,6 +110,11 @@ export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middl
         if (subscriber[guarantee] || warned.has(guarantee)) continue;
         warned.add(guarantee);
         const text = `A message asks for "${guarantee}" but is handled without it. ${advice(guarantee)}`;
+        context.log.warn(text, { event: 'suspicious_attribute', messageId });
+      }
+      if (!warned.has('orderingKey') && ignoresOrderingKey(subscriber, message)) {
+        warned.add('orderingKey');
+        const text = `A message has an orderingKey, but the messages of one key can run at once and in any order. To order them, publish with sequenceKey and sequence. ${advice('inOrder')}`;
         context.log.warn(text, { event: 'suspicious_attribute', messageId });
       }
       return next(message, context);
