@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { sleep } from '../core/clock.ts';
 import { port } from '../core/options.ts';
 import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
+import { untraced } from '../telemetry/spans.ts';
 import { JobExchange, type WorkerRules } from './exchange.ts';
 import type { JobStore } from './job-store.ts';
 import { maintenance } from './maintenance.ts';
@@ -84,7 +85,7 @@ export function worker<Tx>(
 }
 
 export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: WorkerSettings<Tx>): Worker {
-  const lifecycle = new WorkerLifecycle(rules, store, settings);
+  const lifecycle = untraced(() => new WorkerLifecycle(rules, store, settings));
   return { owner: lifecycle.owner, running: () => lifecycle.countRuns(), stop: () => lifecycle.stop() };
 }
 
