@@ -62,7 +62,8 @@ test('printed SQL creates and upgrades the same schemas as migrate', {
       }
       for (const line of LINES) await cli([...line, '--url', urlOf(migrated)]);
       const expected = stateOf(migrated);
-      assert.match(expected, /INSERT INTO outbox.outbox_version \(v, at\) VALUES \(2\)/);
+      assert.match(expected, /INSERT INTO outbox.outbox_version \(v, at\) VALUES \(3\)/);
+      assert.match(script, /stops processes of release ac5f078a/);
       psql(printed, script);
       assert.equal(stateOf(printed), expected);
       psql(printed, script, '--single-transaction');
@@ -75,6 +76,10 @@ test('printed SQL creates and upgrades the same schemas as migrate', {
     assert.throws(() => psql('postgres', failing), /role "nobody" does not exist/);
     assert.equal(psql('postgres', `select count(*) from pg_namespace where nspname = 'outbox'`), '0\n');
   });
+});
+
+test('printed SQL has no question mark, which Knex would take for a placeholder', async () => {
+  for (const line of LINES) assert.doesNotMatch(await cli([...line, '--print']), /\?/);
 });
 
 test('--print writes the whole script to a pipe, without a database', async () => {
