@@ -1,9 +1,17 @@
-/** One adapter for each ORM. Each rejects the ORM's root client, whose statements would commit by themselves. */
+/**
+ * One adapter for each ORM. Each rejects the ORM's root client, whose statements would commit by themselves, and bypasses
+ * the plugins that would change the library's results.
+ */
 import { refused } from '../core/errors.ts';
 import { propertyOf } from '../core/shown-value.ts';
-import { type OrmTransaction, ormTransaction } from '../postgres/caller-transaction.ts';
+import { type OrmTransaction, ormTransaction, transactionOver } from '../postgres/caller-transaction.ts';
+import type { PostgresQueries } from '../postgres/client-types.ts';
 
 const hasMethod = (value: unknown, name: string): boolean => typeof propertyOf(value, name) === 'function';
+
+/** Calls a method that the ORM's type here leaves out, or that only some versions have. */
+const callIfPresent = (value: unknown, name: string, ...args: unknown[]): unknown =>
+  hasMethod(value, name) ? Reflect.apply(propertyOf(value, name) as () => unknown, value, args) : undefined;
 
 const notATransaction = (tx: unknown, call: string): Error =>
   refused('tx', tx, `an open transaction, not the root client. Use ${call}`);
@@ -58,11 +66,12 @@ type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): P
 export function fromKysely<Tx extends KyselyTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'executeQuery') || !tx.isTransaction)
     throw notATransaction(tx, 'db.transaction().execute(async (tx) => …)');
+  const plain = (callIfPresent(tx, 'withoutPlugins') ?? tx) as KyselyTransaction;
   return ormTransaction(tx, async (sql, parameters) => {
     // The same object as `CompiledQuery.raw(sql, parameters)`.
     const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
     const compiled = { sql, parameters, query, queryId: { queryId: 'pubsub-guarantees' } };
-    return (await tx.executeQuery(compiled as never)).rows;
+    return (await plain.executeQuery(compiled as never)).rows;
   });
 }
 
@@ -78,8 +87,13 @@ export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx>
   if (!hasMethod(tx, 'raw') || !hasMethod(tx, 'isCompleted'))
     throw notATransaction(tx, 'knex.transaction(async (tx) => …)');
   return ormTransaction(tx, async (text, values) => {
-    const { strings, bindings } = splitAtPlaceholders(text, values);
-    return propertyOf(await tx.raw(strings.join('?'), bindings as never), 'rows');
+    // This is the transaction's own connection. `raw` would pass the result to `postProcessResponse`.
+    const connection = (await callIfPresent(
+      propertyOf(tx, 'client'),
+      'acquireConnection',
+    )) as PostgresQueries;
+    if (tx.isCompleted()) throw transactionOver();
+    return (await connection.query(text, values)).rows;
   });
 }
 
@@ -102,7 +116,12 @@ type TypeOrmManager = {
 export function fromTypeOrm<Tx extends TypeOrmManager>(tx: Tx): OrmTransaction<Tx> {
   const runner = tx?.queryRunner;
   if (!runner?.isTransactionActive) throw notATransaction(tx, 'dataSource.transaction(async (manager) => …)');
-  return ormTransaction(tx, async (text, values) => (await runner.query(text, values, true)).records);
+  return ormTransaction(
+    tx,
+    async (text, values) => (await runner.query(text, values, true)).records,
+    // A statement that TypeORM accepts during its ROLLBACK would commit by itself.
+    async () => void callIfPresent(await callIfPresent(runner, 'connect'), 'end'),
+  );
 }
 
 type PostgresJsTransaction = {
@@ -119,10 +138,13 @@ type PostgresJsTransaction = {
 export function fromPostgresJs<Tx extends PostgresJsTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'unsafe') || !hasMethod(tx, 'savepoint'))
     throw notATransaction(tx, 'sql.begin(async (tx) => …)');
-  return ormTransaction(tx, async (text, values) => tx.unsafe(text, values as never));
+  return ormTransaction(tx, async (text, values) => {
+    const query = tx.unsafe(text, values as never);
+    return callIfPresent(query, 'transform', false) ?? query;
+  });
 }
 
-/** For ORMs that number the placeholders themselves. The library's statements have `$` and `?` in no literal or name. */
+/** Drizzle numbers the placeholders itself. The library's statements have `$` in no literal or name. */
 function splitAtPlaceholders(text: string, values: readonly unknown[]) {
   const bindings = [...text.matchAll(/\$(\d+)/g)].map(([, number]) => values[Number(number) - 1]);
   return { strings: text.split(/\$\d+/), bindings };

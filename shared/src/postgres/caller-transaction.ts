@@ -5,7 +5,8 @@
  * connection, where it would commit by itself or join another transaction. The library therefore reads the transaction's
  * ID first, and its later statements have no effect under any other ID.
  */
-import { PermanentError, refused, refusedAs } from '../core/errors.ts';
+import { driverErrorOf } from '../core/driver-error.ts';
+import { PermanentError, refused, refusedAs, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/shown-value.ts';
 import type { PostgresQueries, PostgresRow } from './client-types.ts';
@@ -35,22 +36,27 @@ export const transactionOver = (cause?: unknown): PermanentError =>
 export const isOrmTransaction = (tx: unknown): tx is OrmTransaction =>
   propertyOf(tx, 'transactionId') instanceof Promise;
 
+const disconnectors = new WeakMap<OrmTransaction, () => Promise<void>>();
+
 /** `query` runs one statement with `$1` placeholders in the ORM's transaction and returns its rows. */
 export function ormTransaction<Tx>(
   orm: Tx,
   query: (text: string, values: unknown[]) => Promise<unknown>,
+  closeConnection?: () => Promise<void>,
 ): OrmTransaction<Tx> {
   const rowsOf = async (text: string, values: unknown[]): Promise<PostgresRow[]> => {
     try {
       return (await query(text, values)) as PostgresRow[];
     } catch (error) {
-      throw driverErrorOf(error);
+      throw transactionErrorOf(error);
     }
   };
-  const transactionId = rowsOf(`select ${TRANSACTION_ID} as id`, []).then(([row]) => String(row?.['id']));
+  const transactionId = rowsOf(`select ${TRANSACTION_ID} as id`, []).then(([row = {}]) =>
+    String(Object.values(row)[0]),
+  );
   // Every statement waits for the ID and reports this error.
   transactionId.catch(() => {});
-  return {
+  const tx: OrmTransaction<Tx> = {
     orm,
     transactionId,
     async query(text, values = []) {
@@ -58,17 +64,24 @@ export function ormTransaction<Tx>(
       return { rows: await rowsOf(text, values) };
     },
   };
+  if (closeConnection !== undefined) disconnectors.set(tx, closeConnection);
+  return tx;
 }
 
-/** Prisma and Drizzle wrap the error that has the SQLSTATE. Drizzle's wrapper also quotes the parameters. */
-export function driverErrorOf(error: unknown): unknown {
-  if (propertyOf(error, 'params') !== undefined) return propertyOf(error, 'cause') ?? error;
-  if (propertyOf(error, 'code') === 'P2028') return transactionOver(error);
-  const adapterError = propertyOf(propertyOf(error, 'meta'), 'driverAdapterError') ?? error;
-  const details = propertyOf(adapterError, 'cause');
-  const code = propertyOf(details, 'originalCode');
-  if (code === undefined) return error;
-  return Object.assign(new Error(String(propertyOf(details, 'originalMessage')), { cause: error }), { code });
+/** For a handler that is still running. Closes the connection if the ORM would accept statements during its ROLLBACK. */
+export const disconnect = async (tx: OrmTransaction): Promise<void> => disconnectors.get(tx)?.();
+
+/**
+ * `driverErrorOf` for a transaction that has begun. Prisma reports P2028 after a forgotten `await`, but also after its own
+ * timeout, so a retry may succeed.
+ */
+export function transactionErrorOf(error: unknown): unknown {
+  if (propertyOf(error, 'code') !== 'P2028') return driverErrorOf(error);
+  if (propertyOf(propertyOf(error, 'meta'), 'timeout') === undefined)
+    return new TransientError('TRANSACTION_OVER', transactionOver().message, { cause: error });
+  const text =
+    "Prisma ended the transaction, so nothing was written. Raise the transaction's timeout option.";
+  return new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error });
 }
 
 export const isPool = (tx: unknown): boolean => typeof propertyOf(tx, 'totalCount') === 'number';

@@ -193,6 +193,9 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
  */
 export function jsonOf<Value>(row: PostgresRow | undefined, column: string): Value {
   const text = row?.[column];
-  if (typeof text !== 'string') throw new TypeError(`The Postgres result has no text column "${column}".`);
+  if (typeof text !== 'string')
+    throw new TypeError(
+      `The Postgres result has no text column "${column}". Check for a plugin, extension or transform of your client that changes results.`,
+    );
   return JSON.parse(text) as Value;
 }

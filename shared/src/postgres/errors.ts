@@ -89,18 +89,22 @@ export const isUnknown = (error: unknown): boolean =>
 /** A statement ran into its `statement_timeout`. */
 export const isTooSlow = (error: unknown): boolean => sqlState(error) === '57014';
 
-/** Postgres rolled the transaction back because of a deadlock or a serialization failure. */
-export const isConflict = (error: unknown): boolean => sqlState(error)?.startsWith('40') === true;
+/** A deadlock, a serialization failure or a lock timeout. A slow statement is left out, because it would be as slow again. */
+export const isContention = (error: unknown): boolean =>
+  verdictOf(error) === 'contention' && !isTooSlow(error);
+
+export const isFromServer = (error: unknown): boolean => sqlState(error) !== undefined;
 
 /** Takes a translated error. Above READ COMMITTED, it means that another transaction wrote after the snapshot. */
 export const isSerializationFailure = (error: unknown): boolean =>
   error instanceof TransientError && sqlState(error.cause) === '40001';
 
+/** Codes of Node (`EPIPE`) and Prisma (`P1017`) that look like a SQLSTATE. */
+const CLIENT_CODE = /^(?:E[A-Z]{4}|P[1-9]\d{3})$/;
+
 function sqlState(error: unknown): string | undefined {
   const code: unknown = error instanceof Error && 'code' in error ? error.code : undefined;
-  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && !/^E[A-Z]{4}$/.test(code)
-    ? code
-    : undefined;
+  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && !CLIENT_CODE.test(code) ? code : undefined;
 }
 
 /** Returns true if a retry may succeed. The transaction was rolled back, or its result is unknown. */

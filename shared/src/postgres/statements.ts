@@ -2,11 +2,15 @@
  * Runs a store's statements inside a transaction that the caller owns. Reads lock their rows until the transaction
  * ends, and writes are applied in the order in which they are sent.
  */
-import type { OrmTransaction } from './caller-transaction.ts';
+import { isOrmTransaction, type OrmTransaction } from './caller-transaction.ts';
 import { jsonOf, type PostgresRow, type Statement } from './connection.ts';
 import { translate } from './errors.ts';
 import { checkParameters } from './text.ts';
 import type { PostgresTransaction } from './transaction.ts';
+
+/** Undoes a renaming that an adapter cannot switch off, such as `postgres.pascal` under Drizzle. */
+const withLowerCaseNames = (row: PostgresRow): PostgresRow =>
+  Object.fromEntries(Object.entries(row).map(([name, value]) => [name.toLowerCase(), value]));
 
 /** Runs one statement and converts its errors to the library's errors. */
 export async function statementIn(
@@ -17,7 +21,8 @@ export async function statementIn(
 ): Promise<readonly PostgresRow[]> {
   checkParameters(what, values);
   try {
-    return (await tx.query(text, [...values])).rows;
+    const { rows } = await tx.query(text, [...values]);
+    return isOrmTransaction(tx) ? rows.map(withLowerCaseNames) : rows;
   } catch (error) {
     throw translate(what, error);
   }

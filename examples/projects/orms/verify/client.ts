@@ -10,6 +10,8 @@ export type Client<Tx = unknown> = {
   transaction: OrmInboxOptions<Tx>['transaction'];
   /** Inserts an order with the ORM's own API. */
   insert(tx: Tx, id: string): PromiseLike<unknown>;
+  /** Runs a statement with the ORM's own API. */
+  execute(tx: Tx, text: string): PromiseLike<unknown>;
   close?(): Promise<unknown>;
 };
 

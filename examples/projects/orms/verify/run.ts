@@ -3,8 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, beforeEach, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { ack, type Outcome, outgoing } from 'pubsub-guarantees';
+import { ack } from 'pubsub-guarantees';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { migrateInbox, postgresInbox } from 'pubsub-guarantees/dedup/postgres-inbox';
 import { migrate } from 'pubsub-guarantees/jobs/postgres';
@@ -13,8 +12,11 @@ import { migrateOutbox, postgresOutbox } from 'pubsub-guarantees/outbox/postgres
 import { box, pool, pubsub, queue, rows } from '../src/shop.ts';
 import { loadClient } from './client.ts';
 import { deliverOnce } from './delivery.ts';
+import { testAbandonedHandlers, testDatabaseErrors, testPrisma, testRecipeBurst } from './faults.ts';
+import { column, counts, message, retryCode, until } from './helpers.ts';
 
 const name = process.argv[2] ?? '';
+const hasRecipe = name === 'prisma' || name === 'drizzle';
 await Promise.all([migrate(pool), migrateInbox(pool), migrateOutbox(pool)]);
 await pool.query('create table orders (id text primary key, payments integer not null default 0)');
 const client = await loadClient(name);
@@ -35,26 +37,16 @@ after(async () => {
   await Promise.all([pubsub.close(), client.close?.(), pool.end()]);
 });
 
-const column = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows.flat();
-/** The numbers of orders, outbox rows and jobs. */
-const counts = () =>
-  column(
-    `select ${['orders', 'outbox.outbox_row', 'jobs.job'].map((table) => `(select count(*)::int from ${table})`)}`,
-  );
-const message = (data: string) => outgoing('orders', { data, dedupId: data });
 const job = (payload: string | number | { id: string }) => [{ role: 'mail', kind: 'confirm', payload }];
-const retryCode = (outcome: Outcome) => outcome.kind === 'retry' && (outcome.error as { code?: string }).code;
-
-async function until(isDone: () => boolean): Promise<void> {
-  for (let tries = 0; tries < 3_000 && !isDone(); tries += 1) await sleep(20);
-  assert.ok(isDone());
-}
 
 async function place(tx: unknown, id: string) {
   await client.insert(tx, id);
   await queue.enqueue(client.adapt(tx), job({ id }));
   return box.send(client.adapt(tx), message(id), { sequenceKey: id });
 }
+
+// First, so that the stores have made no call yet.
+if (hasRecipe) testRecipeBurst(name);
 
 test('a commit gives the row, the message and the job', async () => {
   // Text that an ORM could take for a placeholder, a date or JSON.
@@ -63,8 +55,10 @@ test('a commit gives the row, the message and the job', async () => {
   assert.deepEqual(await counts(), [3, 3, 3]);
   assert.deepEqual(await column(`select payload->>'id' from jobs.job order by id`), ids);
   assert.deepEqual(await column('select key from outbox.outbox_row order by created_ms'), ids);
-  await until(() => received.length === 3);
-  assert.deepEqual(received.toSorted(), ids.toSorted());
+  // Messages of the burst may still be arriving.
+  const own = () => received.filter((data) => !data.startsWith('burst'));
+  await until(() => own().length === 3);
+  assert.deepEqual(own().toSorted(), ids.toSorted());
 });
 
 test('a rollback gives none of them', async () => {
@@ -207,9 +201,11 @@ test('a handler that outlives its time limit holds no lock and writes nothing', 
   assert.deepEqual(await column('select id from orders'), ['locked']);
 });
 
-test('the recipe places an order and records a payment once', {
-  skip: !/^(prisma|drizzle)$/.test(name),
-}, async () => {
+testAbandonedHandlers(name, client);
+testDatabaseErrors(client);
+if (name === 'prisma') testPrisma();
+
+test('the recipe places an order and records a payment once', { skip: !hasRecipe }, async () => {
   const { placeOrder, recordPayment } = await import(`../src/${name}.ts`);
   await placeOrder('book');
   for (const _ of [1, 2]) assert.equal((await deliverOnce(recordPayment, 'book')).kind, 'ack');

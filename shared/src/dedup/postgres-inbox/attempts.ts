@@ -1,26 +1,19 @@
 /**
- * One attempt of the inbox: a transaction in which the handler runs and the record is written last. Either the library
- * opens the transaction on the pool, or the user's ORM opens it.
+ * One attempt of the inbox: a transaction in which the handler runs and the record is written last. Here the library
+ * opens the transaction on the pool. In orm-attempt.ts, the user's ORM opens it.
  */
 import { randomUUID } from 'node:crypto';
-import { ConfigError, refused, refusedAs, textOf, TransientError } from '../../core/errors.ts';
+import { ConfigError, textOf, TransientError } from '../../core/errors.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
-import { lowerLimitSql } from '../../postgres/begin.ts';
-import { driverErrorOf, isOrmTransaction, type OrmTransaction } from '../../postgres/caller-transaction.ts';
 import type { Connections, Statement } from '../../postgres/connection.ts';
-import { isCausedBy, isConflict, mayRunAgain, translate } from '../../postgres/errors.ts';
+import { isCausedBy, mayRunAgain, translate } from '../../postgres/errors.ts';
 import { lendTransaction } from '../../postgres/lent-transaction.ts';
-import { asQueries, statementIn } from '../../postgres/statements.ts';
+import { asQueries } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import type { Completion, InboxStore } from '../inbox/store.ts';
 import { completionStatement } from './documents.ts';
 
-/** Opens a transaction of the ORM, calls `run` with its adapter, and returns the result of `run` after the commit. */
-export type OpenOrmTransaction<Tx> = (
-  run: <Own>(tx: OrmTransaction<Own>) => Promise<OrmTransaction<Own>>,
-) => PromiseLike<OrmTransaction<Tx>>;
-
-type AttemptPorts = Readonly<{
+export type AttemptPorts = Readonly<{
   /** The quoted schema. */
   schema: string;
   outbox: PostgresOutbox;
@@ -29,8 +22,7 @@ type AttemptPorts = Readonly<{
 }>;
 
 /** A setting that exists only in the inbox's transaction. */
-const MARK = 'pubsub_guarantees.inbox';
-const ABORT = `do $$ begin raise exception 'the inbox has abandoned this handler'; end $$`;
+export const MARK = 'pubsub_guarantees.inbox';
 
 /** Marks an error after which the transaction may be retried. */
 export class Again extends Error {
@@ -72,59 +64,8 @@ export function attemptOnPool(
   };
 }
 
-/** The caller limits the wait for BEGIN, the record and COMMIT, as it does for every store. */
-export function attemptInOrm<Tx>(
-  ports: AttemptPorts,
-  open: OpenOrmTransaction<Tx>,
-): InboxStore<Tx>['transact'] {
-  const limits = ['statement_timeout', 'idle_in_transaction_session_timeout'].map(
-    (name, index) => `${lowerLimitSql(name, ports.timeoutMs)} as limit${index}`,
-  );
-  const setup = `select set_config('${MARK}', $1, true) as mark, ${limits.join(', ')}`;
-
-  return async (attempt, runningHandler) => {
-    const mark = randomUUID();
-    const abandoned = Promise.withResolvers<never>();
-    let phase = 'begin' as 'begin' | 'handler' | 'commit';
-    const run = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
-      if (!isOrmTransaction(tx))
-        throw refused('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
-      const query: Statement = (what, text, values) => statementIn(tx, what, text, values);
-      await query('begin', setup, [mark]);
-      phase = 'handler';
-      const completion = await attempt(tx.orm as unknown as Tx).catch(async (error: unknown) => {
-        const handler = runningHandler?.();
-        if (handler !== undefined) {
-          // After a rollback, some ORMs would send the handler's next statements to the pooled connection. An aborted
-          // transaction releases its locks and rejects them, so it stays open until the handler ends.
-          abandoned.reject(error);
-          await Promise.allSettled([tx.query(ABORT), handler]);
-        }
-        throw error;
-      });
-      phase = 'commit';
-      await complete(ports, query, completion, mark);
-      return tx;
-    };
-    try {
-      const result = await Promise.race([open(run), abandoned.promise]);
-      if (!isOrmTransaction(result))
-        throw refusedAs(
-          'transaction',
-          'a function that drops the result of run',
-          'a function that returns it',
-        );
-    } catch (error) {
-      const cause = driverErrorOf(error);
-      if (phase === 'begin') throw orAgain(translate('begin', cause));
-      if (phase === 'commit') throw commitFailure(cause);
-      throw isConflict(cause) ? orAgain(translate('a statement', cause)) : error;
-    }
-  };
-}
-
 /** Marks the record as done and writes the outgoing messages. `returning` holds more expressions to evaluate. */
-async function complete(
+export async function complete(
   { schema, outbox }: AttemptPorts,
   query: Statement,
   { held, rows }: Completion,
@@ -146,7 +87,7 @@ async function complete(
 }
 
 /** In an aborted transaction every statement fails, so the handler's earlier failure is the better explanation. */
-function commitFailure(error: unknown, earlier?: unknown): Error {
+export function commitFailure(error: unknown, earlier?: unknown): Error {
   const known = translate('a commit', error);
   if (known instanceof ConfigError || isRefusal(known)) return known;
   const cause = mayRunAgain(known) ? known : (earlier ?? known);
@@ -157,4 +98,4 @@ function commitFailure(error: unknown, earlier?: unknown): Error {
 const isRefusal = (error: unknown): boolean =>
   error instanceof TransientError && error.code === 'TRANSACTION_REFUSED';
 
-const orAgain = (error: unknown): unknown => (mayRunAgain(error) ? new Again(error) : error);
+export const orAgain = (error: unknown): unknown => (mayRunAgain(error) ? new Again(error) : error);

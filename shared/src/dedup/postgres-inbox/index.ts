@@ -30,8 +30,9 @@ import { openSchema } from '../../postgres/schema.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { documentInbox } from '../inbox/documents.ts';
 import type { InboxStore } from '../inbox/store.ts';
-import { Again, attemptInOrm, attemptOnPool, type OpenOrmTransaction } from './attempts.ts';
+import { Again, attemptOnPool } from './attempts.ts';
 import { postgresDocuments, tidyStatement } from './documents.ts';
+import { attemptInOrm, type OpenOrmTransaction } from './orm-attempt.ts';
 import { INBOX_TABLES, INBOX_VERSION } from './tables.ts';
 
 export type { WithDeleteExpired };
@@ -62,7 +63,8 @@ export type OrmInboxOptions<Tx> = PostgresInboxOptions &
   Readonly<{
     /**
      * Opens a transaction of your ORM, which the handler gets as `context.transaction`. The ORM must use the same database
-     * as the pool. Default: a transaction of `pg` on the pool.
+     * as the pool. The store also opens one empty transaction, to test whether the ORM rejects statements after a
+     * transaction has ended. Default: a transaction of `pg` on the pool.
      */
     transaction: OpenOrmTransaction<Tx>;
   }>;
@@ -170,7 +172,7 @@ export function postgresInbox<Tx>(
   const once =
     options.transaction === undefined
       ? (attemptOnPool(ports, connections) as InboxStore<Tx>['transact'])
-      : attemptInOrm(ports, options.transaction);
+      : attemptInOrm(ports, options.transaction, log);
 
   const cleanup = expiryCleanup({
     query,

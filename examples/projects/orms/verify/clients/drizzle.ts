@@ -8,5 +8,6 @@ export const client = defineClient({
   transaction: (run) => db.transaction((tx) => run(fromDrizzle(tx, sql))),
   transact: (work) => db.transaction(work),
   adapt: (tx) => fromDrizzle(tx, sql),
+  execute: (tx, text) => tx.execute(text),
   insert: (tx, id) => tx.insert(orders).values({ id }),
 });

@@ -1,15 +1,19 @@
-import { CamelCasePlugin, Kysely, PostgresDialect } from 'kysely';
+import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } from 'kysely';
 import { fromKysely } from 'pubsub-guarantees/orm';
 import { pool } from '../../src/shop.ts';
 import { defineClient } from '../client.ts';
 
 const dialect = new PostgresDialect({ pool });
-const db = new Kysely<{ orders: { id: string } }>({ dialect, plugins: [new CamelCasePlugin()] });
+const db = new Kysely<{ orders: { id: string } }>({
+  dialect,
+  plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin()],
+});
 
 export const client = defineClient({
   root: db,
   transaction: (run) => db.transaction().execute((tx) => run(fromKysely(tx))),
   transact: (work) => db.transaction().execute(work),
   adapt: (tx) => fromKysely(tx),
+  execute: (tx, text) => sql.raw(text).execute(tx),
   insert: (tx, id) => tx.insertInto('orders').values({ id }).execute(),
 });

@@ -14,6 +14,7 @@ export const client = defineClient({
   transaction: (run) => source.transaction((manager) => run(fromTypeOrm(manager))),
   transact: (work) => source.transaction(work),
   adapt: (manager) => fromTypeOrm(manager),
+  execute: (tx, text) => tx.query(text),
   insert: (manager, id) => manager.insert(Order, { id }),
   close: () => source.destroy(),
 });

@@ -1,0 +1,43 @@
+/** Drizzle and Kysely on a real Postgres. `npm run test:projects -- orms` checks all six clients. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { Kysely, ParseJSONResultsPlugin, PostgresDialect } from 'kysely';
+import { type Client, Pool } from 'pg';
+import { fromKysely, guardPool } from 'pubsub-guarantees/orm';
+import { outbox } from 'pubsub-guarantees/outbox';
+import { migrateOutbox, postgresOutbox } from 'pubsub-guarantees/outbox/postgres';
+import { postgresBinaries, startPostgres } from 'pubsub-guarantees-emulator';
+
+const [binaries] = postgresBinaries();
+
+test('ORMs', { skip: binaries === undefined && 'no postgres on this machine' }, async (t) => {
+  assert.ok(binaries !== undefined);
+  const server = await startPostgres(binaries);
+  const pool = new Pool(server.config);
+  t.after(() => pool.end().then(() => server.close()));
+  const db = drizzle(guardPool(pool));
+
+  await t.test('guardPool releases a client whose BEGIN fails', async () => {
+    pool.once('acquire', (client) => (client as Client).connection.stream.destroy());
+    await assert.rejects(
+      db.transaction(async () => {}),
+      /begin/,
+    );
+    assert.equal(pool.totalCount, 0);
+  });
+
+  await t.test("Kysely's result plugins have no effect on send", async () => {
+    await migrateOutbox(pool);
+    const box = outbox(postgresOutbox(pool, { projectId: 'shop' }));
+    const kysely = new Kysely({
+      dialect: new PostgresDialect({ pool }),
+      plugins: [new ParseJSONResultsPlugin()],
+    });
+    const message = { topic: 'orders', data: Buffer.from('x'), attributes: {} };
+    const sent = await kysely
+      .transaction()
+      .execute((tx) => box.send(fromKysely(tx), message, { sequenceKey: 'k' }));
+    assert.deepEqual(sent.numbers, [1]);
+  });
+});

@@ -1,0 +1,140 @@
+/** An attempt of the inbox in a transaction that the user's ORM opens and ends. */
+import { randomUUID } from 'node:crypto';
+import { driverErrorOf } from '../../core/driver-error.ts';
+import { refused, refusedAs } from '../../core/errors.ts';
+import type { Log } from '../../core/log.ts';
+import { lowerLimitSql } from '../../postgres/begin.ts';
+import {
+  disconnect,
+  inSameTransaction,
+  isOrmTransaction,
+  type OrmTransaction,
+  transactionErrorOf,
+} from '../../postgres/caller-transaction.ts';
+import type { Statement } from '../../postgres/connection.ts';
+import { isContention, isFromServer, isUnknown, translate } from '../../postgres/errors.ts';
+import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
+import type { InboxStore } from '../inbox/store.ts';
+import { type AttemptPorts, commitFailure, complete, MARK, orAgain } from './attempts.ts';
+
+/** Opens a transaction of the ORM, calls `run` with its adapter, and returns the result of `run` after the commit. */
+export type OpenOrmTransaction<Tx> = (
+  run: <Own>(tx: OrmTransaction<Own>) => Promise<OrmTransaction<Own>>,
+) => PromiseLike<OrmTransaction<Tx>>;
+
+const ABORT = `do $$ begin raise exception 'the inbox has abandoned this handler'; end $$`;
+
+/** The caller limits the wait for BEGIN, the record and COMMIT, as it does for every store. */
+export function attemptInOrm<Tx>(
+  ports: AttemptPorts,
+  open: OpenOrmTransaction<Tx>,
+  log: Log,
+): InboxStore<Tx>['transact'] {
+  const limits = ['statement_timeout', 'idle_in_transaction_session_timeout'].map(
+    (name, index) => `${lowerLimitSql(name, ports.timeoutMs)} as limit${index}`,
+  );
+  const setup = `select set_config('${MARK}', $1, true) as mark, ${limits.join(', ')}
+    where ${inSameTransaction('$2')}`;
+  const rejectsLateStatements = lateStatementProbe(open);
+
+  /**
+   * Resolves when the ORM may roll back although the handler is still running. If the ORM would send the handler's later
+   * statements to the pooled connection, only the aborted transaction rejects them, so it must outlast the handler.
+   */
+  const abandon = async (tx: OrmTransaction, handler: Promise<unknown>): Promise<void> => {
+    const ended = Promise.allSettled([handler]).then(() => true);
+    await Promise.allSettled([tx.query(ABORT)]);
+    if (await Promise.race([ended, rejectsLateStatements()])) return disconnect(tx);
+    log.warn(
+      'A timed-out handler keeps its Postgres connection until it ends. With Drizzle, use guardPool. Otherwise upgrade the ORM.',
+      { event: 'inbox_connection_held' },
+    );
+    await ended;
+  };
+
+  return async (attempt, runningHandler) => {
+    // Started first, because hung handlers may later hold every connection.
+    void rejectsLateStatements();
+    const mark = randomUUID();
+    const abandoned = Promise.withResolvers<never>();
+    let phase = 'begin' as 'begin' | 'handler' | 'commit';
+    // Some ORMs replace this error with that of a failed ROLLBACK.
+    let failure: unknown;
+    const run = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
+      if (!isOrmTransaction(tx))
+        throw refused('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
+      const query: Statement = (what, text, values) => statementIn(tx, what, text, values);
+      const marked = await query('begin', setup, [mark, await transactionIdOf(tx)]);
+      if (marked.length === 0)
+        throw refusedAs(
+          'transaction',
+          'a function whose statements run in different transactions',
+          'one transaction for all statements. Use a client without extensions that open their own transactions',
+        );
+      phase = 'handler';
+      failure = undefined;
+      const completion = await attempt(tx.orm as unknown as Tx).catch(async (error: unknown) => {
+        const handler = runningHandler?.();
+        if (handler === undefined) {
+          failure = await handlerFailure(tx, error);
+        } else {
+          abandoned.reject(error);
+          await abandon(tx, handler);
+        }
+        throw error;
+      });
+      phase = 'commit';
+      await complete(ports, query, completion, mark);
+      return tx;
+    };
+    try {
+      let running: Promise<unknown> | undefined;
+      // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
+      const ended = Promise.resolve(open((tx) => (running = run(tx)))).finally(() =>
+        Promise.allSettled([running]),
+      );
+      const result = await Promise.race([ended, abandoned.promise]);
+      if (!isOrmTransaction(result))
+        throw refusedAs(
+          'transaction',
+          'a function that drops the result of run',
+          'a function that returns it',
+        );
+    } catch (error) {
+      if (phase === 'begin') throw orAgain(translate('begin', driverErrorOf(error)));
+      if (phase === 'commit') throw commitFailure(transactionErrorOf(error));
+      throw failure ?? error;
+    }
+  };
+}
+
+/** As with `pg`, contention and a lost connection repeat the transaction and are not blamed on the message. */
+async function handlerFailure(tx: OrmTransaction, error: unknown): Promise<unknown> {
+  const cause = driverErrorOf(error);
+  if (isContention(cause)) return orAgain(translate('a statement', cause));
+  // A lost connection has no error code that all clients share, so one more statement tests the connection.
+  return statementIn(tx, 'a statement', 'select 1').then(
+    () => error,
+    (next: unknown) => (isUnknown(next) ? orAgain(next) : error),
+  );
+}
+
+/**
+ * Tests once, with an empty transaction, whether the ORM rejects a statement after its transaction has ended. That depends
+ * on the ORM's version and on `guardPool`. If the transaction fails, the result is false and the next call tests again.
+ */
+function lateStatementProbe<Tx>(open: OpenOrmTransaction<Tx>): () => Promise<boolean> {
+  let result: Promise<boolean> | undefined;
+  const probe = async (): Promise<boolean> => {
+    const ended = await open((tx) => tx.transactionId.then(() => tx));
+    return ended.query('select 1').then(
+      () => false,
+      (error: unknown) => !isFromServer(error),
+    );
+  };
+  return () =>
+    (result ??= probe().catch(() => {
+      result = undefined;
+      return false;
+    }));
+}
