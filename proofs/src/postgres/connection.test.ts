@@ -50,13 +50,32 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     await server.close();
   });
 
-  test('the process survives an idle connection that the server ends', async (t) => {
+  test("a pool's own connection timeout is kept, even if it is 0", async () => {
+    for (const [given, expected] of [
+      [undefined, 10_000],
+      [0, 0],
+      [30_000, 30_000],
+    ]) {
+      const pool = new Pool({ ...server.config, connectionTimeoutMillis: given });
+      connectionsOf(pool, systemClock(), LIMIT_MS);
+      const client = await pool.connect();
+      const used: unknown = Reflect.get(client, '_connectionTimeoutMillis');
+      client.release();
+      await pool.end();
+      assert.equal(used, expected);
+    }
+  });
+
+  test('the process survives an idle connection that the server ends, and logs it', async (t) => {
+    const printed = t.mock.method(console, 'error', () => {});
     const pool = new Pool({ ...server.config, idleTimeoutMillis: 0 });
     t.after(() => pool.end());
     const { query } = connectionsOf(pool, systemClock(), LIMIT_MS);
     const [first] = await query('a test', 'select pg_backend_pid() as pid');
     await admin.query('select pg_terminate_backend($1)', [first?.['pid']]);
     await until(() => pool.totalCount === 0, 'the pool has dropped the connection');
+    const lines = printed.mock.calls.map((call) => String(call.arguments[0]));
+    assert.ok(lines.some((line) => line.includes('postgres_connection_lost')));
     assert.deepEqual(await query('a test', 'select 1 as one'), [{ one: 1 }]);
   });
 

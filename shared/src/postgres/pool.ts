@@ -1,4 +1,7 @@
 /** Prepares a caller's pool for network failures that `pg` does not handle by default. */
+import { EventEmitter } from 'node:events';
+import { textOf } from '../core/errors.ts';
+import { consoleLog } from '../core/log.ts';
 import { port } from '../core/options.ts';
 import type { PostgresClient, PostgresPool } from './client-types.ts';
 
@@ -19,11 +22,20 @@ export function preparePool(pool: PostgresPool): void {
   preparedPools.add(pool);
   // An `error` event without a listener ends the process. The pool emits it when the server closes an idle connection.
   // A new client emits it before `connect()` resolves if the server's greeting and a fatal error arrive together.
-  pool.on?.('error', ignore);
+  pool.on?.('error', (error) => warnIfUnhandled(pool, error));
   pool.on?.('connect', (client) => (client as PostgresClient).on?.('error', ignore));
   if ('Client' in pool && typeof pool.Client === 'function') {
     pool.Client = withHandshakeTimeout(pool.Client as ClientClass);
   }
+}
+
+/** A listener of the caller replaces the warning. A pool has no log of its own, because several stores share it. */
+function warnIfUnhandled(pool: PostgresPool, error: unknown): void {
+  if (pool instanceof EventEmitter && pool.listenerCount('error') > 1) return;
+  consoleLog().warn('An idle Postgres connection failed. The pool will open another.', {
+    event: 'postgres_connection_lost',
+    error: textOf(error),
+  });
 }
 
 /**
@@ -35,7 +47,7 @@ function withHandshakeTimeout(Client: ClientClass): ClientClass {
     constructor(options: Readonly<{ connectionTimeoutMillis?: number | undefined }>) {
       // The pool's `password` option is not enumerable, so a spread would drop it.
       const descriptors = Object.getOwnPropertyDescriptors(options);
-      const value = options.connectionTimeoutMillis || HANDSHAKE_TIMEOUT_MS;
+      const value = options.connectionTimeoutMillis ?? HANDSHAKE_TIMEOUT_MS;
       const connectionTimeoutMillis = { value, enumerable: true, writable: true };
       super(Object.defineProperties({}, { ...descriptors, connectionTimeoutMillis }));
     }
