@@ -222,7 +222,7 @@ describe('jobs in Postgres under faults', {
     });
     const pair = await startPostgresPair((resource) => (resources.push(resource), resource));
     // Tables of version 4, and an account without any privilege on the server.
-    await pair.query(readRecording('postgres/schema.sql'));
+    await pair.query(readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'));
     await pair.query(`insert into jobs.job_version values (4, now()) on conflict do nothing; ${EFFECT_TABLE};
         create role app login; grant all on public.effect to app; ${grantsOf('jobs', { app: '*' }).join(';')}`);
     const app = poolOf({ ...pair.config, user: 'app', application_name: 'app' });

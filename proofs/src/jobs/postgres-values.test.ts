@@ -173,7 +173,9 @@ describe('values of jobs in Postgres', {
 
   test('version 4 works unmigrated, and its migration keeps jobs and makes every table publishable', async (t) => {
     await pool.query('create database published');
-    await connect(t, { database: 'published' }).query(readRecording('postgres/schema.sql'));
+    await connect(t, { database: 'published' }).query(
+      readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'),
+    );
     const old = connect(t, { database: 'published' });
     await old.query(
       'insert into jobs.job_version select generate_series(1, 4), now() on conflict do nothing',
