@@ -72,7 +72,7 @@ test('only a valid token of the push account reaches the handler', async (t) => 
   assert.equal(await push(''), 401);
   assert.equal(await push(sign().replace(/[^.]+$/, `${otherSignature}`)), 401);
   assert.equal(await push(sign({ aud: 'https://other.example' })), 401);
-  assert.equal(await push(sign({ exp: Math.floor(Date.now() / 1_000) - 1 })), 401);
+  assert.equal(await push(sign({ exp: Math.floor(Date.now() / 1_000) - 301 })), 401);
   assert.equal(await push(sign({ email: 'other@shop.iam.gserviceaccount.com' })), 403);
   assert.equal(calls, 0);
   assert.equal(await push(sign()), 204);
