@@ -49,6 +49,12 @@ for (const [name, open] of firestoreServers('off')) {
       };
     }
 
+    test('the last error is stored in an optional field of the same format version', async () => {
+      const [ref, lastError] = [newStream('failing'), { number: 1, code: 'SLOW', text: 'No response.' }];
+      await create(ref, { lastError });
+      assert.deepEqual((await store.read(ref)).state?.lastError, lastError);
+    });
+
     test('uncounted failures are stored in an optional field of the same format version', async () => {
       const { store, create, document } = made();
       const [ref, uncounted] = [newStream('failing'), { number: 1, failures: 4 }];

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';
 import { storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
+import { identifierHash } from '../../../shared/src/core/hash.ts';
 import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import type { ListedStream } from '../../../shared/src/order/stream-store.ts';
 import { CONSUMER, made } from '../../../shared/src/fixtures/stream-samples.ts';
@@ -97,7 +98,11 @@ test('a visit that fails is counted and logged, and the others go on', async () 
   assert.deepEqual(await bed.sweep(bed.context()), { ...NOTHING, due: 4, done: 2, drained: 3, failed: 1 });
   assert.deepEqual(
     bed.lines.map(({ level, sequenceKey, code }) => [level, sequenceKey, code]),
-    [['warn', 'k1', 'STORE_UNAVAILABLE']],
+    [
+      ['warn', identifierHash('k1'), 'STORE_UNAVAILABLE'],
+      // These visits change nothing, so the oldest stream is still overdue.
+      ['error', identifierHash('k0'), undefined],
+    ],
   );
 });
 
@@ -143,7 +148,7 @@ test('every sweep reports the stream that has waited longest, if longer than the
     event: 'order_gap_old',
     consumer: CONSUMER,
     source: 's',
-    sequenceKey: 'k',
+    sequenceKey: identifierHash('k'),
     missing: 2,
     waitedSeconds: 125,
   };

@@ -6,6 +6,7 @@ import { codeOf, textOf } from '../core/errors.ts';
 import type { SweepContext } from '../core/handler.ts';
 import type { Log } from '../core/log.ts';
 import { untraced } from '../telemetry/spans.ts';
+import { reportStall, STALLED_AFTER_FAILURES } from '../core/stall.ts';
 import type { AppClock } from './time.ts';
 
 const SWEEP_INTERVAL_MS = 60_000;
@@ -24,6 +25,8 @@ export class Background {
   readonly #log: Log;
   readonly #sweeps = new Set<string>();
   readonly #running = new Map<Promise<void>, Task>();
+  /** How many times in a row each repeating task has failed. */
+  readonly #failures = new WeakMap<Task, number>();
   readonly #waiting = new AbortController();
   readonly #working = new AbortController();
 
@@ -95,9 +98,16 @@ export class Background {
       await clock.sync();
       startedMs = clock.now();
       await task.run(contextFor(clock, { consumer, log, signal, deadline: clock.monotonic() + timeoutMs }));
+      this.#failures.delete(task);
     } catch (error) {
       const fields = { consumer, code: codeOf(error), error: textOf(error) };
-      if (!this.#working.signal.aborted) log.warn(`The ${name} failed. The next sweep retries.`, fields);
+      const failures = (this.#failures.get(task) ?? 0) + 1;
+      this.#failures.set(task, failures);
+      const text = `The ${name} failed. The next sweep retries.`;
+      if (!this.#working.signal.aborted) {
+        if (failures < STALLED_AFTER_FAILURES) log.warn(text, fields);
+        else reportStall(log, 'sweep', text, { ...fields, failures });
+      }
     }
     cancelTimeout();
     removeListener();

@@ -73,6 +73,9 @@ export type HealthProblem = Readonly<{
   text: string;
 }>;
 
+/** Whether the problem means that a job is not moving, and not only that the queue is slow. */
+export const isStall = ({ code }: HealthProblem): boolean => code === 'OLD_JOB' || code === 'FAILING';
+
 /** Whether the queue is keeping up, with the measurements behind that result. */
 export type Health = Readonly<{ ok: boolean; problems: readonly HealthProblem[]; vitals: Vitals }>;
 

@@ -19,6 +19,7 @@ import {
   hasLiveLease,
   isSkipped,
   NO_GAP,
+  pendingError,
   skippingTo,
   type StreamFields,
   type StreamState,
@@ -276,6 +277,8 @@ export type StreamView = Readonly<{
   attempts: number;
   /** Failures of `next` that do not count as attempts, such as an outage of its target. Absent if there are none. */
   uncountedFailures?: number;
+  /** Why the `next` message last failed. Absent if it has not failed, or if it blocks the stream. */
+  lastError?: Readonly<{ code: string; text: string }>;
   /** When the failed `next` message may be retried. */
   nextTryAt?: Date;
   /** When the stream began to wait for a missing number. */
@@ -304,6 +307,7 @@ export type StreamDetails = StreamView &
 
 function streamView({ key, source }: StreamRef, state: StreamState, nowMs: number): StreamView {
   const { last, held, attempts, nextTryAt, waitingSince, blocked, lease, epoch, skipped } = state;
+  const error = pendingError(state);
   return {
     key,
     source,
@@ -313,6 +317,7 @@ function streamView({ key, source }: StreamRef, state: StreamState, nowMs: numbe
     held,
     attempts,
     ...(uncountedFailures(state) > 0 && { uncountedFailures: uncountedFailures(state) }),
+    ...(error !== undefined && { lastError: { code: error.code, text: error.text } }),
     ...(nextTryAt > 0 && { nextTryAt: new Date(nextTryAt) }),
     ...(waitingSince !== null && { waitingSince: new Date(waitingSince) }),
     ...(blocked !== null && {

@@ -47,6 +47,19 @@ export const findLeftovers = async (
   pages: readonly Page[],
 ): Promise<readonly number[]> => leftoverNumbers(state, (await readPages(access, pages)).flat());
 
+/** Removes leftovers below the stream's position. Does nothing if the stream has changed since it was listed. */
+export async function removePassedLeftovers(
+  { store, newId }: Pick<StreamPolicy, 'store' | 'newId'>,
+  { ref, state, version }: Readonly<{ ref: StreamRef; state: StreamState; version: string }>,
+): Promise<void> {
+  // Leftovers are rare and messages can be large, so one message is read first.
+  const [lowest] = await store.held(ref, PASSED.from, 1);
+  if (lowest === undefined || leftoverNumbers(state, [lowest]).length === 0) return;
+  const remove = leftoverNumbers(state, await store.held(ref, PASSED.from, PASSED.limit));
+  const patch = { commit: newId(), held: Math.max(0, state.held - remove.length) };
+  await store.commit(ref, { version, state }, { patch, remove });
+}
+
 /**
  * Returns the initial state of a new stream. It writes nothing, so after a crash the next delivery reads the counter
  * again. Rejects with TransientError `COUNTER_MISSING` if the stream should start at a counter that does not exist.

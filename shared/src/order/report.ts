@@ -1,6 +1,7 @@
 /** Reports a stream's events as log lines, metrics and wake-up requests. */
 import { codeOf, stackOf, textOf } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
+import { STALLED_AFTER_FAILURES, STALLED_AFTER_MS, stalled } from '../core/stall.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';
 import type { Verdict } from './failure.ts';
@@ -36,6 +37,15 @@ export function reportEvents(
   else reportFailure(logging, ref, number, ended.verdict);
 }
 
+/** The default of `retry.maxAttempts`. With a higher limit, a stream can fail for days before it is blocked. */
+const STALLED_AFTER_ATTEMPTS = 10;
+
+/** A stream acknowledges the messages that it holds, so no backlog shows that it has stopped. */
+const isStalled = ({ attempts, uncounted, failure }: Verdict): boolean =>
+  uncounted >= STALLED_AFTER_FAILURES ||
+  attempts >= STALLED_AFTER_ATTEMPTS ||
+  failure.afterMs > STALLED_AFTER_MS;
+
 /** Each failure is logged as an error, because all later messages wait for this one. */
 function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdict: Verdict): void {
   const { attempts, uncounted, pauseMs, failure } = verdict;
@@ -43,6 +53,7 @@ function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdi
   count('nextFailures', { [ATTR.consumer]: ref.consumer, [ATTR.reason]: errorType(error) });
   const stack = stackOf(error);
   log.error('An ordered message failed. Its stream waits for the retry.', {
+    ...(isStalled(verdict) && stalled('stream')),
     ...logFieldsOf(ref),
     sequence,
     attempts,

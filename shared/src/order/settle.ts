@@ -104,6 +104,7 @@ function holdOrBlock(
   }
   const isKept = isHeld || draft.create.has(entry.number);
   const isBlocked = isPoison && policy.onPoison === 'block';
+  const blocked = blockedBy(failure.error, nowMs);
   draft.isOwner = false;
   addToCommit(
     draft,
@@ -113,7 +114,9 @@ function holdOrBlock(
       ...(!failure.counts && !isPoison && { uncounted: { number: entry.number, failures: uncounted } }),
       // A message that could not be held is retried whenever Pub/Sub redelivers it.
       nextTryAt: isBlocked || !isKept ? 0 : nowMs + pauseMs,
-      ...(isBlocked && { blocked: blockedBy(failure.error, nowMs), ...NO_GAP }),
+      ...(isBlocked
+        ? { blocked, ...NO_GAP }
+        : { lastError: { number: entry.number, code: blocked.code, text: blocked.text } }),
     },
     nowMs,
   );

@@ -31,6 +31,8 @@ export type StreamState = Readonly<{
    * releases leave this field in place when the stream moves on, so it applies only while `number` is the next one.
    */
   uncounted?: Readonly<{ number: number; failures: number }>;
+  /** Why `number` last failed, for operators. Like `uncounted`, it applies only while `number` is the next one. */
+  lastError?: Readonly<{ number: number; code: string; text: string }>;
   /**
    * The last number of a batch whose process crashed or lost its lease, or 0. Each number up to it is a *suspect*: a
    * visit starts it in its own batch, and its start in the crashed batch counts as an attempt.
@@ -200,6 +202,10 @@ export const showsGap = (state: StreamState): boolean =>
 
 export const uncountedFailures = ({ uncounted, last }: StreamState): number =>
   uncounted?.number === last + 1 ? uncounted.failures : 0;
+
+/** The error of the next number's last run. Undefined unless the stream waits to retry that number. */
+export const pendingError = ({ lastError, last, blocked }: StreamState): StreamState['lastError'] =>
+  blocked === null && lastError?.number === last + 1 ? lastError : undefined;
 
 /** The next number may have been running in a process that died. */
 export const isSuspect = (state: StreamState): boolean => state.last < state.suspectsTo;

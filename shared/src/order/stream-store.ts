@@ -134,7 +134,10 @@ export type ListedState = 'any' | 'due' | 'waiting' | 'blocked';
 export type StreamQuery = Readonly<{
   /** `any` comes in no particular order; the others come with the oldest first. */
   state: ListedState;
-  /** Returns only streams that have been in the state for at least this many milliseconds. Not for `any`. */
+  /**
+   * Returns only streams that have been in the state for at least this many milliseconds. Not for `any`. With `due`, a
+   * negative value adds the streams that become due within that time.
+   */
   forMs?: number;
   limit: number;
   /** The `next` value of the previous page. */

@@ -9,12 +9,15 @@ import { forEachAtMost } from '../async/pool.ts';
 import { inTime } from '../async/time-limit.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
+import { withoutIdentifiers } from '../core/log.ts';
+import { reportStall, STALLED_AFTER_MS } from '../core/stall.ts';
 import type { Sweep } from '../core/sweep.ts';
 import { ATTR, gauge, isMeasured } from '../telemetry/instruments.ts';
 import { logUnmigrated } from '../core/unmigrated.ts';
 import { closeGap, closesGaps } from './gaps.ts';
 import { sweepContext } from '../core/options.ts';
 import type { StreamPolicy } from './options.ts';
+import { removePassedLeftovers } from './reads.ts';
 import { logFieldsOf } from './report.ts';
 import type { ListedStream, StreamAdmin, StreamQuery } from './stream-store.ts';
 import type { VisitContext, VisitStream } from './mailbox.ts';
@@ -47,8 +50,9 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
   const { clock } = policy;
   const waiting = pagesInTurn(policy.store, { state: 'waiting', forMs: policy.gapTimeoutMs });
   const due = pagesInTurn(policy.store, { state: 'due' });
-  return (next) => async (context) => {
-    sweepContext('context', context);
+  return (next) => async (given) => {
+    sweepContext('context', given);
+    const context = { ...given, log: withoutIdentifiers(given.log) };
     const total = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
     const leftMs = (): number => context.deadline - clock.monotonic();
     /** Whether this share of the time that is left now has been used. */
@@ -95,7 +99,10 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
     // The second half is reserved for running handlers, because an abandoned handler counts as a crash.
     const beganAt = clock.monotonic();
     const isOver = overAfter(1 / 2);
-    const work = each(async ({ ref }) => {
+    const work = each(async (stream) => {
+      const { ref, state } = stream;
+      // A fast hold makes a waiting stream due, and a visit reads nothing below the gap.
+      if (state.waitingSince !== null) await removePassedLeftovers(policy, stream);
       const { taken, drained } = await visit(ref, context, next, beganAt);
       total.done += taken ? 1 : 0;
       total.drained += drained;
@@ -106,6 +113,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
     });
     total.isWhole = !isOver();
     if ((await inTime(clock, leftMs(), context.signal, closing)) !== true) total.isWhole = false;
+    if (total.done < total.due || !total.isWhole) await reportOverdue(policy, context);
     await reportWaiting(policy, context);
     await logUnmigrated(policy.store, context.log, context.consumer);
     return { ...total };
@@ -114,11 +122,27 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
 
 type Readable = Extract<ListedStream, { state: object }>;
 
+/** Reports the stream that has been due for longest, if sweeps keep failing on it or never reach it. */
+async function reportOverdue({ store }: StreamPolicy, { consumer, log }: VisitContext): Promise<void> {
+  try {
+    const [stream] = (await store.list(consumer, { state: 'due', forMs: STALLED_AFTER_MS, limit: 1 }))
+      .streams;
+    if (stream === undefined) return;
+    reportStall(log, 'stream', 'A stream has been due for over ten minutes, and no sweep has continued it.', {
+      ...logFieldsOf(stream.ref),
+      ...(!('state' in stream) && { code: codeOf(stream.error), error: textOf(stream.error) }),
+    });
+  } catch (error) {
+    log.warn('Could not list the overdue streams.', { consumer, error: textOf(error) });
+  }
+}
+
 /**
  * Logs a warning if a gap is older than its timeout, so that an alert needs no metric. If metrics are enabled, it also
  * records the gauges for blocked and waiting streams.
  */
-async function reportWaiting({ store, gapTimeoutMs }: StreamPolicy, context: VisitContext): Promise<void> {
+async function reportWaiting(policy: StreamPolicy, context: VisitContext): Promise<void> {
+  const { store, gapTimeoutMs } = policy;
   const { consumer, log } = context;
   try {
     const waiting = await oldest(store, consumer, 'waiting');
@@ -133,6 +157,8 @@ async function reportWaiting({ store, gapTimeoutMs }: StreamPolicy, context: Vis
         waitedSeconds: Math.floor(waitedMs / 1_000),
       });
     }
+    // A delivery may have cleared the due time that a fast hold left for the sweep.
+    if (policy.fastHold) await Promise.all(waiting.map((stream) => removePassedLeftovers(policy, stream)));
     if (!isMeasured()) return;
     const blocked = await oldest(store, consumer, 'blocked');
     const held = [...waiting, ...blocked].reduce((sum, { state }) => sum + state.held, 0);

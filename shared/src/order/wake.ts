@@ -56,9 +56,10 @@ const EARLY_MS = 5_000;
 /** A wake-up ends by its context's deadline. It rejects with `STORE_UNAVAILABLE` or `UNREADABLE_STATE`. */
 export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Handler) => StreamWake {
   const { store, clock } = policy;
-  return (next) => async (stream, context) => {
+  return (next) => async (stream, given) => {
     aStream('stream', stream);
-    sweepContext('context', context);
+    sweepContext('context', given);
+    const context = { ...given, log: withoutIdentifiers(given.log) };
     const { source = '', key } = stream;
     const ref = streamRef(policy, context.consumer, source, key);
     let total = { drained: 0, repaired: 0, skipped: 0 };

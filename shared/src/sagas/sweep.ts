@@ -18,6 +18,7 @@ import {
   sweepContext,
   text,
 } from '../core/options.ts';
+import { reportStall, STALLED_AFTER_MS } from '../core/stall.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { Sweep, Tally } from '../core/sweep.ts';
 import { SWEEP_GRACE_MS } from './decide.ts';
@@ -63,8 +64,15 @@ export function sweepSagas(
     const { consumer, deadline, signal, log } = context;
     const isOver = (): boolean => clock.monotonic() >= deadline || signal.aborted;
 
-    const wake = async ({ ref }: DueInstance): Promise<void> => {
+    let hasReportedStall = false;
+
+    const wake = async ({ ref, wakeAtMs }: DueInstance): Promise<void> => {
       total.due += 1;
+      if (!hasReportedStall && clock.now() - wakeAtMs > STALLED_AFTER_MS) {
+        hasReportedStall = true;
+        const text = 'A saga timer is over ten minutes late. Check that the orchestrator receives its topic.';
+        reportStall(log, 'saga', text, { saga: ref.saga, instance: identifierHash(ref.id) });
+      }
       try {
         await publisher.publish(sweepMessage(ref, topic, randomUUID()));
         total.done += 1;

@@ -23,6 +23,7 @@ import {
   sweepContext,
   taskQueue as aQueue,
 } from '../core/options.ts';
+import { reportStall } from '../core/stall.ts';
 
 /** In the result, `due` counts the overdue entries and `done` counts those that now have a task. */
 export type ScheduleSweep = Sweep<{
@@ -126,7 +127,8 @@ export function sweepSchedules(
       const reason = error instanceof Refused ? error.cause : error;
       await behind(item, reason, context);
       const fields = { entry: id, code: codeOf(reason), error: textOf(reason) };
-      context.log.warn('Could not create the task of a schedule. A later sweep will retry.', fields);
+      const text = 'Could not create the task of a schedule. A later sweep will retry.';
+      reportStall(context.log, 'schedule', text, fields);
     }
   };
 

@@ -64,6 +64,7 @@ export function listContract(store: () => StreamStore & StreamAdmin): void {
     assert.deepEqual(await listed(consumer, { state: 'blocked' }, 1), ['f', 'e']);
     for (const limit of [1, 2, 10])
       assert.deepEqual(await listed(consumer, { state: 'due' }, limit), ['i', 'j', 'g']);
+    assert.deepEqual(await listed(consumer, { state: 'due', forMs: -86_400_000 }, 2), ['i', 'j', 'g', 'h']);
     assert.deepEqual((await listed(consumer, { state: 'any' }, 3)).toSorted(), Object.keys(made));
     const states: readonly ListedState[] = ['any', 'waiting', 'blocked', 'due'];
     const counts = await Promise.all(states.map((state) => store().count(consumer, state)));

@@ -31,6 +31,7 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
     skipped,
     recentHashes,
     uncounted,
+    lastError,
     ...plain
   } = patch;
   return {
@@ -42,6 +43,7 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
       leasedAt: lease === null ? null : sdk.FieldValue.serverTimestamp(),
     }),
     ...(uncounted !== undefined && { uncounted: { number: uncounted.number, failures: uncounted.failures } }),
+    ...(lastError !== undefined && { lastError: errorFields(lastError) }),
     ...(nextTryAt !== undefined && { nextTryAt: timestamp(sdk, nextTryAt) }),
     ...(repairedAt !== undefined && { repairedAt: timestamp(sdk, repairedAt) }),
     ...(waitingSince !== undefined && { waitingSince: sortable(shard, waitingSince) }),
@@ -55,6 +57,12 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
     ...(skipped !== undefined && { skipped: skipped.map((range) => ({ ...range })) }),
   };
 }
+
+const errorFields = ({ number, code, text }: NonNullable<StreamState['lastError']>) => ({
+  number,
+  code,
+  text,
+});
 
 /** The complete document of a new stream. */
 export function newStreamFields(
@@ -92,6 +100,7 @@ export function streamState(snapshot: StoredDocument): StreamState {
     ...(data.uncounted !== undefined && {
       uncounted: { number: data.uncounted.number, failures: data.uncounted.failures },
     }),
+    ...(data.lastError !== undefined && { lastError: errorFields(data.lastError) }),
     suspectsTo: data.suspectsTo as number,
     nextTryAt: millis(data.nextTryAt) ?? 0,
     waitingSince: sortedMillis(data.waitingSince),
@@ -239,6 +248,7 @@ const STREAM_FIELDS: Fields = {
   leaseTo: isWhole,
   attempts: isWhole,
   uncounted: (value) => value === undefined || has({ number: isWhole, failures: isWhole })(value),
+  lastError: (value) => value === undefined || has({ number: isWhole, code: isText, text: isText })(value),
   suspectsTo: isWhole,
   nextTryAt: orNull(isTime),
   waitingSince: orNull(isSortable),

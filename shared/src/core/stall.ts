@@ -1,0 +1,16 @@
+/** The one way to report work that has stopped moving and is still being retried. The alert "stalled work" matches it. */
+import type { Log, LogFields } from './log.ts';
+
+/** Work that fails this many times in a row without using an attempt has no other limit, so it counts as stalled. */
+export const STALLED_AFTER_FAILURES = 5;
+/** Work that is overdue by this much counts as stalled. The backlog alerts use the same age. */
+export const STALLED_AFTER_MS = 600_000;
+
+type Work = 'stream' | 'schedule' | 'saga' | 'job' | 'sweep';
+
+/** The fields that turn a log line into a stall report. */
+export const stalled = (work: Work): LogFields => ({ event: 'work_stalled', work });
+
+export function reportStall(log: Log, work: Work, text: string, fields: LogFields): void {
+  log.error(text, { ...stalled(work), ...fields });
+}
