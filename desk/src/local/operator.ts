@@ -68,11 +68,17 @@ export async function fetchDescription(ports: DeskPorts): Promise<Description> {
   return parseDescription(await response.text());
 }
 
+/** The variables that locate the project's own jobs, sagas and outbox. */
+const databaseVariables = () =>
+  Object.fromEntries(
+    ['DATABASE_URL', 'JOBS_SCHEMA', 'OUTBOX_SCHEMA'].map((name) => [name, process.env[name]]),
+  );
+
 async function open(ports: DeskPorts): Promise<Desk> {
   const description = await fetchDescription(ports);
   const { openDesk } = await import('pubsub-guarantees/desk/firestore');
   const desk = openDesk(description, {
-    environment: ports.environment(),
+    environment: { ...databaseVariables(), ...ports.environment() },
     // Timers run in real time, like the functions' timers.
     clock: { ...systemClock(), now: ports.clock.now },
     log: jsonLog((line) => ports.write(`[desk] ${line}`)),

@@ -4,11 +4,13 @@
  *
  * `POST /deployment/sweep:pause` and `/deployment/republisher:disable` simulate a paused Cloud Scheduler job and a
  * disabled App Engine service, so that you can rehearse those incidents. `:resume` and `:enable` undo them.
+ * `POST /deployment/failures` records the error of a subscriber's delivery.
  */
 import type { Duration, Subscription } from '../pubsub/wire.ts';
 import { type Child, listens } from './child.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import type { describeToolkit } from './description.ts';
+import { handlerFailures } from './handler-failures.ts';
 import type { Looks } from './looks.ts';
 import type { Sweeping } from './sweeping.ts';
 import type { Samples } from './traffic-samples.ts';
@@ -39,10 +41,14 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     ['republisher:disable', () => serve(false)],
     ['republisher:enable', () => serve(true)],
   ]);
+  const failures = handlerFailures(ports.looks.pubsub);
   const readers = new Map<string, (name: string) => unknown>(
     Object.entries({
       ...ofPubsub(ports),
       ...ofPrograms(ports),
+      failures: (consumer: string) => ({
+        messages: failures.of(consumer, subscriptionsOf(description, consumer)),
+      }),
       application: (name: string) =>
         name.includes('/services/')
           ? { split: { allocations: { local: 1 } } }
@@ -50,10 +56,14 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
       version: () => description.republisher && { envVariables: description.republisher.environment },
     }),
   );
-  return async (method, path, query) => {
+  return async (method, path, query, request) => {
     if (method === 'GET' && path === '/guarantees.json') return { status: 200, body: description };
     const [, kind] = /^\/deployment\/(.+)$/.exec(path) ?? [];
     if (kind === undefined) return undefined;
+    if (method === 'POST' && kind === 'failures') {
+      const expected = 'Expected: JSON with the strings consumer, messageId, code and error.';
+      return failures.add(request) ? { status: 200, body: { done: kind } } : refusal(400, expected);
+    }
     if (method === 'POST') {
       if (!switches.has(kind))
         return refusal(404, `Unknown action ${kind}. Expected: ${[...switches.keys()].join(', ')}.`);
@@ -65,6 +75,17 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     const body = await readers.get(kind)?.(name);
     return body ? { status: 200, body } : refusal(404, `no ${kind} ${name}`);
   };
+}
+
+/** Empty unless the consumer is one of the project's subscribers. */
+function subscriptionsOf(
+  { project, app }: DeploymentPorts['description'],
+  consumer: string,
+): readonly string[] {
+  const subscriber = app && Object.hasOwn(app.subscribers, consumer) ? app.subscribers[consumer] : undefined;
+  return [subscriber?.subscription, subscriber?.returnSubscription].flatMap((id) =>
+    id === undefined ? [] : [id.includes('/') ? id : `projects/${project}/subscriptions/${id}`],
+  );
 }
 
 const refusal = (status: number, message: string) => ({ status, body: { error: { message } } });

@@ -92,3 +92,44 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
   assert.deepEqual(billed, ['paid', 'repaired', 'second']);
   assert.deepEqual(seen.toSorted(), ['paid', 'poison', 'repaired', 'second']);
 });
+
+test("Desk shows a failing handler's error, an unread return subscription and the project's database", async (t) => {
+  // Nothing listens at this address. Desk's attempt to connect shows that it has the variable.
+  const DATABASE_URL = 'postgresql://127.0.0.1:1/shop';
+  const dev = await startDev('subscribers:\n  billing: { topic: orders }\n  unread: { topic: other }\n', {
+    DATABASE_URL,
+  });
+  Object.assign(process.env, dev.environment);
+  const app = guarantees({ log: { info() {}, warn() {}, error() {} } });
+  t.after(async () => {
+    await app.close();
+    await dev.close();
+    for (const name of Object.keys(dev.environment)) delete process.env[name];
+  });
+  const read = async (path: string): Promise<string> =>
+    (await fetch(`${dev.environment['LOCAL_STACK_CONTROL']}/desk/api/v1/${path}`)).text();
+  const overviewUntil = async (isExpected: (text: string) => boolean): Promise<void> => {
+    let text = '';
+    await until(
+      async () => isExpected((text = await read('overview'))),
+      () => text,
+      50,
+    );
+  };
+  let isFixed = false;
+  app.subscribe('billing', () => {
+    if (!isFixed) throw new Error('No tax rate.');
+  });
+  await app.publish('orders', 17, { dedupId: 'order-17' });
+  await overviewUntil((text) => /billing: 1 message is failing. Last error: [^"]*No tax rate/.test(text));
+  assert.match(await read('lookup?q=order-17'), /"verdict":"[^"]*will be redelivered[^"]*No tax rate/);
+
+  isFixed = true;
+  await app.publish('unread-return', 18);
+  await dev.advance('2m');
+  await overviewUntil((text) => !text.includes('is failing'));
+  const overview = await read('overview');
+  assert.match(overview, /unread: 1 retried or delayed message is waiting in the subscription unread-return/);
+  assert.match(overview, /"consumer":"unread","crossed":\[\],"backlog":1/);
+  assert.match(overview, /"unread":\["the jobs"\]/);
+});

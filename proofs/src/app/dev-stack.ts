@@ -43,10 +43,10 @@ function startProgram(args: readonly string[], cwd: string, env: NodeJS.ProcessE
   };
 }
 
-export async function startDev(config: string): Promise<DevStack> {
+export async function startDev(config: string, variables: NodeJS.ProcessEnv = {}): Promise<DevStack> {
   const folder = await mkdtemp(join(tmpdir(), 'app-'));
   await writeFile(join(folder, 'pubsub-guarantees.yaml'), config);
-  const dev = startProgram([CLI, 'dev', '--port-base', '0'], folder, process.env);
+  const dev = startProgram([CLI, 'dev', '--port-base', '0'], folder, { ...process.env, ...variables });
   const file = join(folder, '.pubsub-guarantees/dev.env');
   await until(() => existsSync(file) || dev.child.exitCode !== null, dev.stderr, 50);
   assert.equal(dev.child.exitCode, null, dev.stderr());

@@ -38,3 +38,36 @@ export function devLog(source: string, now: () => number): Log {
     error: (text, fields) => write(`ERROR  ${text}`, fields),
   };
 }
+
+const REPORT_TIMEOUT_MS = 2_000;
+/** Reports beyond this many open requests are dropped. The message's next failure is reported again. */
+const MAX_OPEN_REPORTS = 16;
+
+/** Wraps a subscriber's log, so that the local stack at `control` gets the error of each failed delivery for Desk. */
+export function reportingFailures(log: Log, consumer: string, control: string): Log {
+  let open = 0;
+  function report({ outcome, messageId, code, error }: LogFields = {}): void {
+    if (outcome === undefined || error === undefined || open >= MAX_OPEN_REPORTS) return;
+    open += 1;
+    void fetch(`${control}/deployment/failures`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ consumer, messageId, code, error }),
+      signal: AbortSignal.timeout(REPORT_TIMEOUT_MS),
+    })
+      .then((response) => response.arrayBuffer())
+      // The log has the error too.
+      .catch(() => undefined)
+      .finally(() => (open -= 1));
+  }
+  const reporting = (level: 'warn' | 'error') => (text: string, fields?: LogFields) => {
+    log[level](text, fields);
+    report(fields);
+  };
+  return {
+    ...(log.debug !== undefined && { debug: (text, fields) => log.debug?.(text, fields) }),
+    info: (text, fields) => log.info(text, fields),
+    warn: reporting('warn'),
+    error: reporting('error'),
+  };
+}

@@ -13,7 +13,7 @@ import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
 import { emulators, type Environment, optional } from '../environment/index.ts';
 import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
 import { Background, type Task } from './background.ts';
-import { devLog } from './dev-log.ts';
+import { devLog, reportingFailures } from './dev-log.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
 import type { Settings, Subscriber } from './settings.ts';
@@ -70,7 +70,9 @@ export class Runtime {
     this.settings = settings;
     this.clock = clock;
     const isDev = DEV_VARIABLES.every((name) => optional(environment, name) !== undefined);
-    this.#logFor = (source) => log ?? (isDev ? devLog(source, clock.now) : undefined);
+    const control = isDev ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
+    this.#logFor = (source) =>
+      control === undefined ? log : reportingFailures(log ?? devLog(source, clock.now), source, control);
     this.log = withoutIdentifiers(this.#logFor('app') ?? consoleLog());
     this.transport = new Transport({
       settings,

@@ -50,6 +50,8 @@ export function lazyDatabase(environment: Environment): Database {
       return {
         read: async (ref) => (await store()).read(ref),
         list: async (query) => (await store()).list(query),
+        shards: 1,
+        due: async (...query) => (await store()).due(...query),
       };
     },
     close: async () => close?.(),

@@ -2,6 +2,7 @@
  * Actions for the publishers' outbox and counters. Each change is one write to one key or row, so it needs no plan. The
  * relay's next pass publishes the rows.
  */
+import { STALLED_AFTER_MS } from '../../core/stall.ts';
 import { resume, skip } from '../../outbox/operations.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
 import { action, type Watch } from '../core/action.ts';
@@ -61,15 +62,21 @@ export function outboxWatches(desk: Desk): readonly Watch[] {
       link: link(`${owner}: the outbox cannot publish some messages.`, 'outbox status', input),
       async holds() {
         const outbox = await outboxFor(desk, input.consumer);
-        const [{ streams, rows }, [retrying] = []] = await Promise.all([
+        const [{ streams, rows }, retryingStreams = [], retryingRows = [], ageMs] = await Promise.all([
           outbox.listFailures(1),
           outbox.listRetrying?.(1),
+          outbox.listRetryingRows?.(1),
+          oldestPendingMs(outbox),
         ]);
         if (streams.length + rows.length > 0) return true;
+        const retrying = [...retryingStreams, ...retryingRows].find(
+          ({ attempts }) => attempts >= MIN_REPORTED_ATTEMPTS,
+        );
+        if (retrying !== undefined)
+          return `${owner}: the outbox has failed ${retrying.attempts} times to publish to ${idOf(retrying.topic)}.`;
         return (
-          retrying !== undefined &&
-          retrying.attempts >= MIN_REPORTED_ATTEMPTS &&
-          `${owner}: the outbox has failed ${retrying.attempts} times to publish to ${idOf(retrying.topic)}.`
+          ageMs > STALLED_AFTER_MS &&
+          `${owner}: an outbox row has waited for over ten minutes. Check that a relay is running.`
         );
       },
     };
@@ -106,15 +113,16 @@ const status = action({
   parameters: { consumer },
   async run(desk, input) {
     const outbox = await outboxFor(desk, input.consumer);
-    const [ageMs, failures, retrying = []] = await Promise.all([
+    const [ageMs, failures, retrying = [], retryingRows = []] = await Promise.all([
       oldestPendingMs(outbox),
       outbox.listFailures(MAX_FAILURES),
       outbox.listRetrying?.(MAX_RETRYING),
+      outbox.listRetryingRows?.(MAX_RETRYING),
     ]);
-    return { oldestPendingMs: ageMs, ...failures, retrying };
+    return { oldestPendingMs: ageMs, ...failures, retrying, retryingRows };
   },
-  view: ({ oldestPendingMs: ageMs, streams, rows, retrying }, input) => [
-    streams.length + rows.length + retrying.length === 0 && {
+  view: ({ oldestPendingMs: ageMs, streams, rows, retrying, retryingRows }, input) => [
+    streams.length + rows.length + retrying.length + retryingRows.length === 0 && {
       kind: 'text',
       text: { tone: 'good', text: 'No blocked streams or failed rows.' },
     },
@@ -144,7 +152,12 @@ const status = action({
         link('Skip', 'outbox skip', { ...input, key: sequenceKey, number }),
       ]),
     ),
-    retrying.length > 0 && {
+    ...tableIfAny(
+      'Rows being retried',
+      ['Retried row', 'Topic', 'Attempts'],
+      retryingRows.map(({ id, topic, attempts }) => [id, topic, attempts]),
+    ),
+    retrying.length + retryingRows.length > 0 && {
       kind: 'text',
       text: 'Check that each topic exists and that the relay may publish to it. The error is in the relay’s log.',
     },

@@ -16,7 +16,7 @@ const MAX_LATE = 20;
 const LATE_MS = 60_000;
 
 export async function readCounts(desk: Desk, described: DescribedFunction) {
-  const { consumer, source, streams, delays, hasOutbox } = described;
+  const { consumer, source, returnSubscription, streams, delays, hasOutbox } = described;
   const stores = desk.storesOf(described);
   const hasLedger = delays !== undefined && delays.ledger !== 'off';
   const count = async (applies: unknown, read: () => Promise<Count>): Promise<Count> =>
@@ -24,6 +24,16 @@ export async function readCounts(desk: Desk, described: DescribedFunction) {
   const readMetric = async (series: SeriesName): Promise<Count> => {
     const value = await presentValue(desk, described, series);
     return value === undefined ? 'unknown' : rounded(value);
+  };
+  /** Retries and delayed messages arrive through the return subscription, which may have no recent sample. */
+  const countBacklog = async (): Promise<Count> => {
+    const [own, returned = 0] = await Promise.all([
+      readMetric('backlog'),
+      returnSubscription === undefined
+        ? 0
+        : presentValue(desk, { ...described, source: returnSubscription }, 'backlog').catch(() => 0),
+    ]);
+    return typeof own === 'number' ? rounded(own + returned) : own;
   };
   const countLate = async (): Promise<Count> => {
     const beforeMs = desk.clock.now() - LATE_MS;
@@ -56,7 +66,7 @@ export async function readCounts(desk: Desk, described: DescribedFunction) {
     queuedTasks,
   ] = await Promise.all([
     judgeThresholds(desk, described),
-    count(true, () => readMetric('backlog')),
+    count(true, countBacklog),
     count(true, () => readMetric('oldest')),
     count(delays, () => readMetric('lateness')),
     count(true, () => countOpen(desk.records, consumer)),

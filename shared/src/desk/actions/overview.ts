@@ -11,6 +11,7 @@ import { outboxWatches } from './outbox.ts';
 import { type Count, type Counts, countText, readCounts } from './overview-counts.ts';
 import { routeOf, topologyBlock } from './overview-topology.ts';
 import { sagaWatches } from './sagas.ts';
+import { findStalls } from './stalls.ts';
 
 export const overview = action({
   name: 'overview',
@@ -37,9 +38,9 @@ export const overview = action({
 type Overview = Awaited<ReturnType<typeof readOverview>>;
 
 async function readOverview(given: Desk) {
-  const desk = { ...given, cloud: askingOnce(given.cloud) };
+  const desk = { ...given, cloud: { ...given.cloud, ...askingOnce(given.cloud) } };
   const { description } = desk;
-  const [{ at, findings }, consumers, { stuck, unread }, openDeadLetters] = await Promise.all([
+  const [{ at, findings }, consumers, { stuck, unread }, stalls, openDeadLetters] = await Promise.all([
     diagnose(desk),
     Promise.all(
       description.functions.map(async (described) => ({
@@ -48,6 +49,7 @@ async function readOverview(given: Desk) {
       })),
     ),
     findStuckWork(desk),
+    findStalls(desk),
     // This total includes the republisher's dead letters and those of removed consumers.
     countOpen(desk.records).catch((): Count => 'unknown'),
   ]);
@@ -57,7 +59,7 @@ async function readOverview(given: Desk) {
     passed: hasPassed({ at, findings }),
     skippedChecks: findings.filter(({ status }) => status === 'skipped').length,
     openDeadLetters,
-    stuck,
+    stuck: [...stalls, ...stuck],
     unread: unread.map(({ text }) => text),
     unreadable: listUnreadable(openDeadLetters, consumers, unread),
     problems: findings.filter(({ status }) => status === 'fail' || status === 'warn'),

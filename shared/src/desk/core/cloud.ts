@@ -85,6 +85,15 @@ export type SeriesName =
 export type Point = readonly [atMs: number, value: number];
 export type Period = Readonly<{ fromMs: number; toMs: number; stepMs: number }>;
 
+/** A message that is still in its subscription, with the error of its last delivery. */
+export type FailingMessage = Readonly<{
+  messageId: string;
+  dedupId?: string;
+  failures: number;
+  code: string;
+  error: string;
+}>;
+
 /** Every call has a timeout. A call rejects with `NOT_READABLE` if the caller lacks permission. */
 export type Cloud = Readonly<{
   /** Returns undefined if the resource does not exist. */
@@ -96,6 +105,8 @@ export type Cloud = Readonly<{
   series(series: SeriesName, name: string, period: Period): Promise<readonly Point[]>;
   /** The bodies of up to 1,000 tasks of a queue. Only the local stack has this, because Desk's roles cannot read tasks. */
   taskBodies?(queue: string): Promise<readonly Uint8Array[]>;
+  /** A subscriber's failing messages, oldest first. Only the local stack has this, because Desk's roles cannot read logs. */
+  failingMessages?(consumer: string): Promise<readonly FailingMessage[]>;
 }>;
 
 export const millisecondsOf = (duration: string): number => Math.round(Number.parseFloat(duration) * 1_000);

@@ -78,6 +78,8 @@ export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
     consumer: string;
     /** The subscription, which scopes claims, streams and schedules. */
     source: string;
+    /** The subscription of `returnTopic`. */
+    returnSubscription?: string;
     targetTopic: string | undefined;
     deadLetterTopic: string;
     firestore: Readonly<{ database: string; collectionPrefix: string }>;
@@ -166,7 +168,10 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
     sourceTopic,
     targetTopic,
     deadLetterTopic: variable.topic(environment, project, 'DEAD_LETTER_TOPIC'),
-    ...(returnTopic !== undefined && { returnTopic: topic('returnTopic', returnTopic) }),
+    ...(returnTopic !== undefined && {
+      returnTopic: topic('returnTopic', returnTopic),
+      returnSubscription: topic('returnTopic', returnTopic).replace('/topics/', '/subscriptions/'),
+    }),
     ...(deadLetterSubscription !== undefined && {
       deadLetterSubscription: subscription('deadLetterSubscription', deadLetterSubscription),
     }),

@@ -29,7 +29,7 @@ export type Stores = Readonly<{
   ledger: Ledger;
   payloads: PayloadStore;
   outbox: RelayStore;
-  sagas: Pick<SagaStore<never>, 'read' | 'list'>;
+  sagas: Pick<SagaStore<never>, 'read' | 'list'> & Partial<Pick<SagaStore<never>, 'due' | 'shards'>>;
 }>;
 
 /** A deployment, with the stores and clients that actions use. */
@@ -48,7 +48,8 @@ export type Desk = Readonly<{
   jobs:
     | (() => Promise<
         Readonly<{
-          queue: Pick<Jobs<never>, 'dead' | 'relaunch' | 'discard'> & Partial<Pick<Jobs<never>, 'look'>>;
+          queue: Pick<Jobs<never>, 'dead' | 'relaunch' | 'discard'> &
+            Partial<Pick<Jobs<never>, 'look' | 'health'>>;
           views: JobViews;
         }>
       >)

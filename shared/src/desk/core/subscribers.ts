@@ -96,6 +96,10 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       sourceTopic: resolve('topics', 'topic', each.topic),
       targetTopic: undefined,
       returnTopic,
+      returnSubscription:
+        each.returnSubscription === undefined
+          ? returnTopic.replace('/topics/', '/subscriptions/')
+          : resolve('subscriptions', 'returnSubscription', each.returnSubscription),
       deadLetterTopic,
       deadLetterSubscription: deadLetterTopic.replace('/topics/', '/subscriptions/'),
       firestore: firestoreNames(shared),

@@ -148,7 +148,7 @@ const THRESHOLDS = [
   },
 ] as const;
 
-const limitsOf = ({ description: { thresholds } }: Deployment) => ({
+export const limitsOf = ({ description: { thresholds } }: Deployment) => ({
   backlog: thresholds?.backlog ?? 100,
   oldest: toMilliseconds(thresholds?.wait ?? '5s') / 1_000,
 });

@@ -6,14 +6,14 @@ import { formatDuration, toMilliseconds } from '../../core/duration.ts';
 import { refusedAs, textOf } from '../../core/errors.ts';
 import { claimKey } from '../../dedup/identity.ts';
 import { streamRef } from '../../order/options.ts';
-import { hasLiveLease, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
+import { hasLiveLease, isPerhapsJoined, isSkipped, pendingError } from '../../order/stream-state.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
 import { originMsOf } from '../../publish/origin.ts';
 import { type Entry, type EntryState, entryId } from '../../schedules/entry.ts';
 import type { Message } from '../../core/message.ts';
 import { type Deployment, functionsOf, settingOf, usesLatest } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { messagesText } from './stream-text.ts';
+import { lastErrorText, messagesText } from './stream-text.ts';
 
 export type Identifier = Readonly<{
   dedupId?: string | undefined;
@@ -239,6 +239,12 @@ async function readNumber(
       text: `${subject} is held because message ${next} failed with ${blocked.code}.`,
     };
   const [first = held] = number === next ? [] : await streams.held(ref, next, 1);
+  const error = pendingError(state);
+  if (first.number === next && error !== undefined)
+    return {
+      state: 'waiting',
+      text: `${subject} is held; message ${next} failed and will be retried. ${lastErrorText(error.code, error.text)}`,
+    };
   if (first.number === next || lease !== null) {
     if (number === next && attempts === 0 && lease === null)
       return {

@@ -4,7 +4,7 @@
  */
 import { storeUnavailable } from '../../core/errors.ts';
 import { propertyOf } from '../../core/shown-value.ts';
-import type { Cloud, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
+import type { Cloud, FailingMessage, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
 import { idOf, notReadable, switchedOff } from '../core/deployment.ts';
 
 /** `fetch`, with the caller's credentials where the server needs them. A body is JSON. */
@@ -116,6 +116,8 @@ export function localCloud(control: string): Cloud {
       (await ask(kind, name)) as Resources[Kind] | undefined,
     series: async (series, name, { fromMs }) =>
       (((await ask(series, name))?.['points'] ?? []) as readonly Point[]).filter(([atMs]) => atMs >= fromMs),
+    failingMessages: async (consumer) =>
+      ((await ask('failures', consumer))?.['messages'] ?? []) as readonly FailingMessage[],
     async taskBodies(queue) {
       const url = `${control}/v2/${queue}/tasks?responseView=FULL&pageSize=1000`;
       const page = await onePage(fetch, ['GET', url], `the tasks of ${queue}`);

@@ -1,5 +1,5 @@
 /**
- * Finds a message by `dedupId` or message ID where no index has them: among held messages and delayed tasks.
+ * Finds a message by `dedupId` or message ID where no index has them: among held messages, delayed tasks and failing deliveries.
  * Every scan is bounded, so a miss proves nothing.
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
@@ -9,12 +9,16 @@ import { type Delayed, decodeDelayed } from '../../tasks/task-body.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
 import { type Answer, delayedStatus, lookUp, publishTimeOf, scheduleStatus, timeText } from './lookup.ts';
+import { lastErrorText, timesText } from './stream-text.ts';
 
-export type IsWanted = (message: Message) => boolean;
+export type IsWanted = (message: Pick<Message, 'id' | 'attributes'>) => boolean;
 
 /** Per state. A held message is read whole and may have almost a megabyte. */
 export const SCANNED_STREAMS = 10;
 export const SCANNED_HELD = 10;
+
+/** Adds the streams that wait for a retry to a list of due streams. A pause lasts at most ten years. */
+export const DUE_AT_ANY_TIME = { state: 'due', forMs: -315_360_000_000 } as const;
 
 export async function scanHeld(
   desk: Desk,
@@ -25,8 +29,8 @@ export async function scanHeld(
   const { consumer } = described;
   const { streams } = desk.storesOf(described);
   const { source } = streamRefOf(described, '');
-  for (const state of ['waiting', 'blocked', 'due'] as const) {
-    const page = await streams.list(consumer, { state, limit: SCANNED_STREAMS });
+  for (const query of [{ state: 'waiting' }, { state: 'blocked' }, DUE_AT_ANY_TIME] as const) {
+    const page = await streams.list(consumer, { ...query, limit: SCANNED_STREAMS });
     for (const { ref } of page.streams.filter(
       (stream) => 'state' in stream && stream.ref.source === source,
     )) {
@@ -71,6 +75,26 @@ export async function scanTasks(
     return [{ ...scheduleStatus(entry, nowMs), ...found, foundBy }];
   const text = 'Its schedule was replaced or moved, so its original task delivers nothing.';
   return [{ state: 'not delivered', text, ...found, foundBy }];
+}
+
+export async function scanFailing(
+  { cloud }: Desk,
+  { consumer }: DescribedFunction,
+  isWanted: IsWanted,
+): Promise<readonly Answer[]> {
+  const messages = (await cloud.failingMessages?.(consumer)) ?? [];
+  return messages
+    .filter(({ messageId: id, dedupId }) =>
+      isWanted({ id, attributes: dedupId === undefined ? {} : { [ATTRIBUTE.dedupId]: dedupId } }),
+    )
+    .slice(0, 1)
+    .map(({ messageId, failures, code, error }) => ({
+      consumer,
+      state: 'interrupted',
+      text: `It has failed ${timesText(failures)} and will be redelivered. ${lastErrorText(code, error)}`,
+      messageId,
+      foundBy: {},
+    }));
 }
 
 /** A queue may also hold wake-ups and the tasks of other programs. */

@@ -21,7 +21,7 @@ import {
   retentionOf,
   unknownStatus,
 } from './lookup.ts';
-import { type IsWanted, SCANNED_HELD, SCANNED_STREAMS, scanHeld, scanTasks } from './scans.ts';
+import { type IsWanted, SCANNED_HELD, SCANNED_STREAMS, scanFailing, scanHeld, scanTasks } from './scans.ts';
 
 export type Found = Readonly<{
   answers: readonly Answer[];
@@ -141,9 +141,8 @@ async function scan(
   isWanted: IsWanted,
 ): Promise<readonly Answer[]> {
   try {
-    return (
-      await Promise.all([scanHeld(desk, described, isWanted), scanTasks(desk, described, isWanted)])
-    ).flat();
+    const scans = [scanHeld, scanTasks, scanFailing];
+    return (await Promise.all(scans.map((each) => each(desk, described, isWanted)))).flat();
   } catch (error) {
     return [{ consumer: described.consumer, ...unknownStatus(error), foundBy: {} }];
   }

@@ -11,11 +11,12 @@ export const messagesText = (range: Range): string =>
 
 /** `heldNumbers` are the lowest held numbers, if the caller has read them. */
 export function describeStream(stream: StreamView, heldNumbers: readonly number[] = []): string {
-  const { status, next, held, attempts, poison, uncountedFailures } = stream;
+  const { status, next, held, attempts, poison, uncountedFailures, lastError } = stream;
+  const cause = lastError && lastErrorText(lastError.code, lastError.text);
   const later = heldNumbers.filter((number) => number > next);
   if (poison !== undefined) return `Blocked: message ${next} failed with ${poison.code}: ${poison.text}`;
   if (uncountedFailures !== undefined)
-    return `Message ${next} has failed ${timesText(uncountedFailures)} without using an attempt. The log has the cause.`;
+    return `Message ${next} has failed ${timesText(uncountedFailures)} without using an attempt. ${cause ?? 'The log has the cause.'}`;
   // The sweep may not have marked a new gap yet.
   if (status === 'waiting' || (heldNumbers[0] ?? next) > next) {
     const missing = messagesText({ from: next, to: (later[0] ?? next + 1) - 1 });
@@ -24,11 +25,14 @@ export function describeStream(stream: StreamView, heldNumbers: readonly number[
   if (status === 'running') return `Handling message ${next}.`;
   if (status === 'stalled')
     return `The process that handled message ${next} stopped. The next sweep retries it.`;
-  if (attempts > 0) return `Message ${next} has failed ${timesText(attempts)} and will be retried.`;
+  if (attempts > 0)
+    return `Message ${next} has failed ${timesText(attempts)} and will be retried.${cause ? ` ${cause}` : ''}`;
   return status === 'idle'
     ? `Up to date; message ${next} is next.`
     : `The next sweep continues with message ${next}.`;
 }
+
+export const lastErrorText = (code: string, text: string): string => `Last error: ${code}: ${text}`;
 
 export const timesText = (count: number): string => (count === 1 ? 'once' : `${count} times`);
 

@@ -1,0 +1,54 @@
+/**
+ * The last error of each failing message, for Desk. Subscribers run in the user's process, so `guarantees()` posts their
+ * errors to the stack. Only messages that are still in their subscription are reported.
+ */
+import { decodeJson } from '../input/index.js';
+import type { PubsubLook } from '../pubsub/look.ts';
+
+type Failure = Readonly<{ code: string; error: string }>;
+
+export type HandlerFailures = Readonly<{
+  /** Returns false if the body is not a failure. */
+  add(body: Buffer): boolean;
+  /** Oldest message first. */
+  of(consumer: string, subscriptions: readonly string[]): readonly object[];
+}>;
+
+const MAX_MESSAGES = 1_000;
+const MAX_TEXT_LENGTH = 300;
+
+export function handlerFailures(pubsub: PubsubLook | undefined): HandlerFailures {
+  const failures = new Map<string, Failure>();
+  return {
+    add(body) {
+      const { consumer, messageId, code, error } = fieldsOf(body);
+      if (typeof consumer !== 'string' || typeof messageId !== 'string') return false;
+      if (typeof code !== 'string' || typeof error !== 'string') return false;
+      const key = keyOf(consumer, messageId);
+      failures.delete(key);
+      failures.set(key, { code: code.slice(0, MAX_TEXT_LENGTH), error: error.slice(0, MAX_TEXT_LENGTH) });
+      const [oldest] = failures.keys();
+      if (failures.size > MAX_MESSAGES && oldest !== undefined) failures.delete(oldest);
+      return true;
+    },
+    of: (consumer, subscriptions) =>
+      subscriptions
+        .flatMap((name) => pubsub?.waiting(name, MAX_MESSAGES) ?? [])
+        .flatMap(({ message: { messageId, attributes }, failures: count }) => {
+          const failure = failures.get(keyOf(consumer, messageId));
+          // A reset reuses message IDs, so an entry applies only to a message that was nacked.
+          if (failure === undefined || count === 0) return [];
+          return [{ messageId, dedupId: attributes['dedupId'], failures: count, ...failure }];
+        }),
+  };
+}
+
+const keyOf = (consumer: string, messageId: string): string => JSON.stringify([consumer, messageId]);
+
+function fieldsOf(body: Buffer): Readonly<Record<string, unknown>> {
+  try {
+    return Object(decodeJson(body.toString(), 'the failure', String)) as Record<string, unknown>;
+  } catch {
+    return {};
+  }
+}

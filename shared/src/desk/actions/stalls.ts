@@ -1,0 +1,126 @@
+/** The overview's lines about work that has not failed permanently, but is not moving. */
+import { STALLED_AFTER_MS } from '../../core/stall.ts';
+import { isStall } from '../../jobs/health.ts';
+import { pendingError, uncountedFailures } from '../../order/stream-state.ts';
+import type { ListedStream } from '../../order/stream-store.ts';
+import { idOf } from '../core/deployment.ts';
+import type { DescribedFunction } from '../core/description.ts';
+import type { Desk } from '../core/desk.ts';
+import { limitsOf, presentValue } from '../core/traffic.ts';
+import { type Link, link } from '../core/view.ts';
+import { DUE_AT_ANY_TIME } from '../diagnosis/scans.ts';
+import { lastErrorText, timesText } from '../diagnosis/stream-text.ts';
+import { countText } from './overview-counts.ts';
+import { possibleOrchestrators } from './sagas.ts';
+
+/** A failed read is ignored here, because the overview's counts read the same stores and report it. */
+export async function findStalls(desk: Desk): Promise<readonly Link[]> {
+  const reads = [
+    ...desk.description.functions.flatMap((described) => [
+      findStalledStreams(desk, described),
+      findFailingMessages(desk, described),
+      findUnreadReturns(desk, described),
+    ]),
+    ...possibleOrchestrators(desk).map((described) => findLateSagas(desk, described)),
+    findStalledJobs(desk),
+  ];
+  return (await Promise.all(reads.map((read) => read.catch(() => [])))).flat();
+}
+
+/** Each stream costs one read. Running streams are listed too, because they are due when their lease ends. */
+const MAX_STREAMS = 200;
+
+async function findStalledStreams(desk: Desk, described: DescribedFunction): Promise<readonly Link[]> {
+  if (described.streams === undefined) return [];
+  const { consumer } = described;
+  const listed: ListedStream[] = [];
+  let after: string | undefined;
+  do {
+    const query = { ...DUE_AT_ANY_TIME, limit: MAX_STREAMS, ...(after && { after }) };
+    const page = await desk.storesOf(described).streams.list(consumer, query);
+    listed.push(...page.streams);
+    after = page.next;
+  } while (after !== undefined && listed.length < MAX_STREAMS);
+  const [first, ...others] = listed.flatMap((stream) => {
+    const reason = stallOf(stream);
+    return reason === undefined ? [] : [{ key: stream.ref.key, reason }];
+  });
+  if (first === undefined) return [];
+  const subject =
+    others.length === 0 ? `stream ${first.key} is` : `stream ${first.key} and ${others.length} more are`;
+  return [
+    link(`${consumer}: ${subject} not moving. ${first.reason}`, 'streams show', { consumer, key: first.key }),
+  ];
+}
+
+function stallOf(stream: ListedStream): string | undefined {
+  if (!('state' in stream)) return 'Its document cannot be read.';
+  const { state, nowMs } = stream;
+  if (state.blocked !== null) return undefined;
+  const failures = state.attempts + uncountedFailures(state);
+  const error = pendingError(state);
+  if (failures > 0) {
+    const cause = error === undefined ? 'The log has the cause.' : lastErrorText(error.code, error.text);
+    return `Message ${state.last + 1} has failed ${timesText(failures)}. ${cause}`;
+  }
+  const isOverdue = nowMs - (state.readyAt ?? nowMs) > STALLED_AFTER_MS;
+  return isOverdue ? 'No sweep has continued it for over ten minutes.' : undefined;
+}
+
+async function findFailingMessages(
+  { cloud }: Desk,
+  { consumer }: DescribedFunction,
+): Promise<readonly Link[]> {
+  const messages = (await cloud.failingMessages?.(consumer)) ?? [];
+  return messages.slice(0, 1).map(({ messageId, code, error }) => {
+    const count = countText(messages.length, 'message is', 'messages are');
+    return link(`${consumer}: ${count} failing. ${lastErrorText(code, error)}`, 'lookup', {
+      q: messageId,
+      consumer,
+    });
+  });
+}
+
+async function findUnreadReturns(desk: Desk, described: DescribedFunction): Promise<readonly Link[]> {
+  const { consumer, kind, returnSubscription: source } = described;
+  if (source === undefined) return [];
+  const [backlog, oldestSeconds = 0] = await Promise.all([
+    presentValue(desk, { ...described, source }, 'backlog'),
+    presentValue(desk, { ...described, source }, 'oldest'),
+  ]);
+  const count = countText(backlog, 'retried or delayed message is', 'retried or delayed messages are');
+  if (count === undefined || oldestSeconds <= limitsOf(desk).oldest) return [];
+  const reader =
+    kind === 'subscriber'
+      ? `The program that runs ${consumer} must read it. guarantees() does that, but a program with guarded() must call receive() for it too.`
+      : `The function ${consumer} must receive it by push.`;
+  return [
+    link(`${consumer}: ${count} waiting in the subscription ${idOf(source)}. ${reader}`, 'doctor', {
+      consumer,
+    }),
+  ];
+}
+
+async function findLateSagas(
+  desk: Desk,
+  described: ReturnType<typeof possibleOrchestrators>[number],
+): Promise<readonly Link[]> {
+  const { consumer } = described;
+  const store = 'kind' in described ? desk.storesOf(described).sagas : desk.sagasOf(described);
+  const pages = await Promise.all(
+    Array.from({ length: store.shards ?? 0 }, async (_, shard) =>
+      store.due?.(consumer, shard, STALLED_AFTER_MS, 1),
+    ),
+  );
+  const [late] = pages.flatMap((page) => page?.items ?? []);
+  if (late === undefined) return [];
+  const text = `${consumer}: the timer of saga ${late.ref.saga}/${late.ref.id} is over ten minutes late. Check that the orchestrator is running.`;
+  return [link(text, 'sagas list', { consumer })];
+}
+
+async function findStalledJobs({ jobs }: Desk): Promise<readonly Link[]> {
+  const health = await (await jobs?.())?.queue.health?.();
+  return (health?.problems ?? [])
+    .filter(isStall)
+    .map(({ code, text }) => link(text, 'jobs list', { state: code === 'OLD_JOB' ? 'ready' : 'waiting' }));
+}
