@@ -35,7 +35,10 @@ export type Cleanup = Readonly<{
   deleteExpired(): Promise<number>;
   /** Counts written rows, and deletes a batch in the background when enough have been written. */
   wrote(rows?: number): void;
-  /** For sweeps, which also run when nothing is written. Deletes a batch once a minute, or each time while there is a backlog. Never rejects. */
+  /**
+   * For sweeps, which also run when this process writes nothing. Deletes a batch once a minute. A backlog is then deleted
+   * in the background, so that the cleanup keeps up with other writers and does not delay the sweep. Never rejects.
+   */
   ifDue(): Promise<void>;
 }>;
 
@@ -47,13 +50,22 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
   // The random start lets short-lived processes, taken together, delete at the same rate.
   let writesLeft = Math.ceil(Math.random() * WRITES_PER_BATCH);
   let dueAtMs = -Infinity;
+  const hasBacklog = (): boolean => dueAtMs === -Infinity;
   const run = async (): Promise<void> => {
     dueAtMs = clock.monotonic() + INTERVAL_MS;
     try {
       for (const statement of statements) if ((await deleteBatch(statement)) === BATCH) dueAtMs = -Infinity;
     } catch (error) {
+      // An earlier statement may have found a backlog, which must not repeat the failing one without a pause.
+      dueAtMs = clock.monotonic() + INTERVAL_MS;
       log.warn('Could not delete expired rows from Postgres.', { event, error: textOf(error) });
     }
+  };
+  let isCatchingUp = false;
+  const catchUp = async (): Promise<void> => {
+    isCatchingUp = true;
+    while (hasBacklog()) await run();
+    isCatchingUp = false;
   };
 
   return {
@@ -69,6 +81,7 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
     },
     async ifDue() {
       if (clock.monotonic() >= dueAtMs) await run();
+      if (!isCatchingUp) void catchUp();
     },
   };
 }
