@@ -9,6 +9,7 @@ import { type LogFields, silent } from '../../../shared/src/core/log.ts';
 import type { RelayStore } from '../../../shared/src/outbox/outbox-store.ts';
 import { postgresTail, type PostgresTailOptions } from '../../../shared/src/outbox/postgres/tail.ts';
 import { relay, type RelayOptions } from '../../../shared/src/outbox/relay.ts';
+import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 import { startSilenceableProxy } from '../servers/silenceable-proxy.ts';
 import { openOutbox } from './postgres-fixture.ts';
@@ -143,7 +144,44 @@ test('without wal_level=logical the relay warns once and polls', { skip }, async
   await write('polled', 'a');
   await until(() => published.length === 1 && counts.timers > 12);
   await stop();
-  assert.deepEqual(warnings, ['wal_level is replica. Set it to logical and restart Postgres.']);
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0]!, /^wal_level is replica\. Set it to logical .* cloudsql\.logical_decoding/);
+});
+
+test('the tail stops while it would count as a synchronous standby', { skip }, async (t) => {
+  const own = await startPostgres(binaries!, { wal_level: 'logical', synchronous_commit: 'local' });
+  t.after(own.close);
+  const { store, config, pool, createPublication, slots } = await openOutbox(t, own);
+  await createPublication();
+  const listStandbys = async (names: string): Promise<void> => {
+    await pool.query(`alter system set synchronous_standby_names = '${names}'`);
+    await pool.query('select pg_reload_conf()');
+  };
+  const { warnings, counts } = startRelay(t, store, { connection: config }, 10);
+  for (const [index, names] of ['*', 'any 1 (a, "PubSub-Guarantees tail")'].entries()) {
+    await listStandbys('tail');
+    await until(() => counts.starts > index);
+    await listStandbys(names);
+    await until(async () => warnings.at(-1)?.includes(names) && (await slots()).length === 0);
+    const { timers } = counts;
+    await until(() => counts.timers > timers + 4, 'the tail has tried again');
+    assert.equal(counts.starts, index + 1);
+  }
+});
+
+const pgbouncer = pgbouncerProgram();
+
+test('through PgBouncer the warning names --direct-url', {
+  skip: skip || (pgbouncer === undefined && 'no pgbouncer on this machine'),
+}, async (t) => {
+  const { store, config, createPublication } = await openOutbox(t, server!);
+  await createPublication();
+  const pooler = await startPgbouncer(pgbouncer!, { ...server!, config }, 2);
+  t.after(pooler.close);
+  const { warnings, counts } = startRelay(t, store, { connection: pooler.config });
+  await until(() => warnings.length + counts.starts > 0);
+  if (counts.starts > 0) return t.skip('this PgBouncer passes replication connections on');
+  assert.match(warnings[0]!, /--direct-url/);
 });
 
 test('a tail does not block the shutdown of Postgres, and resumes after a restart', { skip }, async (t) => {

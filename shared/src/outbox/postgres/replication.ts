@@ -7,6 +7,7 @@ import { inTime } from '../../async/time-limit.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { quote } from '../../postgres/names.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../postgres/pool.ts';
+import { checkNotStandby } from './standby.ts';
 
 type Stream = Readonly<{ config: object; schema: string; clock: Clock; onStart(): void; onCommit(): void }>;
 type Plugin = Parameters<LogicalReplicationService['subscribe']>[0];
@@ -17,8 +18,13 @@ const SILENCE_TIMEOUT_MS = 30_000;
 /** Creating a slot waits for open transactions. Without a limit, each abandoned attempt would keep a slot. */
 const SLOT_TIMEOUT_MS = 10_000;
 const CLOSE_TIMEOUT_MS = 1_000;
+const POOLER_ADVICE =
+  'If this address is a pooler such as PgBouncer, connect the tail to Postgres itself, with --direct-url or the option "connection".';
 /** https://www.postgresql.org/docs/current/errcodes-appendix.html */
 const ADVICE: Readonly<Record<string, string>> = {
+  // A pooler rejects a replication connection, or opens an ordinary one that does not know the commands.
+  '08P01': POOLER_ADVICE,
+  '42601': POOLER_ADVICE,
   '42501': 'Grant the right with "alter role NAME replication".',
   '55P03': 'A replication slot cannot be created until the open write transactions end.',
 };
@@ -30,16 +36,18 @@ export async function streamCommits(stream: Stream, signal: AbortSignal): Promis
     return new Error('A package is missing. Run "npm install pg-logical-replication".');
   if (signal.aborted) return signal.reason;
   const { config, schema, clock } = stream;
-  const service = new library.LogicalReplicationService(
-    {
-      application_name: 'pubsub-guarantees tail',
-      connectionTimeoutMillis: HANDSHAKE_TIMEOUT_MS,
-      ...config,
-      // A pool's `options.password` is not enumerable, so the spread drops it.
-      ...('password' in config && { password: config.password as string }),
-    },
-    { acknowledge: { auto: false, timeoutSeconds: 0 } },
-  );
+  const settings = {
+    application_name: 'pubsub-guarantees tail',
+    connectionTimeoutMillis: HANDSHAKE_TIMEOUT_MS,
+    ...config,
+    // A pool's `options.password` is not enumerable, so the spread drops it.
+    ...('password' in config && { password: config.password as string }),
+  };
+  const service = new library.LogicalReplicationService(settings, {
+    acknowledge: { auto: false, timeoutSeconds: 0 },
+  });
+  // A streaming connection accepts no queries, so a second one reads the server's settings.
+  let observer: Client | undefined;
   const ended = new AbortController();
   const end = (reason: unknown): void => ended.abort(reason);
   const removeAbortHandler = onAbort(signal, () => end(signal.reason));
@@ -54,7 +62,13 @@ export async function streamCommits(stream: Stream, signal: AbortSignal): Promis
   const plugin: Plugin = {
     name: 'pgoutput',
     options: {},
-    start: (client, slot) => startReplication(client, slot, schema),
+    async start(client, slot) {
+      ended.signal.throwIfAborted();
+      observer = new (client.constructor as typeof Client)(settings).on('error', end);
+      await observer.connect();
+      await checkNotStandby(observer);
+      await startReplication(client, slot, schema);
+    },
     // The relay reads rows from the table, so only the type matters:
     // https://www.postgresql.org/docs/current/protocol-logicalrep-message-formats.html
     parse: (message) => message.toString('latin1', 0, 1),
@@ -62,10 +76,20 @@ export async function streamCommits(stream: Stream, signal: AbortSignal): Promis
   service
     .subscribe(plugin, `outbox_tail_${randomBytes(8).toString('hex')}`)
     .then(() => end(new Error('Postgres ended the replication stream.')), end);
-  await confirmPositions(service, clock, ended);
+  await confirmPositions(service, clock, ended, async (position) => {
+    if (observer === undefined) return;
+    // A reload can change the setting at any time.
+    await checkNotStandby(observer);
+    await service.acknowledge(position, true);
+  });
   removeAbortHandler();
   // A failed close leaves nothing to clean up, because the slot ends with the connection.
-  await inTime(clock, CLOSE_TIMEOUT_MS, new AbortController().signal, service.stop()).catch(() => {});
+  await inTime(
+    clock,
+    CLOSE_TIMEOUT_MS,
+    new AbortController().signal,
+    Promise.all([service.stop(), observer?.end()]),
+  ).catch(() => {});
   return withAdvice(ended.signal.reason);
 }
 
@@ -78,7 +102,10 @@ async function startReplication(client: Client, slot: string, schema: string): P
         and tablename = 'outbox_row') as published`,
   );
   const [{ level, published } = {}] = rows;
-  if (level !== 'logical') throw new Error(`wal_level is ${level}. Set it to logical and restart Postgres.`);
+  if (level !== 'logical')
+    throw new Error(
+      `wal_level is ${level}. Set it to logical and restart Postgres. On Cloud SQL, turn on the flag cloudsql.logical_decoding instead, and on AlloyDB alloydb.logical_decoding.`,
+    );
   if (!published)
     throw new Error(
       `The publication is missing. Run: create publication ${quote(publication)} for table ${quote(schema)}.outbox_row with (publish = 'insert')`,
@@ -98,6 +125,7 @@ async function confirmPositions(
   service: LogicalReplicationService,
   clock: Clock,
   ended: AbortController,
+  confirm: (position: string) => Promise<void>,
 ): Promise<void> {
   let position = '0/0';
   let silentMs = 0;
@@ -115,7 +143,8 @@ async function confirmPositions(
     if (silentMs >= SILENCE_TIMEOUT_MS)
       ended.abort(new Error(`Postgres did not respond within ${SILENCE_TIMEOUT_MS / 1_000} s.`));
     if (ended.signal.aborted) return;
-    await service.acknowledge(position, true);
+    // Not awaited, so that a check without a reply counts as silence.
+    confirm(position).catch((error: unknown) => ended.abort(error));
   }
 }
 

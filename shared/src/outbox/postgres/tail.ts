@@ -25,6 +25,8 @@ const BACKOFF = { minMs: 200, maxMs: 30_000 };
  * `pg-logical-replication`, `wal_level = logical` and a publication:
  * `create publication outbox_tail for table outbox.outbox_row with (publish = 'insert')`.
  *
+ * The tail opens two connections. It does not run while `synchronous_standby_names` would count it as a standby.
+ *
  * If tailing fails, the relay logs one warning, keeps polling and reconnects with backoff. The replication slot is
  * temporary, so a stopped relay retains no WAL. Throws ConfigError `INVALID_OPTION`.
  *
