@@ -114,7 +114,7 @@ if (binaries === undefined) {
       );
       assert.deepEqual(
         rows.map(({ v }) => v),
-        [1, 2, 1, 1],
+        [1, 2, 3, 1, 1],
       );
     });
 

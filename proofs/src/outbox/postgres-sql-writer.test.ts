@@ -1,6 +1,8 @@
-/** The view `outbox` and the function `outbox_send`, on a real Postgres with the real relay. */
+/** The table `outbox` and the function `outbox_send`, on a real Postgres with the real relay. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { silent } from '../../../shared/src/core/log.ts';
 import { shardOf, SHARDS } from '../../../shared/src/core/shards.ts';
@@ -279,6 +281,69 @@ test('SQL writes the outbox', {
     assert.deepEqual(rows, [{ id: 'e' }]);
     assert.equal((await publish()).length, 1);
   });
+
+  await suite.test('an ordering key keeps the order without numbering the messages', async () => {
+    const { schema, publish } = await open();
+    const { rows } = await pool.query(
+      `select number from generate_series(1, 40) n,
+        ${schema}.outbox_send('order', n::text, n::text, ordering_key => 'a', attributes => '{"delay": "1"}')`,
+    );
+    assert.deepEqual(new Set(rows.map(({ number }) => number)), new Set([null]));
+    assert.deepEqual(
+      (await publish()).map(({ data, attributes, orderingKey }) => [Number(data), attributes, orderingKey]),
+      range(40).map((n) => [n, { delay: '1', dedupId: String(n) }, 'a']),
+    );
+  });
+
+  await suite.test(
+    'serializable inserts for different aggregates do not conflict in the table',
+    async (t) => {
+      const { schema, insert } = await open();
+      await pool.query(`analyze ${schema}.outbox`);
+      const client = await connect(t);
+      await client.query(
+        `begin isolation level serializable; ${insert(`values ('e', 'order', '1', 'T', '1')`)}`,
+      );
+      const { rowCount } = await client.query(
+        `select from pg_locks where mode = 'SIReadLock' and relation = '${schema}.outbox'::regclass`,
+      );
+      await client.query('rollback');
+      assert.equal(rowCount, 0);
+    },
+  );
+
+  await suite.test(
+    'the tables of cd87276a work, and store inserts in replica mode once migrated',
+    async (t) => {
+      await pool.query('create database released');
+      const { host, port, user } = server.config;
+      const dump = readFileSync(
+        new URL('../../releases/cd87276a/stored/postgres/schema.sql', import.meta.url),
+      );
+      const target = `postgresql://${user}@${host}:${port}/released`;
+      execFileSync(join(binaries.folder, 'psql'), ['-q', '-v', 'ON_ERROR_STOP=1', target], { input: dump });
+      const released = poolOf({ ...server.config, database: 'released' });
+      t.after(() => released.end());
+      const store = postgresOutbox(released, { projectId: 'shop' });
+      const message = { topic: 'order', data: Buffer.from('1'), attributes: {} };
+      await inTransaction(released, (tx) => outbox(store).send(tx, message, { sequenceKey: 'order:1' }));
+
+      await migrateOutbox(released, { grants: [user] });
+      await inTransaction(released, async (tx) => {
+        await tx.query('set local session_replication_role = replica');
+        const { rows } = await tx.query(
+          `insert into outbox.outbox values ('e', 'order', '1', 'T', '2') returning id`,
+        );
+        assert.deepEqual([rows, (await tx.query('table outbox.outbox')).rows], [[{ id: 'e' }], []]);
+      });
+      const publisher = memoryPublisher();
+      await relay(store, publisher).sweep({ signal: t.signal });
+      assert.deepEqual(
+        publisher.published.map(({ attributes }) => attributes['sequence']),
+        ['1', '2'],
+      );
+    },
+  );
 
   await suite.test('TypeScript runs on version 1, and the migration keeps a table named outbox', async () => {
     const schema = 'public';

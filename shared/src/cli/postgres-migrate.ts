@@ -2,7 +2,7 @@
 import { CLAIM_TABLES } from '../dedup/postgres/tables.ts';
 import { INBOX_TABLES } from '../dedup/postgres-inbox/tables.ts';
 import { jobsPlan } from '../jobs/postgres/plan.ts';
-import { OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
+import { OUTBOX_NOTICE, OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
 import { migrationScript } from '../postgres/migration-script.ts';
 import { type MigrationPlan, migrateStore, storePlan } from '../postgres/migrations.ts';
 import { SAGA_TABLES } from '../sagas/postgres/tables.ts';
@@ -19,7 +19,8 @@ export type StoreName = keyof typeof TABLES;
 type MigrateLine = Database & Readonly<{ store: StoreName; grants: readonly string[]; print?: boolean }>;
 
 function printPlans(plans: readonly MigrationPlan[]): Printed {
-  const sql = migrationScript(plans);
+  const hasOutbox = plans.some(({ table }) => table === OUTBOX_TABLES.table);
+  const sql = migrationScript(plans) + (hasOutbox ? `\n-- ${OUTBOX_NOTICE}` : '');
   return { object: { sql }, lines: sql.split('\n') };
 }
 
@@ -30,7 +31,10 @@ export async function runMigrate(line: MigrateLine): Promise<Printed> {
   const { pool, close } = await openDatabase(line, 2);
   const migrate = async (): Promise<Printed> => {
     await migrateStore(pool, { schema, grants }, TABLES[store]);
-    return { object: { migrated: true }, lines: [`Schema "${schema}" is up to date.`] };
+    return {
+      object: { migrated: true },
+      lines: [`Schema "${schema}" is up to date.`, ...(store === 'outbox' ? [OUTBOX_NOTICE] : [])],
+    };
   };
   return closeAfter(migrate(), close);
 }

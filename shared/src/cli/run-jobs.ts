@@ -10,6 +10,7 @@ import {
 } from '../jobs/job-views.ts';
 import type { DeadJob } from '../jobs/job-store.ts';
 import type { Jobs } from '../jobs/jobs.ts';
+import { OUTBOX_NOTICE } from '../outbox/postgres/tables.ts';
 import { columns, type Printed, shown } from './usage.ts';
 
 /** The features that have their own tables in Postgres. */
@@ -94,7 +95,10 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
     }
     case 'migrate':
       await migrate(command.grants, command.also);
-      return { object: { migrated: true }, lines: ['The database is up to date.'] };
+      return {
+        object: { migrated: true },
+        lines: ['The database is up to date.', ...(command.also.includes('outbox') ? [OUTBOX_NOTICE] : [])],
+      };
   }
 }
 

@@ -63,7 +63,7 @@ const LIMIT_MS = 5_000;
 
 /**
  * Creates or upgrades the outbox tables. Several processes may call it at once. Rejects with `STORE_UNAVAILABLE` if the
- * database is unreachable.
+ * database is unreachable. Release ac5f078a cannot use the migrated tables, so upgrade its processes first.
  *
  * @example
  * await migrateOutbox(new Pool(), { schema: 'outbox', grants: ['worker'] });

@@ -7,7 +7,9 @@
  * A topic ID is stored as it is, and the relay resolves it in its own project. The database therefore needs no settings,
  * and one migration serves every environment.
  *
- * These statements are migration 2. After its release, a change to them or to an imported limit needs a new migration.
+ * These statements are migration 2, and migration 3 replaces `outbox_send` in databases that have an earlier body. A change
+ * to them or to an imported limit needs a new migration. Never overload a function: `migrate --grant` of release
+ * cd87276a names it without its arguments, and would fail.
  */
 import { PUBLISHED_ATTRIBUTES } from '../../core/attributes.ts';
 import { LIMITS } from '../../core/message.ts';
@@ -20,7 +22,7 @@ export const MAX_MESSAGE_BYTES = 1_040_000;
 export const SQL_WRITER_FUNCTIONS = ['outbox_send', 'outbox_hash', 'outbox_check'];
 
 /** The caller's search path must not select the functions and operators that a body uses. */
-const FIXED_PATH = 'set search_path = pg_catalog, pg_temp';
+export const FIXED_PATH = 'set search_path = pg_catalog, pg_temp';
 /** https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names */
 const TOPIC = '^(projects/[^/[:space:]]+/topics/)?(?![Gg][Oo][Oo][Gg])[A-Za-z][A-Za-z0-9_.~+%-]{2,254}$';
 const OWN_ATTRIBUTES = `'{dedupId,sequence,sequenceKey,sequenceEpoch}'::text[]`;
@@ -105,14 +107,19 @@ const LIMIT_KEYS = `
     end if;`;
 
 /**
- * TypeScript writers wait for the advisory lock. Under REPEATABLE READ, `for update` and `on conflict` turn a counter
- * that is newer than the snapshot into a serialization failure, which callers already retry.
+ * The relay keeps the order only within a stream, so an ordering key without a sequence key gets a stream of its own. Its
+ * numbers are not published. TypeScript writers don't share its counter, so it needs no advisory lock.
  */
-const lockCounter = (name: string, s: string): string => `
-    perform pg_advisory_xact_lock(hashtextextended('${name} ' || sequence_key, 1));
-    insert into ${s}.outbox_counter (key, epoch, next, outboxed) values (sequence_key, gen_random_uuid(), 1, 0)
+const STREAM_KEY = `coalesce(sequence_key, 'ordering_key:' || substring(topic from '[^/]+$') || ':' || ordering_key)`;
+
+/**
+ * Under REPEATABLE READ, `for update` and `on conflict` turn a counter that is
+ * newer than the snapshot into a serialization failure, which callers already retry.
+ */
+const lockCounter = (s: string): string => `
+    insert into ${s}.outbox_counter (key, epoch, next, outboxed) values (stream_key, gen_random_uuid(), 1, 0)
       on conflict (key) do nothing;
-    select * into strict head from ${s}.outbox_counter c where c.key = sequence_key for update;`;
+    select * into strict head from ${s}.outbox_counter c where c.key = stream_key for update;`;
 
 /** Reads the layout of `encodeMessage`. A header is shorter than a row, so the first byte of its length is 0. */
 const compareWithFirst = (s: string): string => `
@@ -126,14 +133,15 @@ const compareWithFirst = (s: string): string => `
       using errcode = 'unique_violation', detail = format('The id is %L.', id);
   end if;`;
 
-const sendFunction = (name: string, s: string): string => `
-create function ${s}.outbox_send(topic text, payload anycompatible, id text default null,
+export const sendFunction = (name: string, s: string): string => `
+create or replace function ${s}.outbox_send(topic text, payload anycompatible, id text default null,
   sequence_key text default null, attributes jsonb default null, ordering_key text default null,
   out number bigint, out is_repeat boolean) language plpgsql volatile ${FIXED_PATH} as $$
 #variable_conflict use_variable
 declare
   head ${s}.outbox_counter;
   earlier ${s}.outbox_row;
+  stream_key text := ${STREAM_KEY};
   locked_keys text;
   key_mark text;
   max_keys bigint;
@@ -150,12 +158,18 @@ begin${READ_PAYLOAD}
   perform ${s}.outbox_check(topic, id, sequence_key, attributes, ordering_key);
   row_id := translate(encode(${s}.outbox_hash('outbox sql', id), 'base64'), '+/=', '-_');
   attributes := attributes || jsonb_build_object('dedupId', id);
-  if sequence_key is null then
+  if sequence_key is not null then${LIMIT_KEYS}
+    -- TypeScript writers wait for this lock.
+    perform pg_advisory_xact_lock(hashtextextended('${name} ' || sequence_key, 1));
+  end if;
+  if stream_key is null then
     shard_hash := ${s}.outbox_hash('shard', row_id);
-  else${LIMIT_KEYS}${lockCounter(name, s)}
+  else${lockCounter(s)}
+    shard_hash := ${s}.outbox_hash('shard', format('[%s,%s]', to_json(stream_key), to_json(head.epoch)));
+  end if;
+  if sequence_key is not null then
     attributes := attributes
       || jsonb_build_object('sequence', head.next::text, 'sequenceKey', sequence_key, 'sequenceEpoch', head.epoch);
-    shard_hash := ${s}.outbox_hash('shard', format('[%s,%s]', to_json(sequence_key), to_json(head.epoch)));
   end if;
 
   now_ms := floor(extract(epoch from clock_timestamp()) * 1000);
@@ -170,17 +184,17 @@ begin${READ_PAYLOAD}
 
   -- The shard count divides 256, so the last of the hash's first four bytes decides.
   insert into ${s}.outbox_row (id, topic, message, key, epoch, number, after, slot_count, shard, created_ms, due_ms)
-    values (row_id, topic, stored, sequence_key, head.epoch, head.next, head.outboxed, 1,
+    values (row_id, topic, stored, stream_key, head.epoch, head.next, head.outboxed, 1,
       get_byte(shard_hash, 3) % ${SHARDS}, now_ms, now_ms)
     on conflict on constraint outbox_row_pkey do nothing;
   is_repeat := not found;
   if not is_repeat then
-    number := head.next;
-    update ${s}.outbox_counter c set next = head.next + 1, outboxed = head.next where c.key = sequence_key;
+    number := case when sequence_key is not null then head.next end;
+    update ${s}.outbox_counter c set next = head.next + 1, outboxed = head.next where c.key = stream_key;
     return;
   end if;
 ${compareWithFirst(s)}
-  number := earlier.number;
+  number := header -> 'attributes' ->> 'sequence';
 end $$`;
 
 const triggerFunction = (s: string): string => `

@@ -6,10 +6,15 @@
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
-import { SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
+import { insertTable } from './insert-table.ts';
+import { sendFunction, SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
 
-/** Version 2 adds only the SQL writer, so the TypeScript store also runs on version 1. */
-export const OUTBOX_VERSION = 2;
+/** Versions 2 and 3 change only the SQL writer, so the TypeScript store also runs on version 1. */
+export const OUTBOX_VERSION = 3;
+
+/** For `migrate`. That release accepts only versions 1 and 2. */
+export const OUTBOX_NOTICE =
+  'Version 3 of the outbox schema stops processes of release ac5f078a. Upgrade any that use this outbox.';
 
 /** The `owner` prefix of a lease that the writer got with its commit. */
 export const WRITERS = 'writer/';
@@ -71,7 +76,11 @@ export const OUTBOX_TABLES: StoreTables = {
   table: 'outbox_version',
   migrations: (schema) => [
     { version: 1, statements: outboxTables(schema) },
-    { version: OUTBOX_VERSION, statements: sqlWriter(schema) },
+    { version: 2, statements: sqlWriter(schema) },
+    {
+      version: OUTBOX_VERSION,
+      statements: [sendFunction(schema, quote(schema)), ...insertTable(quote(schema))],
+    },
   ],
   privileges: {
     tables: {
