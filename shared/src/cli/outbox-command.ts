@@ -64,7 +64,7 @@ const STREAM = {
 
 const LIST = command({
   name: 'outbox list',
-  summary: 'List blocked streams, and unordered rows that failed permanently.',
+  summary: 'List the streams and rows that are blocked, failed or being retried.',
   example: '--page-size 20',
   parameters: { pageSize: p.PAGE_SIZE },
   read: ({ pageSize }) => ({ kind: 'list', limit: pageSize }),

@@ -1,7 +1,7 @@
 /** Runs the `outbox` commands and formats their output. */
 import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
-import type { RelayStore, OutboxFailures, RetryingStream } from '../outbox/outbox-store.ts';
+import type { RelayStore, OutboxFailures, RetryingRow, RetryingStream } from '../outbox/outbox-store.ts';
 import type { StreamRef } from '../outbox/rows.ts';
 import { columns, type Printed, shown } from './usage.ts';
 
@@ -17,9 +17,19 @@ export async function runOutbox(store: RelayStore, command: OutboxCommand): Prom
       const failures = await store.listFailures(command.limit);
       const streams = failures.streams.map(({ ref, sent, blocked }) => ({ ...ref, sent, ...blocked }));
       const retrying = await store.listRetrying?.(command.limit);
-      const lines = [...failureLines(failures), ...retryingLines(retrying ?? [])];
+      const retryingRows = await store.listRetryingRows?.(command.limit);
+      const lines = [
+        ...failureLines(failures),
+        ...retryingLines(retrying ?? []),
+        ...retryingRowLines(retryingRows ?? []),
+      ];
       return {
-        object: { streams, rows: failures.rows, ...(retrying && { retrying }) },
+        object: {
+          streams,
+          rows: failures.rows,
+          ...(retrying && { retrying }),
+          ...(retryingRows && { retryingRows }),
+        },
         lines: lines.length > 0 ? lines : ['No blocked streams or failed rows.'],
       };
     }
@@ -76,6 +86,15 @@ function retryingLines(streams: readonly RetryingStream[]): readonly string[] {
   return [
     `These streams are being retried. Fix the error in the relay's log, or run "outbox skip KEY NUMBER".`,
     ...columns([['KEY', 'NUMBER', 'ATTEMPTS', 'EPOCH', 'TOPIC'], ...cells]),
+  ];
+}
+
+function retryingRowLines(rows: readonly RetryingRow[]): readonly string[] {
+  if (rows.length === 0) return [];
+  const cells = rows.map(({ id, attempts, topic }) => [shown(id), String(attempts), shown(topic)]);
+  return [
+    `These unordered rows are being retried. Fix the error in the relay's log.`,
+    ...columns([['ROW', 'ATTEMPTS', 'TOPIC'], ...cells]),
   ];
 }
 

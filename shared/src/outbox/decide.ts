@@ -38,6 +38,13 @@ export function pauseOf(attempts: number, error: unknown, { retryMinMs, retryMax
   return Math.max(pauseAfter(attempts, { minMs: retryMinMs, maxMs: retryMaxMs }), askedPauseOf(error));
 }
 
+/** With the default backoff, a row has then failed for at least 15 seconds. Fewer failures need no operator. */
+const STALLED_ATTEMPTS = 5;
+
+/** The `event` field of the warning about a row that will be retried. */
+export const stallEvent = (attempts: number): Readonly<{ event?: string }> =>
+  attempts >= STALLED_ATTEMPTS ? { event: 'outbox_stalled' } : {};
+
 /** Longest text of an error that is stored. */
 const TEXT_CHARACTERS = 1_000;
 

@@ -9,9 +9,10 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs } from '../core/clock.ts';
 import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { released, next, type Availability } from './decide.ts';
+import { released, next, stallEvent, type Availability } from './decide.ts';
 import { load } from './large.ts';
 import type { StreamRow, StreamWrite } from './outbox-store.ts';
+import { isLastPage, limitAfter, MAX_PAGE_BYTES } from './pages.ts';
 import type { StreamRef } from './rows.ts';
 import { commit, type DrainPorts, type Held, acquire, unpark } from './stream-lease.ts';
 import { recordPublished, recordFailure } from './metrics.ts';
@@ -66,20 +67,20 @@ async function drainOnce(
   signal: AbortSignal,
   progress: (sent: number) => void,
 ): Promise<Drained & Readonly<{ held?: Held }>> {
-  const { store, clock, leaseMs, pageSize } = ports;
+  const { clock, leaseMs, pageSize } = ports;
   const held = await acquire(ports, ref);
   if ('kind' in held) return { ...held, published: 0 };
   let published = 0;
   let createdMs: number | undefined;
+  // After a failure only the first row is read, because it will probably fail again.
+  let limit = held.state.attempts > 0 ? 1 : pageSize;
   for (;;) {
-    // After a failure only the first row is read, because it will probably fail again.
-    const limit = held.state.attempts > 0 ? 1 : pageSize;
-    const rows = await store.after(ref, held.state.sent, limit);
+    const rows = await readPage(ports, ref, held, limit);
     createdMs ??= rows.find(({ isSent }) => !isSent)?.createdMs;
     const run = await publishRun(ports, rows, held, signal);
     published += run.ids.length;
     const isOver = signal.aborted || elapsedMs(clock, held.since) >= leaseMs;
-    const isLast = run.failure !== undefined || isOver || (!run.isCut && rows.length < limit);
+    const isLast = run.failure !== undefined || isOver || (!run.isCut && isLastPage(rows, limit));
     const nowMs = storeTime(ports, held);
     const write: StreamWrite = isLast
       ? released(held.state, run.sent, run.failure, nowMs, ports)
@@ -89,6 +90,7 @@ async function drainOnce(
       return { kind: 'stopped', sent: held.state.sent, published, createdMs };
     if (!isLast) {
       progress(run.sent);
+      limit = limitAfter(rows, pageSize);
       continue;
     }
     if (run.failure !== undefined)
@@ -99,6 +101,23 @@ async function drainOnce(
         createdMs,
       };
     return { kind: isOver ? 'stopped' : 'drained', sent: run.sent, published, createdMs, held };
+  }
+}
+
+/** A failed read of several rows is stored as an attempt, so that the next run, in any process, reads only one row. */
+async function readPage(
+  ports: DrainPorts,
+  ref: StreamRef,
+  held: Held,
+  limit: number,
+): Promise<readonly StreamRow[]> {
+  try {
+    return await ports.store.after(ref, held.state.sent, limit, MAX_PAGE_BYTES);
+  } catch (error) {
+    const write = { ...released(held.state, held.state.sent, undefined, 0, ports), attempts: 1 };
+    // If this write fails too, the store is down, and the read's error reports that.
+    if (limit > 1) await commit(ports, ref, held, write, []).catch(() => {});
+    throw error;
   }
 }
 
@@ -158,7 +177,10 @@ function report(
     error: textOf(error),
   };
   if (blocked === undefined)
-    return log.warn('Could not publish an outbox row. Its stream waits for the retry.', fields);
+    return log.warn('Could not publish an outbox row. Its stream waits for the retry.', {
+      ...stallEvent(attempts),
+      ...fields,
+    });
   log.error(
     'An outbox row failed permanently and has blocked its stream. Resume the stream or skip the row.',
     {

@@ -7,6 +7,8 @@ import { identifierHash } from '../core/hash.ts';
 import { checkOptions, required, type Shape, text, whole } from '../core/options.ts';
 import { drain } from './drain.ts';
 import { load } from './large.ts';
+import type { StreamRow } from './outbox-store.ts';
+import { MAX_PAGE_BYTES, readPages } from './pages.ts';
 import type { Row, StreamRef } from './rows.ts';
 import type { DrainPorts } from './stream-lease.ts';
 
@@ -43,10 +45,12 @@ export function gapRepair(ports: DrainPorts): GapRepair {
       const until = clock.monotonic() + LIMIT_MS;
       const done: number[] = [];
       const isOver = (): boolean => clock.monotonic() >= until;
-      let last = from - 1;
       let fresh: number | undefined;
-      while (last < to && done.length < ROWS) {
-        const rows = await store.after(ref, last, pageSize);
+      const pages = readPages<StreamRow>(pageSize, async (last, limit) => {
+        const number = last?.place.number ?? from - 1;
+        return number < to && done.length < ROWS ? store.after(ref, number, limit, MAX_PAGE_BYTES) : [];
+      });
+      for await (const rows of pages) {
         for (const row of rows) {
           const { number } = row.place;
           if (number > to || done.length >= ROWS || isOver()) return done;
@@ -57,9 +61,7 @@ export function gapRepair(ports: DrainPorts): GapRepair {
             if (number > fresh) throw stillPending(key, number);
             done.push(number);
           }
-          last = number;
         }
-        if (rows.length < pageSize) return done;
       }
       return done;
     },

@@ -38,12 +38,13 @@ export type OutboxWriter<Tx> = Readonly<{
   neverReruns?: boolean;
   /**
    * Reads the first row that an earlier run of this call may have committed, and the key's counter. The commit must
-   * fail if either has changed.
+   * fail if either has changed. `isUnique` means that no other call can have this row ID.
    */
   readSlot(
     transaction: Tx,
     firstRow: string,
     key: string | undefined,
+    isUnique?: boolean,
   ): Promise<Readonly<{ committed?: Written; head?: CounterHead; transactionId?: string | undefined }>>;
   /**
    * Creates the rows as pending with the store's commit time, and moves the counter to `head`. `head.isNew` creates the
@@ -187,8 +188,11 @@ export type RelayStore = Readonly<{
     sent: readonly string[],
     selection?: Readonly<{ parked?: readonly string[]; isOver?: true; isSkipped?: true }>,
   ): Promise<string | undefined>;
-  /** Returns up to `limit` of the stream's rows above `number`, in ascending order and with strong consistency. */
-  after(ref: StreamRef, number: number, limit: number): Promise<readonly StreamRow[]>;
+  /**
+   * Returns up to `limit` of the stream's rows above `number`, in ascending order and with strong consistency. It may
+   * stop after the row with which the messages reach `maxBytes`, but not earlier.
+   */
+  after(ref: StreamRef, number: number, limit: number, maxBytes?: number): Promise<readonly StreamRow[]>;
   /** Returns the stream of the key's current counter, or undefined if the key has no counter. */
   streamOf(key: string): Promise<StreamRef | undefined>;
 
@@ -233,18 +237,23 @@ export type RelayStore = Readonly<{
   ): Promise<void>;
   /** Returns the status of the first row whose ID has this prefix, or undefined. The read is strongly consistent. */
   first(prefix: string): Promise<FirstRow | undefined>;
-  /** Returns the group's rows after `id`, in order. Rejects with `UNREADABLE_ROW` if one is unreadable. */
-  behind(group: string, id: string, limit: number): Promise<readonly Row[]>;
+  /** Returns the group's rows after `id`, in order and limited as in `after`. Rejects with `UNREADABLE_ROW` if one is unreadable. */
+  behind(group: string, id: string, limit: number, maxBytes?: number): Promise<readonly Row[]>;
   /** Returns up to `limit` failed rows and up to `limit` blocked streams, newest first. */
   listFailures(limit: number): Promise<OutboxFailures>;
   /** Streams whose next row has failed and will be tried again, most attempts first. A store may return only a sample. */
   listRetrying?(limit: number): Promise<readonly RetryingStream[]>;
+  /** The same for unordered rows. */
+  listRetryingRows?(limit: number): Promise<readonly RetryingRow[]>;
   /** Makes a failed row pending again. Returns false if no failed row has this ID. */
   reopen(id: string): Promise<boolean>;
 }>;
 
 /** A stream whose next row has failed and will be tried again. */
 export type RetryingStream = StreamRef & Readonly<{ number: number; attempts: number; topic: string }>;
+
+/** An unordered row that has failed and will be tried again. */
+export type RetryingRow = Readonly<{ id: string; attempts: number; topic: string }>;
 
 /** Blocked streams and failed rows of an outbox, for an operator. */
 export type OutboxFailures = Readonly<{

@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { hashOf } from '../core/hash.ts';
+import { consoleLog } from '../core/log.ts';
 import { LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
@@ -162,6 +163,15 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   });
   const apart = new WeakMap<OutgoingMessage, PayloadRef>();
   const calls = callsOf<Tx>(newId, writer.neverReruns);
+  let hasWarned = false;
+  const warnOfOrderingKey = (messages: readonly OutgoingMessage[]): void => {
+    if (hasWarned || !messages.some(({ orderingKey }) => orderingKey)) return;
+    hasWarned = true;
+    consoleLog().warn(
+      'An outbox message has an orderingKey but no sequenceKey, so it may be published out of order. Pass the same value as sequenceKey.',
+      { event: 'outbox_order_not_kept' },
+    );
+  };
 
   const reserve: Outbox<Tx>['reserve'] = async (transaction, slot = {}) => {
     isObject('transaction', transaction);
@@ -172,7 +182,13 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     const { call, isLatest } = calls(transaction, slot);
     const rowId = (index: number): string =>
       hashOf('outbox', sequenceKey ?? '', sequenceKey === undefined ? '' : 'key', call, String(index));
-    const { committed, head, transactionId } = await writer.readSlot(transaction, rowId(0), sequenceKey);
+    const isUnique = id === undefined && writer.neverReruns === true;
+    const { committed, head, transactionId } = await writer.readSlot(
+      transaction,
+      rowId(0),
+      sequenceKey,
+      isUnique,
+    );
     let isAdded = false;
     return {
       isRepeat: committed !== undefined,
@@ -187,6 +203,7 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
           rowOf(rowId(index), message, limits, place, apart.get(message));
         if (sequenceKey === undefined) {
           const rows = messages.map((message, index) => rowAt(message, index));
+          warnOfOrderingKey(messages);
           const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
           isAdded = true;
           writer.writeSlot(transaction, { rows, transactionId, ...(relay !== undefined && { lease }) });

@@ -47,7 +47,7 @@ export async function attempt<Result>(
     return await work();
   } catch (error) {
     failed(error);
-    const failure = { code: codeOf(error), error: textOf(error) };
+    const failure = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
     log.warn('Could not relay outbox rows. A later pass will try again.', { ...fields, ...failure });
     return undefined;
   }

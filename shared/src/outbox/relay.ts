@@ -76,7 +76,7 @@ export type RelayOptions = Readonly<{
    * value shorter than a publish causes duplicates. Use `0ms` if no writer calls `afterCommit`.
    */
   grace?: Duration;
-  /** How many rows of one stream are read at a time (default 25, at least 1). Each row can take 1 MB of memory. */
+  /** How many rows of one stream are read at a time (default 25, at least 1). Fewer are read if they exceed 2 MB. */
   pageSize?: number;
   /** Generates lease IDs (default: random UUIDs). */
   newId?: () => string;
@@ -161,7 +161,7 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     try {
       return await work();
     } catch (error) {
-      const failure = { code: codeOf(error), error: textOf(error) };
+      const failure = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
       log.warn('Could not publish outbox rows. A later pass will try again.', { ...fields, ...failure });
       return undefined;
     }

@@ -8,9 +8,10 @@
 import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs, momentOf } from '../core/clock.ts';
 import { codeOf, textOf, TransientError } from '../core/errors.ts';
-import { permanentFailureOf, pauseOf } from './decide.ts';
+import { permanentFailureOf, pauseOf, stallEvent } from './decide.ts';
 import { load } from './large.ts';
 import type { ClaimedRow, Takeover } from './outbox-store.ts';
+import { MAX_PAGE_BYTES, readPages } from './pages.ts';
 import type { DrainPorts } from './stream-lease.ts';
 import type { Row } from './rows.ts';
 import { recordPublished, recordFailure } from './metrics.ts';
@@ -110,14 +111,17 @@ type Run = Readonly<{
 
 /** Publishes the row and then the later rows of its group, page by page. */
 async function publishRun(ports: DrainPorts, row: Row, seen: Seen, isOver: () => boolean): Promise<Run> {
-  const done: string[] = [];
-  for (let rows: readonly Row[] = [row]; rows.length > 0; ) {
+  const first = await publishAll(ports, [row], seen, isOver);
+  const { group } = row;
+  if (first.at !== undefined || group === undefined) return first;
+  const done = [...first.done];
+  const pages = readPages<Row>(ports.pageSize, (last, limit) =>
+    ports.store.behind(group, (last ?? row).id, limit, MAX_PAGE_BYTES),
+  );
+  for await (const rows of pages) {
     const run = await publishAll(ports, rows, seen, isOver);
     done.push(...run.done);
     if (run.at !== undefined) return { ...run, done };
-    const last = done.at(-1);
-    if (row.group === undefined || last === undefined) break;
-    rows = await ports.store.behind(row.group, last, ports.pageSize);
   }
   return { done, isFailed: false };
 }
@@ -154,8 +158,9 @@ async function setAside(
   const attempts = (at.id === row.id ? before : 0) + 1;
   const nextTryMs = nowMs + pauseOf(attempts, error, ports);
   await store.reschedule(row.id, version, failed ?? { attempts, nextTryMs }, group);
-  const fields = { ...fieldsOf(at.id, error), attempts };
-  if (failed === undefined) log.warn('Could not publish an outbox row. It will be retried.', fields);
+  const fields = { ...fieldsOf(at.id, error), topic: at.topic, attempts };
+  if (failed === undefined)
+    log.warn('Could not publish an outbox row. It will be retried.', { ...stallEvent(attempts), ...fields });
   else
     log.error('An outbox row failed permanently. Fix the cause, then run "outbox reopen".', {
       event: 'outbox_failed',

@@ -347,6 +347,8 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       const seen = async () => (await pendingRows(100)).some((row) => row.id === id);
       await store.reschedule(id, claimed.version, { attempts: 1, nextTryMs: claimed.nowMs + 60_000 });
       assert.equal(await seen(), false);
+      if (store.listRetryingRows !== undefined)
+        assert.partialDeepStrictEqual(await store.listRetryingRows(1_000), [{ id, attempts: 1 }]);
       const other = await rowIdOf(randomUUID());
       const stale = { id: other, version: '1000000000' };
       await store.defer(stale, claimed.nowMs + 60_000);

@@ -29,7 +29,7 @@ import {
 } from './rows.ts';
 import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
-import { findRetrying } from './retrying.ts';
+import { findRetrying, findRetryingRows } from './retrying.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 
@@ -65,6 +65,7 @@ export function firestoreRelay(
 
   const store: RelayStore = {
     listRetrying: (limit) => findRetrying(store, call, rows, limit),
+    listRetryingRows: (limit) => findRetryingRows(shards, call, rows, limit),
     readStream: (ref) =>
       call('read of a stream', async () => {
         const snapshot = await streams.doc(streamId(ref)).get();

@@ -1,12 +1,13 @@
 /**
- * Finds the streams whose next row has failed and will be tried again. `attempts` has no index, so the search starts from
- * the first pending rows and parked streams of each shard, whether or not they are due.
+ * Finds the streams and unordered rows that have failed and will be tried again. `attempts` has no index, so the search
+ * starts from the first pending rows and parked streams of each shard, whether or not they are due.
  */
 import type { CollectionReference } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
 import { sdkOf } from '../../firestore/copy.ts';
 import { selectFields } from '../../firestore/select.ts';
-import type { RelayStore, RetryingStream } from '../outbox-store.ts';
+import { fieldOf } from '../../firestore/values.ts';
+import type { RelayStore, RetryingRow, RetryingStream } from '../outbox-store.ts';
 import { PENDING_FIELDS, pendingRowOf, shardPath, streamId } from './rows.ts';
 
 export async function findRetrying(
@@ -37,6 +38,32 @@ export async function findRetrying(
   );
   return found
     .flat()
+    .toSorted((one, other) => other.attempts - one.attempts)
+    .slice(0, limit);
+}
+
+/** The index is ascending only, so a backlog of more than `limit` due rows in a shard hides that shard's retries. */
+export async function findRetryingRows(
+  shards: number,
+  call: Calls['call'],
+  rows: CollectionReference,
+  limit: number,
+): Promise<readonly RetryingRow[]> {
+  const sdk = sdkOf(rows.firestore);
+  const rowsIn = (shard: number) =>
+    call('query of pending rows', async () => {
+      const query = rows.orderBy(shardPath(sdk, shard)).limit(limit);
+      const { docs } = await selectFields(query, 'attempts', 'topic').get();
+      return docs.map((document) => ({
+        id: document.id,
+        attempts: Number(fieldOf(document, 'attempts') ?? 0),
+        topic: String(document.get('topic')),
+      }));
+    });
+  const pending = await Promise.all(Array.from({ length: shards }, (_, shard) => rowsIn(shard)));
+  return pending
+    .flat()
+    .filter(({ attempts }) => attempts > 0)
     .toSorted((one, other) => other.attempts - one.attempts)
     .slice(0, limit);
 }

@@ -4,13 +4,13 @@ import { SHARDS } from '../../core/shards.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
 import { openSchema } from '../../postgres/schema.ts';
-import type { RelayStore, RetryingStream } from '../outbox-store.ts';
+import type { RelayStore, RetryingRow, RetryingStream } from '../outbox-store.ts';
 import { postgresRelay } from './relay.ts';
 import { OUTBOX_TABLES, OUTBOX_VERSION } from './tables.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 
-type OutboxAdmin = RelayStore & Required<Pick<RelayStore, 'listRetrying'>>;
+type OutboxAdmin = RelayStore & Required<Pick<RelayStore, 'listRetrying' | 'listRetryingRows'>>;
 
 export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
   const spec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
@@ -30,6 +30,12 @@ export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxA
         where t.attempts > 0 and t.blocked is null order by t.attempts desc, t.key limit $1`;
       const rows = await tables.query('streams', text, [limit]);
       return rows.map((row) => jsonOf<RetryingStream>(row, 'answer'));
+    },
+    async listRetryingRows(limit) {
+      const text = `select json_build_object('id', id, 'attempts', attempts, 'topic', topic)::text as answer
+        from ${s}.outbox_row where due_ms is not null and attempts > 0 order by attempts desc, id limit $1`;
+      const rows = await tables.query('rows', text, [limit]);
+      return rows.map((row) => jsonOf<RetryingRow>(row, 'answer'));
     },
   };
 }

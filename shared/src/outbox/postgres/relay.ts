@@ -47,6 +47,15 @@ const rowFrom = ({ id, topic, message, key, epoch, number, after, payload, group
   ...(group !== null && { group }),
 });
 
+/**
+ * The rows that match `where`, limited by the parameters `$1` (rows) and `$2` (bytes), with the alias `r`. `octet_length`
+ * does not read a stored message.
+ */
+const page = (s: string, where: string, order: string): string =>
+  `(select *, sum(octet_length(message)) over (order by ${order}) - octet_length(message) as bytes_before
+    from (select * from ${s}.outbox_row where ${where} order by ${order} limit $1) l) r
+  where $2::bigint is null or r.bytes_before < $2::bigint order by r.${order}`;
+
 /** Marks a row as sent, which hides it from passes. */
 const SENT = `state = 1, owner = null, due_ms = null, sent_ms = ${NOW}`;
 
@@ -130,14 +139,14 @@ export function postgresRelay(s: string, { query, storable }: Schema, shards: nu
         seen ?? null,
       ]);
     },
-    async after({ key, epoch }, number, limit) {
+    async after({ key, epoch }, number, limit, maxBytes) {
       const text = `select coalesce(json_agg(x.found), '[]')::text as answer from (
         select json_build_object('row', ${ROW}, 'createdMs', r.created_ms, 'isSent', r.state = 1) as found
-        from ${s}.outbox_row r where r.key = $1 and r.epoch = $2 and r.number > $3 order by r.number limit $4) x`;
+        from ${page(s, 'key = $3 and epoch = $4 and number > $5', 'number')}) x`;
       const found = await one<readonly Readonly<{ row: FoundRow; createdMs: number; isSent: boolean }>[]>(
         'rows',
         text,
-        [key, epoch, number, limit],
+        [limit, maxBytes ?? null, key, epoch, number],
       );
       return (found ?? []).flatMap(({ row, createdMs, isSent }): StreamRow[] => {
         const { place, ...rest } = rowFrom(row);
@@ -267,10 +276,10 @@ export function postgresRelay(s: string, { query, storable }: Schema, shards: nu
           from ${s}.outbox_row r where r.id >= $1 and r.id < $1 || '~' order by r.id limit 1`,
         [prefix],
       ),
-    async behind(group, id, limit) {
+    async behind(group, id, limit, maxBytes) {
       const text = `select coalesce(json_agg(x.found), '[]')::text as answer from (select ${ROW} as found
-        from ${s}.outbox_row r where r.id > $2 and r.id >= $1 and r.id < $1 || '~' order by r.id limit $3) x`;
-      const found = await one<readonly FoundRow[]>('rows', text, [`${group}.`, id, limit]);
+        from ${page(s, `id > $4 and id >= $3 and id < $3 || '~'`, 'id')}) x`;
+      const found = await one<readonly FoundRow[]>('rows', text, [limit, maxBytes ?? null, `${group}.`, id]);
       return (found ?? []).map(rowFrom);
     },
     async listFailures(limit) {

@@ -12,7 +12,6 @@ import {
   inSameTransaction,
   isOrmTransaction,
   isPool,
-  TRANSACTION_ID,
   transactionOrPoolCheck,
   transactionOver,
 } from '../../postgres/caller-transaction.ts';
@@ -22,6 +21,7 @@ import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import type { CounterHead, OutboxWriter, Written } from '../outbox-store.ts';
 import { outgoingOf, type Row } from '../rows.ts';
+import { type Lock, transactionLocks } from './locks.ts';
 import { NOW } from './relay.ts';
 import { WRITERS } from './tables.ts';
 
@@ -46,10 +46,6 @@ type Inserts = {
 };
 
 const INSTEAD_OF_POOL = 'inTransaction(pool, (tx) => box.send(tx, message))';
-
-/** Prisma cannot read the `void` that the lock function returns. */
-const LOCK = `select pg_advisory_xact_lock(hashtextextended($1, 1))::text as locked, ${TRANSACTION_ID} as id
-  where ${inSameTransaction('$2')}`;
 
 const readSlotSql = (s: string): string =>
   `select json_build_object('committed', (select json_build_object('count', slot_count, 'place',
@@ -82,6 +78,9 @@ async function guarded(tx: PostgresTransaction, what: string, text: string, valu
   return row;
 }
 
+/** Each call of an ORM's adapter returns a new object for the same transaction. */
+const ownerOf = (tx: PostgresTransaction): object => (isOrmTransaction(tx) ? (tx.orm as object) : tx);
+
 type Headers = Pick<OutgoingMessage, 'topic' | 'attributes'>;
 
 /** Never throws, because it serves a log line. */
@@ -96,6 +95,7 @@ function headersOf(row: Row): Headers {
 export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): PostgresWriter {
   const readSql = readSlotSql(quote(schema));
   const writeSql = writeSlotSql(quote(schema));
+  const takeLock = transactionLocks();
   const inserts = new WeakMap<PostgresTransaction, Inserts>();
   const latestSends = new WeakMap<object, Promise<unknown>>();
   const checkTransactionOrPool = transactionOrPoolCheck(log, INSTEAD_OF_POOL);
@@ -126,7 +126,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
     },
     async send(tx, { messages, sequenceKey }, add) {
       checkTransaction(tx, INSTEAD_OF_POOL);
-      const owner = isOrmTransaction(tx) ? (tx.orm as object) : tx;
+      const owner = ownerOf(tx);
       // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
       // the calls that wait for it fail too.
       const sending = Promise.resolve(latestSends.get(owner)).then(async () => {
@@ -145,14 +145,17 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         if (latestSends.get(owner) === sending) latestSends.delete(owner);
       }
     },
-    async readSlot(tx, firstRow, key) {
-      let transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
-      // Whatever another transaction writes under this key or this ID is committed before the read.
-      for (const name of key === undefined ? [firstRow] : [key, firstRow]) {
-        const row = await guarded(tx, 'a lock', LOCK, [`${schema} ${name}`, transactionId ?? null]);
-        // On a pool, each statement is a transaction of its own.
-        if (!isPool(tx)) transactionId = String(row['id']);
-      }
+    async readSlot(tx, firstRow, key, isUnique) {
+      // Whatever another transaction writes under this key or this ID is committed before the read. A row ID depends on
+      // the key, so the key's lock covers it.
+      const lock: Lock = { kind: key === undefined ? 'ids' : 'keys', name: `${schema} ${key ?? firstRow}` };
+      const lockedIn = await takeLock(ownerOf(tx), {
+        lock: key === undefined && isUnique ? undefined : lock,
+        transactionId: isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined,
+        run: (text, values) => guarded(tx, 'a lock', text, values),
+      });
+      // On a pool, each statement is a transaction of its own.
+      const transactionId = isPool(tx) ? undefined : lockedIn;
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
       const row = await guarded(tx, 'a slot', readSql, [firstRow, key ?? null, transactionId ?? null]);

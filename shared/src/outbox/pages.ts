@@ -1,0 +1,34 @@
+/** Sizes the relay's reads of rows. A full page of large rows may never arrive within the store's timeout. */
+import type { Row } from './rows.ts';
+
+/** A page ends with the row that reaches this size. */
+export const MAX_PAGE_BYTES = 2_000_000;
+
+export const isLastPage = (rows: readonly Row[], limit: number): boolean =>
+  rows.length < limit && rows.reduce((sum, { message }) => sum + message.length, 0) < MAX_PAGE_BYTES;
+
+/** How many rows to read after these. Firestore cannot limit a query in bytes, so the last page serves as an estimate. */
+export function limitAfter(rows: readonly Row[], pageSize: number): number {
+  const largest = rows.reduce((most, { message }) => Math.max(most, message.length), 1);
+  return Math.min(pageSize, Math.ceil(MAX_PAGE_BYTES / largest));
+}
+
+/** Yields the pages that follow each other. If a read fails, it is repeated once for a single row. */
+export async function* readPages<Found extends Row>(
+  pageSize: number,
+  read: (last: Found | undefined, limit: number) => Promise<readonly Found[]>,
+): AsyncGenerator<readonly Found[]> {
+  let rows: readonly Found[] = [];
+  for (let limit = pageSize; ; limit = limitAfter(rows, pageSize)) {
+    const last = rows.at(-1);
+    try {
+      rows = await read(last, limit);
+    } catch (error) {
+      if (limit === 1) throw error;
+      limit = 1;
+      rows = await read(last, limit);
+    }
+    yield rows;
+    if (isLastPage(rows, limit)) return;
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * The advisory locks that make transactions with the same sequence key or ID run one at a time.
+ *
+ * Each lock holds an entry of the server's lock table until the commit, and a full table fails other connections too.
+ * The table has room for about 1.6 times its nominal size, and a transaction leaves part of that free.
+ */
+import { PermanentError } from '../../core/errors.ts';
+import { inSameTransaction, TRANSACTION_ID } from '../../postgres/caller-transaction.ts';
+import type { PostgresRow } from '../../postgres/client-types.ts';
+
+/** The table's nominal size, and some of the spare entries that even the smallest server has. */
+const MAX_KEYS = `current_setting('max_locks_per_transaction')::bigint * (current_setting('max_connections')::bigint
+  + current_setting('max_worker_processes')::bigint + current_setting('max_wal_senders')::bigint
+  + current_setting('autovacuum_max_workers')::bigint) + 100`;
+
+/** IDs beyond this share take no lock. The primary key still rejects a concurrent call with the same ID. */
+const ID_SHARE = 1 / 8;
+
+/** Locks `$1`, unless it is null or the transaction has the ID `$3`. Prisma cannot read the `void` that the lock returns. */
+const LOCK = `select case when $3::text is distinct from ${TRANSACTION_ID}
+    then pg_advisory_xact_lock(hashtextextended($1::text, 1))::text end as locked,
+    ${TRANSACTION_ID} as id, (${MAX_KEYS})::text as max
+  where ${inSameTransaction('$2')}`;
+
+export type Lock = Readonly<{ kind: 'keys' | 'ids'; name: string }>;
+
+type Locked = Readonly<{ transactionId: string; maxKeys: number; keys: Set<string>; ids: Set<string> }>;
+
+/** `run` sends a statement in the transaction and returns its row. */
+type Request = Readonly<{
+  lock: Lock | undefined;
+  transactionId: string | undefined;
+  run(text: string, values: readonly unknown[]): Promise<PostgresRow>;
+}>;
+
+/**
+ * The returned function takes the lock, if any, and returns the transaction's ID. It rejects with `LIMIT_EXCEEDED` for
+ * one key too many. `owner` is the client, which may have begun another transaction since the last call.
+ */
+export function transactionLocks(): (owner: object, request: Request) => Promise<string> {
+  const byOwner = new WeakMap<object, Locked>();
+  return async (owner, { lock, transactionId: expected, run }) => {
+    const known = byOwner.get(owner);
+    const fullIn = known && lock && !hasRoom(known, lock) ? known.transactionId : null;
+    const row = await run(LOCK, [lock?.name ?? null, expected ?? null, fullIn]);
+    const transactionId = String(row['id']);
+    let locked = byOwner.get(owner);
+    if (locked?.transactionId !== transactionId) {
+      locked = { transactionId, maxKeys: Number(row['max']), keys: new Set(), ids: new Set() };
+      byOwner.set(owner, locked);
+    }
+    if (lock === undefined) return transactionId;
+    if (fullIn !== transactionId) locked[lock.kind].add(lock.name);
+    else if (lock.kind === 'keys')
+      throw new PermanentError(
+        'LIMIT_EXCEEDED',
+        `One transaction may write to at most ${locked.maxKeys} sequence keys. Commit in smaller batches, or raise max_locks_per_transaction.`,
+      );
+    return transactionId;
+  };
+}
+
+const hasRoom = (locked: Locked, { kind, name }: Lock): boolean =>
+  locked[kind].has(name) || locked[kind].size < locked.maxKeys * (kind === 'keys' ? 1 : ID_SHARE);
