@@ -4,10 +4,13 @@ import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import type { CloudTasksClient } from '@google-cloud/tasks';
 import { startCloudTasks, turnsDuring } from 'pubsub-guarantees-emulator';
+import { identity } from '../../../emulator/src/identity.ts';
 import { systemClock } from '../../../shared/src/core/clock.ts';
 import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { cloudTasksClient, cloudTasksQueue, timestampOf } from '../../../shared/src/tasks/cloud-tasks.ts';
+import { taskCreator } from '../../../shared/src/tasks/cloud-tasks-grpc.ts';
+import { cloudTasksQueue as queueOver } from '../../../shared/src/tasks/cloud-tasks-queue.ts';
 import type { Task } from '../../../shared/src/tasks/task-queue.ts';
 import { refusal } from '../../../shared/src/fixtures/refusal.ts';
 
@@ -159,7 +162,11 @@ async function local(t: TestContext) {
   });
   await new Promise<void>((resolve) => target.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(target.address() as AddressInfo).port}`;
-  const server = await startCloudTasks({ clock: systemClock(), appEngine: () => url });
+  const server = await startCloudTasks({
+    clock: systemClock(),
+    appEngine: () => url,
+    identity: identity(systemClock()),
+  });
   const client = cloudTasksClient({ emulatorHost: server.address });
   t.after(async () => {
     await client.close();
@@ -169,7 +176,7 @@ async function local(t: TestContext) {
   });
   const queue = cloudTasksQueue(client, { queue: QUEUE, target: { appEngine: {} }, callTimeout: '5s' });
   const createQueue = () => client.createQueue({ parent: LOCATION, queue: { name: QUEUE } });
-  return { client, queue, createQueue, received };
+  return { client, queue, createQueue, received, address: server.address };
 }
 
 test('B25: against a local server: one task for a name, dispatched at its time, byte for byte', async (t) => {
@@ -210,6 +217,31 @@ test('against a local server: what the queue says it adds is not less than what 
     .map((part) => JSON.stringify(part))
     .join('');
   assert.ok(queue.overheadBytes >= text.length, `${queue.overheadBytes} < ${text.length}`);
+});
+
+test("the toolkit's client stores the same task as Google's, and reports the same errors", async (t) => {
+  const { client, createQueue, address } = await local(t);
+  const own = taskCreator({ emulatorHost: address });
+  t.after(() => own.close());
+  await assert.rejects(queueOver(own, { queue: QUEUE, target: { appEngine: {} } }).create(task()), {
+    code: 'TASK_QUEUE_MISSING',
+  });
+  await createQueue();
+  const scheduleTimeMs = Date.now() + 3_600_123;
+  for (const [index, target] of [
+    { ...HTTP, url: 'http://127.0.0.1:9' },
+    { appEngine: { service: 'later' } },
+  ].entries()) {
+    const stored = [];
+    for (const creator of [own, client]) {
+      const given = task({ name: `task-${index}-${stored.length}`, scheduleTimeMs });
+      const queue = queueOver(creator, { queue: QUEUE, target });
+      assert.deepEqual([await queue.create(given), await queue.create(given)], ['created', 'exists']);
+      const [found] = await client.getTask({ name: `${QUEUE}/tasks/${given.name}`, responseView: 'FULL' });
+      stored.push({ ...found, name: '', createTime: null });
+    }
+    assert.deepEqual(stored[0], stored[1]);
+  }
 });
 
 test('a server that is not there is a transient error within the time limit', async () => {

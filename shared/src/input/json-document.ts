@@ -1,5 +1,6 @@
 /** Parses JSON as people write it, with comments and trailing commas. */
-import { printParseErrorCode, visit } from 'jsonc-parser';
+import { createRequire } from 'node:module';
+import type * as Jsonc from 'jsonc-parser';
 import {
   type Document,
   documentOf,
@@ -13,6 +14,19 @@ import {
   TOO_MANY_VALUES,
 } from './document.ts';
 import { InputError, normalize } from './text.ts';
+
+let jsonc: typeof Jsonc | undefined;
+
+/** The package's main file cannot run in a bundle, and its ES modules run only in a bundle. */
+function loadJsonc(): typeof Jsonc {
+  try {
+    // A CommonJS bundle has no import.meta.url.
+    return createRequire(import.meta.url || __filename)('jsonc-parser') as typeof Jsonc;
+  } catch (error) {
+    if (typeof require !== 'function') throw error;
+    return require('jsonc-parser/lib/esm/main.js') as typeof Jsonc;
+  }
+}
 
 /** The text is not JSON at all, so it may still be YAML. */
 export class JsonSyntaxError extends InputError {}
@@ -50,6 +64,7 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
     if (open.push(holder) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP);
   };
 
+  const { printParseErrorCode, visit } = (jsonc ??= loadJsonc());
   visit(
     text,
     {

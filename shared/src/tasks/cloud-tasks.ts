@@ -70,7 +70,11 @@ function loadGooglePackage(): GooglePackage {
 const GOOGLE_METHOD = /Queue|Task|Project|Location|IamP|Path$/;
 
 function withoutOtherMethods(creator: TaskCreator, cause: unknown): CloudTasksClient {
-  const client = new Proxy(creator, {
+  const methods: TaskCreator = {
+    createTask: (request, options) => creator.createTask(request, options),
+    close: () => creator.close(),
+  };
+  const client = new Proxy(methods, {
     get(target, name): unknown {
       if (name in target || !GOOGLE_METHOD.test(String(name))) return Reflect.get(target, name);
       const text = `${String(name)} needs @google-cloud/tasks, which could not be loaded.`;
