@@ -1,6 +1,6 @@
 /**
- * Stays alive like a server, and drains until SIGUSR2. The arguments add other listeners: `own-sigint`, `second-copy`
- * of the library, and `signal-exit-3` or `signal-exit-4`, which follow that package's protocol.
+ * Stays alive like a server, and drains until SIGUSR2. The arguments add other listeners: `own-sigint`, `raises-again`,
+ * `second-copy` of the library, and `signal-exit-3` or `signal-exit-4`, which follow that package's protocol.
  */
 import { once } from 'node:events';
 import type * as Drain from '../../../shared/src/async/drain-on-sigterm.ts';
@@ -20,6 +20,7 @@ if (has('signal-exit-3') || has('signal-exit-4')) {
   });
 }
 if (has('own-sigint')) process.on('SIGINT', () => print('own'));
+if (has('raises-again')) process.once('SIGINT', () => process.kill(process.pid, 'SIGINT'));
 
 const finished = once(process, 'SIGUSR2');
 for (const url of has('second-copy') ? [MODULE, `${MODULE}?copy`] : [MODULE]) {

@@ -55,3 +55,9 @@ test("SIGINT is left to the program's own listener", async (t) => {
   child.kill('SIGKILL');
   assert.deepEqual(await result(), ['SIGKILL', 'own']);
 });
+
+test("a SIGINT that the program's listener raises again drains and ends the process", async (t) => {
+  const { child, result } = await signalled(t, 'SIGINT', 'raises-again');
+  child.kill('SIGUSR2');
+  assert.deepEqual(await result(), ['SIGINT', 'draining', 'drained']);
+});

@@ -4,7 +4,6 @@
  *
  * The program's own listener takes precedence: after SIGTERM it decides when to exit, and SIGINT is left to it entirely.
  */
-import { constants } from 'node:os';
 import { propertyOf } from '../core/shown-value.ts';
 
 type Signal = 'SIGTERM' | 'SIGINT';
@@ -16,6 +15,8 @@ const DRAINS = Symbol.for('pubsub-guarantees.drains');
 const FORWARDED_WITHIN_MS = 1_000;
 /** How long a raised signal has to end the process. */
 const RAISE_MS = 200;
+/** What a shell reports for a process that the signal has ended. */
+const EXIT_CODES = { SIGTERM: 143, SIGINT: 130 };
 
 /** They all share one listener for each signal, because Node warns about more than ten. */
 const registered = new Set<Drainable>();
@@ -49,7 +50,9 @@ export function oncePerInterrupt(listener: (isFirst: boolean) => void): () => vo
 
 function listen(): void {
   if (listeners !== undefined) return;
-  listeners = { SIGTERM: () => onSigterm(), SIGINT: oncePerInterrupt(onSigint) };
+  const interrupt = oncePerInterrupt(onSigint);
+  // A SIGINT that the program handles is not counted, because its listener may remove itself and raise the signal again.
+  listeners = { SIGTERM: onSigterm, SIGINT: () => (hasOwnListener('SIGINT') ? undefined : interrupt()) };
   // Runs first, so that it can count the program's listeners, including those added with `once`.
   for (const [signal, listener] of Object.entries(listeners))
     process.prependListener(signal as Signal, Object.assign(listener, { [DRAINS]: true }));
@@ -67,7 +70,6 @@ function onSigterm(): void {
 }
 
 function onSigint(isFirst: boolean): void {
-  if (hasOwnListener('SIGINT')) return;
   if (!isFirst) end('SIGINT');
   else if (drain === undefined) void drainAll('SIGINT');
   else drain.endBy ??= 'SIGINT';
@@ -90,7 +92,7 @@ function end(signal: Signal): void {
   // Another copy of the library is still draining, and ends the process afterwards.
   if (process.listeners(signal).some((listener) => DRAINS in listener)) return;
   // The kernel drops a signal that a container's first process does not handle.
-  if (!hasOwnListener(signal)) setTimeout(() => process.exit(128 + constants.signals[signal]), RAISE_MS);
+  if (!hasOwnListener(signal)) setTimeout(() => process.exit(EXIT_CODES[signal]), RAISE_MS);
   process.kill(process.pid, signal);
 }
 
