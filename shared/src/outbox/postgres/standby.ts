@@ -12,7 +12,7 @@ export async function checkNotStandby(client: Client): Promise<void> {
   const { rows } = await client.query<{ names: string; own: string }>(
     `select current_setting('synchronous_standby_names') as names, current_setting('application_name') as own`,
   );
-  const [{ names = '', own = '' } = {}] = rows;
+  const { names, own } = rows[0] ?? { names: '', own: '' };
   const listed = [...names.matchAll(NAME)].map(([plain, quoted]) =>
     (quoted?.replaceAll('""', '"') ?? plain).toLowerCase(),
   );
