@@ -49,17 +49,12 @@ for (const [name, open] of firestoreServers('off')) {
       };
     }
 
-    test('the last error is stored in an optional field of the same format version', async () => {
-      const [ref, lastError] = [newStream('failing'), { number: 1, code: 'SLOW', text: 'No response.' }];
-      await create(ref, { lastError });
-      assert.deepEqual((await store.read(ref)).state?.lastError, lastError);
-    });
-
-    test('uncounted failures are stored in an optional field of the same format version', async () => {
+    test('uncounted failures and the last error are stored in optional fields of the same format version', async () => {
       const { store, create, document } = made();
       const [ref, uncounted] = [newStream('failing'), { number: 1, failures: 4 }];
-      await create(ref, { uncounted });
-      assert.deepEqual((await store.read(ref)).state?.uncounted, uncounted);
+      const lastError = { number: 1, code: 'SLOW', text: 'No response.' };
+      await create(ref, { uncounted, lastError });
+      assert.partialDeepStrictEqual((await store.read(ref)).state, { uncounted, lastError });
       assert.equal((await (await document('streams')).get()).get('v'), 3);
     });
 
