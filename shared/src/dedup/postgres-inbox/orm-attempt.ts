@@ -89,10 +89,11 @@ export function attemptInOrm<Tx>(
     };
     try {
       let running: Promise<unknown> | undefined;
-      // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
-      const ended = Promise.resolve(open((tx) => (running = run(tx)))).finally(() =>
-        Promise.allSettled([running]),
-      );
+      const ended = Promise.resolve(open((tx) => (running = run(tx)))).catch(async (error: unknown) => {
+        // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
+        await Promise.allSettled([running]);
+        throw error;
+      });
       const result = await Promise.race([ended, abandoned.promise]);
       if (!isOrmTransaction(result))
         throw refusedAs(
@@ -115,7 +116,7 @@ async function handlerFailure(tx: OrmTransaction, error: unknown): Promise<unkno
   // A lost connection has no error code that all clients share, so one more statement tests the connection.
   return statementIn(tx, 'a statement', 'select 1').then(
     () => error,
-    (next: unknown) => (isUnknown(next) ? orAgain(next) : error),
+    (failure: unknown) => (isUnknown(failure) ? orAgain(failure) : error),
   );
 }
 
