@@ -129,6 +129,7 @@ async function confirmPositions(
 ): Promise<void> {
   let position = '0/0';
   let silentMs = 0;
+  let isConfirming = false;
   service.on('data', () => void (silentMs = 0));
   service.on('heartbeat', (latest: string, _sentAt: number, isUrgent: boolean) => {
     position = latest;
@@ -143,8 +144,13 @@ async function confirmPositions(
     if (silentMs >= SILENCE_TIMEOUT_MS)
       ended.abort(new Error(`Postgres did not respond within ${SILENCE_TIMEOUT_MS / 1_000} s.`));
     if (ended.signal.aborted) return;
+    if (isConfirming) continue;
+    isConfirming = true;
     // Not awaited, so that a check without a reply counts as silence.
-    confirm(position).catch((error: unknown) => ended.abort(error));
+    confirm(position).then(
+      () => (isConfirming = false),
+      (error: unknown) => ended.abort(error),
+    );
   }
 }
 
