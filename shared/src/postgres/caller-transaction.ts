@@ -84,17 +84,21 @@ export function transactionErrorOf(error: unknown): unknown {
   return new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error });
 }
 
-export const isPool = (tx: unknown): boolean => typeof propertyOf(tx, 'totalCount') === 'number';
+const isPool = (tx: unknown): boolean => typeof propertyOf(tx, 'totalCount') === 'number';
 
-/** `checkTransaction` for the calls that also accept a pool. The first pool causes a warning. */
+/** A pool, or a client of `pg` without BEGIN. Older versions of `pg` do not report a client's status. */
+export const commitsEachStatement = (tx: unknown): boolean =>
+  isPool(tx) || (tx as { getTransactionStatus?(): unknown } | undefined)?.getTransactionStatus?.() === 'I';
+
+/** `checkTransaction` for the calls that also accept a pool. The first call without a transaction causes a warning. */
 export function transactionOrPoolCheck(log: Log, instead: string): (tx: unknown) => void {
   let hasWarned = false;
   return (tx) => {
-    if (!isPool(tx)) return checkTransaction(tx, instead);
+    if (!commitsEachStatement(tx)) return checkTransaction(tx, instead);
     if (hasWarned) return;
     hasWarned = true;
     log.warn(
-      `A pool was passed as a transaction, so the write commits by itself and a rollback does not undo it. Use ${instead}.`,
+      `A pool or a client without BEGIN was passed as a transaction, so the write commits by itself and a rollback does not undo it. Use ${instead}.`,
       { event: 'pool_as_transaction' },
     );
   };

@@ -9,9 +9,9 @@ import type { OutgoingMessage } from '../../core/message.ts';
 import { shardOf } from '../../core/shards.ts';
 import {
   checkTransaction,
+  commitsEachStatement,
   inSameTransaction,
   isOrmTransaction,
-  isPool,
   transactionOrPoolCheck,
   transactionOver,
 } from '../../postgres/caller-transaction.ts';
@@ -98,6 +98,8 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   const takeLock = transactionLocks();
   const inserts = new WeakMap<PostgresTransaction, Inserts>();
   const latestSends = new WeakMap<object, Promise<unknown>>();
+  /** The pools and clients whose latest call was a `reserve` without a transaction. */
+  const withoutTransaction = new WeakSet<PostgresTransaction>();
   const checkTransactionOrPool = transactionOrPoolCheck(log, INSTEAD_OF_POOL);
 
   const logLost = ({ topic, attributes }: Headers, sequenceKey: string | undefined, error: unknown) =>
@@ -120,12 +122,15 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   return {
     written,
     checkReserve(tx) {
+      if (commitsEachStatement(tx)) withoutTransaction.add(tx);
+      else withoutTransaction.delete(tx);
       if (!isOrmTransaction(tx)) return checkTransactionOrPool(tx);
       const why = "an ORM's transaction, which could commit before add() has written its row";
       throw refusedAs('tx', why, 'a transaction of pg. With an ORM, use await box.send(tx, message)');
     },
     async send(tx, { messages, sequenceKey }, add) {
       checkTransaction(tx, INSTEAD_OF_POOL);
+      withoutTransaction.delete(tx);
       const owner = ownerOf(tx);
       // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
       // the calls that wait for it fail too.
@@ -154,8 +159,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         transactionId: isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined,
         run: (text, values) => guarded(tx, 'a lock', text, values),
       });
-      // On a pool, each statement is a transaction of its own.
-      const transactionId = isPool(tx) ? undefined : lockedIn;
+      const transactionId = withoutTransaction.has(tx) ? undefined : lockedIn;
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
       const row = await guarded(tx, 'a slot', readSql, [firstRow, key ?? null, transactionId ?? null]);
