@@ -1,0 +1,2 @@
+subscribers:
+  reminders: { topic: reminders, once: true, later: true }
