@@ -60,7 +60,8 @@ export type Guarantees = Readonly<{
   subscribe<Body = undefined>(
     name: string,
     handler: AppHandler<Body>,
-    options?: SubscribeOptions<Body>,
+    // Without `batch` here, TypeScript would type a batch handler's parameter as a single message.
+    options?: SubscribeOptions<Body> & Readonly<{ batch?: never }>,
   ): void;
   /** With `batch`, the handler receives a list of messages. It cannot be combined with `inOrder` or `latest`. */
   subscribe<Body = undefined>(
