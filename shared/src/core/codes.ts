@@ -135,8 +135,10 @@ export const TRANSIENT_CODES = {
   TOPIC_NOT_ALLOWED: "The republisher is not allowed to publish to the task's topic.",
   TOPIC_NOT_FOUND: 'The topic does not exist.',
   TRANSACTION_CONTENTION: 'The transaction conflicted with other writers on every attempt.',
+  TRANSACTION_OVER: 'Prisma reports that the transaction has ended, possibly because of its own timeout.',
   TRANSACTION_REFUSED: 'The store rejected a write of the transaction.',
-  TRANSACTION_TIMED_OUT: "The transaction exceeded the inbox's attemptTimeout or MongoDB's time limit.",
+  TRANSACTION_TIMED_OUT:
+    "The transaction exceeded the inbox's attemptTimeout, or a time limit of MongoDB or Prisma.",
   UNREADABLE_COUNTER: 'A counter document has an unknown format.',
   UNREADABLE_ENTRY: 'A schedule document has an unknown format.',
   UNREADABLE_ROW: 'An outbox row has an unknown format.',
