@@ -7,7 +7,7 @@
  * A topic ID is stored as it is, and the relay resolves it in its own project. The database therefore needs no settings,
  * and one migration serves every environment.
  *
- * These statements are migration 2, and migration 3 replaces `outbox_send` in databases that have an earlier body. A change
+ * These statements are migration 2, and migration 3 replaces the functions that are outdated or that Knex damaged. A change
  * to them or to an imported limit needs a new migration. Never overload a function: `migrate --grant` of release
  * cd87276a names it without its arguments, and would fail.
  */
@@ -37,8 +37,8 @@ create function ${s}.outbox_hash(kind text, name text) returns bytea language sq
   select sha256(convert_to(${utf8Bytes('kind')} || ':' || kind || ${utf8Bytes('name')} || ':' || name, 'UTF8'))
 $$`;
 
-const checkFunction = (s: string): string => `
-create function ${s}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
+export const checkFunction = (s: string): string => `
+create or replace function ${s}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
 returns void language plpgsql stable ${FIXED_PATH} as $$
 declare
   max_attributes integer := ${LIMITS.attributes} - case when sequence_key is null then 1 else 4 end;

@@ -7,7 +7,7 @@
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
 import { insertTable } from './insert-table.ts';
-import { sendFunction, SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
+import { checkFunction, sendFunction, SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
 
 /** Versions 2 and 3 change only the SQL writer, so the TypeScript store also runs on version 1. */
 export const OUTBOX_VERSION = 3;
@@ -79,7 +79,11 @@ export const OUTBOX_TABLES: StoreTables = {
     { version: 2, statements: sqlWriter(schema) },
     {
       version: OUTBOX_VERSION,
-      statements: [sendFunction(schema, quote(schema)), ...insertTable(quote(schema))],
+      statements: [
+        checkFunction(quote(schema)),
+        sendFunction(schema, quote(schema)),
+        ...insertTable(quote(schema)),
+      ],
     },
   ],
   privileges: {
