@@ -85,10 +85,11 @@ class GrpcTaskCreator implements TaskCreator {
 }
 
 async function connect(projectId: string | undefined, emulator: Address | undefined): Promise<Stub> {
-  const servicePath = `cloudtasks.${process.env['GOOGLE_CLOUD_UNIVERSE_DOMAIN'] ?? DEFAULT_UNIVERSE}`;
+  const universeDomain = process.env['GOOGLE_CLOUD_UNIVERSE_DOMAIN'] ?? DEFAULT_UNIVERSE;
+  const servicePath = `cloudtasks.${universeDomain}`;
   const channel =
     emulator === undefined
-      ? { servicePath, port: 443, ...GRPC_KEEPALIVE }
+      ? { servicePath, port: 443, universeDomain, ...GRPC_KEEPALIVE }
       : {
           servicePath: emulator.host,
           port: emulator.port,
