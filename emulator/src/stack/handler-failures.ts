@@ -7,7 +7,7 @@ import type { PubsubLook } from '../pubsub/look.ts';
 
 type Failure = Readonly<{ code: string; error: string }>;
 
-export type HandlerFailures = Readonly<{
+type HandlerFailures = Readonly<{
   /** Returns false if the body is not a failure. */
   add(body: Buffer): boolean;
   /** Oldest message first. */
