@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
-import type { CloudTasksClient } from '@google-cloud/tasks';
+import { CloudTasksClient } from '@google-cloud/tasks';
 import { startCloudTasks, turnsDuring } from 'pubsub-guarantees-emulator';
 import { identity } from '../../../emulator/src/identity.ts';
 import { systemClock } from '../../../shared/src/core/clock.ts';
@@ -254,3 +254,9 @@ test('a server that is not there is a transient error within the time limit', as
 });
 
 const wait = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+test('cloudTasksClient returns an instance of the class that a program imports', async () => {
+  const client = cloudTasksClient({ emulatorHost: '127.0.0.1:9' });
+  assert.ok(client instanceof CloudTasksClient);
+  await client.close();
+});

@@ -1,5 +1,6 @@
 /** `pubsub-guarantees/tasks/cloud-tasks`: the Cloud Tasks queue, and Google's client for it. */
 import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
 import type * as Tasks from '@google-cloud/tasks';
 import type { CloudTasksClient } from '@google-cloud/tasks';
 import { ConfigError } from '../core/errors.ts';
@@ -57,12 +58,20 @@ let google: GooglePackage | undefined;
 function loadGooglePackage(): GooglePackage {
   try {
     const loaded: unknown =
-      typeof require === 'function'
-        ? require('@google-cloud/tasks')
-        : createRequire(import.meta.url)('@google-cloud/tasks');
+      typeof require === 'function' ? require('@google-cloud/tasks') : requireAsImported();
     return { Client: (loaded as typeof Tasks).CloudTasksClient };
   } catch (error) {
     return { error };
+  }
+}
+
+/** Prefers the build that `import` loads, so that a client is an instance of the class that the program imports. */
+function requireAsImported(): unknown {
+  const load = createRequire(import.meta.url);
+  try {
+    return load(fileURLToPath(import.meta.resolve('@google-cloud/tasks')));
+  } catch {
+    return load('@google-cloud/tasks');
   }
 }
 
