@@ -114,8 +114,11 @@ export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middl
       }
       if (!warned.has('orderingKey') && ignoresOrderingKey(subscriber, message)) {
         warned.add('orderingKey');
-        const text = `A message has an orderingKey, but the messages of one key can run at once and in any order. To order them, publish with sequenceKey and sequence. ${advice('inOrder')}`;
-        context.log.warn(text, { event: 'suspicious_attribute', messageId });
+        const text = `A message has an orderingKey, but the messages of one key can run at once and in any order. To order them, publish with sequenceKey and sequence.`;
+        context.log.warn(subscriber.inOrder ? text : `${text} ${advice('inOrder')}`, {
+          event: 'suspicious_attribute',
+          messageId,
+        });
       }
       return next(message, context);
     });
