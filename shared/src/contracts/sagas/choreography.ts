@@ -9,8 +9,10 @@ import type { OutgoingMessage } from '../../core/message.ts';
 import { ack } from '../../core/outcome.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { Ground } from '../../fixtures/saga-ground.ts';
+import { inTransaction } from '../../fixtures/saga-samples.ts';
 import { correlated, type CorrelatedHandler } from '../../sagas/correlated.ts';
 import { sagaTraces, type TraceNode } from '../../sagas/traces.ts';
+import { UNUSUAL_TEXTS } from './unusual-text.ts';
 
 const event = (topic: string): OutgoingMessage => ({ topic, data: Buffer.from('{}'), attributes: {} });
 
@@ -119,6 +121,30 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       assert.equal(view?.end, 'completed');
       assert.ok(view.beganAt && view.endedAt && view.endedAt >= view.beganAt);
       assert.equal(await traces.of('no such action'), undefined);
+    });
+
+    test('any text can identify an action or a message, and similar texts have separate traces', async () => {
+      const { traces } = ground;
+      const prefix = randomUUID();
+      for (const text of UNUSUAL_TEXTS) {
+        const correlationId = prefix + text;
+        const row = { correlationId, consumer: text, outcome: text, sent: [text], atMs: 'commit' } as const;
+        const writing = inTransaction(ground.inbox, async (transaction) => {
+          assert.equal(await traces.isKnownIn(transaction, correlationId), false);
+          traces.beginIn(transaction, correlationId);
+          traces.writeIn(transaction, { ...row, dedupId: text });
+          traces.writeIn(transaction, { ...row, dedupId: `${text} reply`, causationId: text });
+          traces.endIn(transaction, correlationId, 'completed');
+        });
+        await ground.until(writing);
+        const view = await sagaTraces(traces).of(correlationId);
+        // A store that cannot hold U+0000 may show it escaped.
+        const shown = view?.messages[0]?.consumer === text ? text : text.replaceAll('\0', String.raw`\u{0}`);
+        assert.deepEqual(
+          [view?.end, view?.messages.map(shape)],
+          ['completed', [[shown, [text], [[shown, [text], []]]]]],
+        );
+      }
     });
 
     test('S4: a compensating event that overtakes its event leaves a tombstone', async () => {

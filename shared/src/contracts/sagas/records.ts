@@ -5,6 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import type { InboxStore } from '../../dedup/inbox/store.ts';
 import type { StepRecord, StepRecords, StepRef } from '../../sagas/step-records.ts';
 import { aRecord, inTransaction } from '../../fixtures/saga-samples.ts';
+import { UNUSUAL_TEXTS } from './unusual-text.ts';
 
 export type RecordsUnderTest<Tx> = Readonly<{
   records: StepRecords<Tx>;
@@ -56,6 +57,22 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       await records.change(ref, () => ({ answer: 'ok', record: aRecord({ ref }) }));
       for (const name of ['consumer', 'saga', 'id', 'step'] as const)
         assert.equal(await look({ ...ref, [name]: randomUUID() }), undefined);
+    });
+
+    test('any text can identify a record or be its code, and similar texts have separate records', async () => {
+      const prefix = randomUUID();
+      for (const text of UNUSUAL_TEXTS) {
+        const ref = { consumer: text, saga: text, id: prefix + text, step: text };
+        const record = aRecord({ ref, state: 'refused', reply: '', code: text });
+        await inTransaction(subject.inbox, async (transaction) => {
+          assert.equal(await records.readIn(transaction, ref), undefined);
+          records.writeIn(transaction, record);
+        });
+        const found = await look(ref);
+        // A store that cannot hold U+0000 may replace it in the code.
+        const code = found?.code === text ? text : text.replaceAll('\0', '?');
+        assert.deepEqual(found, { ...record, code });
+      }
     });
 
     test('what replaces a record leaves nothing of it behind', async () => {
