@@ -95,6 +95,46 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
+    test('a read with maxBytes returns the first rows in order, and never stops before that size', async () => {
+      const { store } = opened;
+      // More than nine rows, so that the order of numbers differs from their order as text.
+      const texts = Array.from({ length: 12 }, (_, n) => 'x'.repeat(n % 3 === 1 ? 5_000 : n + 1));
+      const key = randomUUID();
+      await add(texts, { sequenceKey: key });
+      const ref = await streamOf(key);
+      const stream = await store.after(ref, 0, 100);
+      assert.deepEqual(
+        stream.map(({ place }) => place.number),
+        texts.map((_, n) => n + 1),
+      );
+      const name = `${randomUUID()}.w`;
+      const idOf = (n: number): string => `${name}.${String(n).padStart(2, '0')}`;
+      const group = stream.map(
+        (row, n): Row => ({ id: idOf(n), topic: row.topic, message: row.message, group: name }),
+      );
+      await opened.transact(async (transaction) => {
+        await store.readSlot(transaction, idOf(0), undefined);
+        store.writeSlot(transaction, { rows: group });
+      });
+      const idsOf = (rows: readonly Row[]): string[] => rows.map(({ id }) => id);
+      const bytesOf = (rows: readonly Row[]): number =>
+        rows.reduce((sum, row) => sum + row.message.length, 0);
+      const limit = 10;
+      for (const [rows, read] of [
+        [stream, (maxBytes: number) => store.after(ref, 1, limit, maxBytes)],
+        [group, (maxBytes: number) => store.behind(name, idOf(0), limit, maxBytes)],
+      ] as const) {
+        const page = rows.slice(1, 1 + limit);
+        const threeRows = bytesOf(page.slice(0, 3));
+        for (const maxBytes of [1, threeRows, threeRows + 1, bytesOf(rows)]) {
+          const found = await read(maxBytes);
+          assert.deepEqual(idsOf(found), idsOf(page.slice(0, found.length)));
+          assert.ok(found.length === limit || bytesOf(found) >= maxBytes, `stopped before ${maxBytes} bytes`);
+        }
+      }
+      await store.remove(idsOf(group));
+    });
+
     test('a transaction that is rolled back leaves no row and takes no number', async () => {
       const key = randomUUID();
       const given = opened.transact(async (transaction) => {
