@@ -5,6 +5,7 @@
 import type { Clock } from '../../../shared/src/core/clock.ts';
 import { codeOf } from '../../../shared/src/core/errors.ts';
 import type { Handler } from '../../../shared/src/core/handler.ts';
+import type { Log } from '../../../shared/src/core/log.ts';
 import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import type { StreamOptions } from '../../../shared/src/order/options.ts';
 import type { StreamState } from '../../../shared/src/order/stream-state.ts';
@@ -21,6 +22,8 @@ export type Mutation = Readonly<{
   behindOnce?: true;
   sweeps?: false;
   options?: Partial<StreamOptions>;
+  /** Receives the log lines of every process. */
+  log?: Log;
 }>;
 
 /** Changes what every commit writes, in and outside of transactions. */

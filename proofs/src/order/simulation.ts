@@ -3,6 +3,8 @@
  * replies, poison, numbers that never come, and an operator, all drawn from a seed.
  */
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
+import type { Context } from '../../../shared/src/core/handler.ts';
+import { silent } from '../../../shared/src/core/log.ts';
 import type { Outcome } from '../../../shared/src/core/outcome.ts';
 import { memoryPayloads } from '../../../shared/src/payload/memory.ts';
 import { type MemoryStreams, memoryStreams } from '../../../shared/src/order/memory.ts';
@@ -51,6 +53,10 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
   const payloads = memoryPayloads({ clock });
   const shared = { plan, mutation, random, clock, store, payloads, recording: seen, faults, deadLettered };
   const world: World = { ...shared, traffic: made, deliver, wake };
+  const context = (limitMs: number): Context => ({
+    ...contextFor(clock, limitMs),
+    log: mutation.log ?? silent,
+  });
 
   function deliver(sent: Sent): void {
     if (settled.has(sent.id)) return;
@@ -58,7 +64,7 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
     const process = worker();
     const expire = clock.after(ACK_DEADLINE_MS, () => deliver(sent));
     if (!process.alive()) return;
-    void process.deliver(sent, contextFor(clock, ACK_DEADLINE_MS - 5_000)).then((answer) => {
+    void process.deliver(sent, context(ACK_DEADLINE_MS - 5_000)).then((answer) => {
       const outcome = mutation.outcome?.(answer) ?? answer;
       if (!process.alive() || settled.has(sent.id)) return;
       if (outcome.kind !== 'retry') settled.set(sent.id, outcome);
@@ -70,13 +76,13 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
   function wake(key: string, atMs: number): void {
     clock.after(atMs - clock.now(), () => {
       const process = worker();
-      if (process.alive()) void process.wake(key, contextFor(clock, 50_000)).catch(() => undefined);
+      if (process.alive()) void process.wake(key, context(50_000)).catch(() => undefined);
     });
   }
   const sweep = (): void => {
     clock.after(SWEEP_EVERY_MS, sweep);
     const process = worker();
-    if (process.alive()) void process.sweep(contextFor(clock, 50_000)).catch(() => undefined);
+    if (process.alive()) void process.sweep(context(50_000)).catch(() => undefined);
   };
   /** Resumes streams whose message can succeed; skips the others. */
   const operate = async (): Promise<void> => {
