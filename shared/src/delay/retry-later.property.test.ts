@@ -12,7 +12,7 @@ import type { Message, OutgoingMessage } from '../core/message.ts';
 import { ack, retry } from '../core/outcome.ts';
 import { settle } from '../receive/settle.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
-import { virtualClock } from '../testing/virtual-clock.ts';
+import { START_MS, virtualClock } from '../testing/virtual-clock.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { republish } from './republish.ts';
 import { retryLater } from './retry-later.ts';
@@ -29,8 +29,8 @@ type Program = Readonly<{
   ends: readonly ('ok' | 'ack lost' | 'died before')[];
 }>;
 
-async function play(program: Program) {
-  const clock = virtualClock();
+async function play(program: Program, startMs = START_MS) {
+  const clock = virtualClock(startMs);
   const queue = memoryTasks({ clock });
   const dead = memoryPublisher();
   const mistakes = <How extends string>(list: readonly How[]) => {
@@ -46,7 +46,11 @@ async function play(program: Program) {
   let deliveries = 0;
   const handle: Handler = async () => {
     const pauseMs = program.pauses[runs++];
-    if (pauseMs !== undefined) return retry(new TransientError('BUSY', 'busy'), `${pauseMs}ms`);
+    if (pauseMs !== undefined) {
+      return Number.isInteger(pauseMs)
+        ? retry(new TransientError('BUSY', 'busy'), `${pauseMs}ms`)
+        : retry(new TransientError('BUSY', 'busy', { retryAfterMs: pauseMs }));
+    }
     effects.push(clock.monotonic());
     return ack();
   };
@@ -98,15 +102,27 @@ const programs: fc.Arbitrary<Program> = fc.record({
   ends: fc.array(fc.constantFrom('ok', 'ok', 'ack lost', 'died before'), { maxLength: 10 }),
 });
 
+async function check(program: Program, startMs?: number): Promise<void> {
+  const { effects, early, queue, dead, timers } = await play(program, startMs);
+  assert.equal(effects.length, 1);
+  assert.deepEqual(early, []);
+  assert.deepEqual([queue.pending(), timers, dead.published.length], [0, 0, 0]);
+  assert.equal(new Set(queue.created.map(({ name }) => name)).size, queue.created.length);
+}
+
 test('whatever fails and whenever: the effect comes once, nothing is left over, and nothing is a dead letter', async () => {
   await fc.assert(
-    fc.asyncProperty(programs, async (program) => {
-      const { effects, early, queue, dead, timers } = await play(program);
-      assert.equal(effects.length, 1);
-      assert.deepEqual(early, []);
-      assert.deepEqual([queue.pending(), timers, dead.published.length], [0, 0, 0]);
-      assert.equal(new Set(queue.created.map(({ name }) => name)).size, queue.created.length);
-    }),
+    fc.asyncProperty(programs, (program) => check(program)),
     { numRuns: 500 },
+  );
+});
+
+test('the same holds if retry delays or the clock have fractions of a millisecond', async () => {
+  const fraction = fc.constantFrom(0, 0.001, 0.5, 0.999);
+  await fc.assert(
+    fc.asyncProperty(programs, fraction, fraction, (program, ofPause, ofClock) =>
+      check({ ...program, pauses: program.pauses.map((ms) => ms + ofPause) }, START_MS + ofClock),
+    ),
+    { numRuns: 100, seed: 20_260_101 },
   );
 });
