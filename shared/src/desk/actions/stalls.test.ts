@@ -179,3 +179,30 @@ test('a job whose role has no worker is reported by the worker of another role',
     /A job has waited \d+ s for a worker/,
   );
 });
+
+test('a job is reported after five failures that use no attempt, and not after four', async () => {
+  for (const failures of [4, 5]) {
+    const { clock, log, stalls, overview } = setUp();
+    const store = memoryJobs({ clock });
+    const queue = jobs(store);
+    await clock.until(queue.submit([{ role: 'printer', kind: 'print', payload: 17 }]));
+    let runs = 0;
+    // The last failure asks for a long delay, so the count stands still while the worker checks it.
+    const print = async () => retry(storeUnavailable('no'), (runs += 1) < failures ? '1s' : '1h');
+    const running = worker(
+      store,
+      { printer: { runTimeout: '1m', handle: { print } } },
+      { clock, log, drainOnSigterm: false },
+    );
+    await clock.advance(11 * MINUTE_MS);
+    await clock.until(running.stop());
+    const isStalled = failures === 5;
+    assert.deepEqual(
+      [runs, stalls().map(({ work, code }) => [work, code])],
+      [failures, isStalled ? [['job', 'FAILING']] : []],
+    );
+    const views = { list: async () => ({ jobs: [] }), show: async () => undefined };
+    const page = await overview({ jobs: async () => ({ queue, views }) });
+    assert.equal(page.includes('1 job has failed at least 5 times'), isStalled);
+  }
+});
