@@ -27,7 +27,7 @@ for (const deployable of [...DEPLOYABLES, DESK]) {
       for (const [, specifier = ''] of code.matchAll(/^(?:import|export)\b[^;]*?\bfrom "([^".][^"]*)"/gm)) {
         imported.add(packageOf(specifier));
       }
-      for (const [, specifier = ''] of code.matchAll(/\bimport\("([^".][^"]*)"\)/g))
+      for (const [, specifier = ''] of code.matchAll(/\b(?:import|__require)\("([^".][^"]*)"\)/g))
         imported.add(packageOf(specifier));
     }
     const foreign = [...imported].filter((specifier) => !specifier.startsWith('node:')).toSorted();
