@@ -116,6 +116,6 @@ test('outbox troubled lists blocked streams, and warns on standard error', async
   await relay(store, publisher, { log: silent }).sweep({ signal });
   const { stdout, stderr } = await runProcess('outbox troubled --json');
   const blocked = { ...(await store.streamOf('k')), sent: 0, number: 1, code: 'BAD', text: 'never' };
-  assert.deepEqual(JSON.parse(stdout), { streams: [blocked], rows: [], retrying: [] });
+  assert.deepEqual(JSON.parse(stdout), { streams: [blocked], rows: [], retrying: [], retryingRows: [] });
   assert.equal(stderr, 'warning: `outbox troubled` is deprecated; use `outbox list`\n');
 });
