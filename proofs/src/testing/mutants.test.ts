@@ -107,6 +107,11 @@ for (const [capability, { asBuilt, mutants }] of Object.entries(CAPABILITIES)) {
   });
 }
 
+test('a takeover in the instant at which a stall ends does not count as two leases', async () => {
+  const faults = parseCase('case', 'order/read#1=stall,card.charge#1@3=stall');
+  assert.ifError((await replay(CAPABILITIES['inOrder']!.asBuilt, faults)).failure);
+});
+
 /** The mutants that the kit misses, by the condition that its runs never create. */
 const MISSED: Readonly<Record<string, readonly string[]>> = {
   'a slow reply while the process keeps running': ['heartbeat racing complete'],

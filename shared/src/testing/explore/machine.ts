@@ -32,6 +32,8 @@ export type Machine = Readonly<{
   isAlive(): boolean;
   /** Whether it would take a delivery now. */
   isAwake(): boolean;
+  /** Like `isAwake`, but false in the instant at which a stall ends, when its overdue timers may not have fired yet. */
+  hasCaughtUp(): boolean;
   /** Calls back when the process dies, or immediately if it is already dead. */
   onDeath(callback: () => void): void;
   /** Names that no other process gives: for owners and the like. */
@@ -60,7 +62,7 @@ export function startMachine(world: World, name: string): Machine {
   const { clock } = world;
   const planned = new Map<string, Fault>();
   const mourners: (() => void)[] = [];
-  let stalledUntil = 0;
+  let stalledUntil = -Infinity;
   let ids = 0;
   const lost = new Map<string, (text: string) => Error>();
 
@@ -114,6 +116,7 @@ export function startMachine(world: World, name: string): Machine {
     run: (work) => running.run(machine, work),
     isAlive: process.alive,
     isAwake: () => process.alive() && clock.monotonic() >= stalledUntil,
+    hasCaughtUp: () => process.alive() && clock.monotonic() > stalledUntil,
     onDeath(callback) {
       if (process.alive()) mourners.push(callback);
       else callback();

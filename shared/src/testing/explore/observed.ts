@@ -91,7 +91,7 @@ export function observe(
       // A stalled process may wrongly assume that it has the lease. The signal is read lazily, because most handlers
       // never create it.
       for (const { machine, context: other } of others) {
-        if (machine.isAwake() && !other.signal.aborted && !context.signal.aborted)
+        if (machine.hasCaughtUp() && !other.signal.aborted && !context.signal.aborted)
           world.broke(
             PROMISES.leases,
             'Two handler calls have the lease of this message at the same time.',
