@@ -1,6 +1,6 @@
 /**
  * Programs written against a release keep working. `proofs/releases/RELEASE/programs` holds the examples of each
- * release with their tests, unchanged. They are type-checked and run against today's tarballs. Programs that need
+ * release with their tests. Apart from `CORRECTIONS`, they are unchanged. They are type-checked and run against today's tarballs. Programs that need
  * `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
  *
  * Run with `npm run test:releases`, which builds the packages first.
@@ -31,6 +31,17 @@ const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const NODE_OPTIONS: Readonly<Record<string, string>> = {
   '65754f7': `--import=${import.meta.resolve('./drop-start-line.ts')}`,
 };
+
+/** Test expectations of a wrong result that has since been corrected. Each is listed in docs/upgrades.md. */
+const CORRECTIONS = [
+  // A push token can expire on its way, so it is accepted for five more minutes.
+  {
+    release: 'cd87276a',
+    file: 'examples/src/recipes/push-hono.test.ts',
+    from: 'exp: Math.floor(Date.now() / 1_000) - 1 }',
+    to: 'exp: Math.floor(Date.now() / 1_000) - 301 }',
+  },
+] as const;
 
 const run = promisify(execFile);
 
@@ -70,6 +81,9 @@ async function runNode(release: string, args: readonly string[]): Promise<string
 for (const release of readdirSync(RELEASES).filter((name) => /^[0-9a-f]+$/.test(name))) {
   const folder = join(project, release);
   cpSync(join(RELEASES, release, 'programs'), folder, { recursive: true });
+  for (const { file, from, to } of CORRECTIONS.filter((each) => each.release === release)) {
+    writeFileSync(join(folder, file), readFileSync(join(folder, file), 'utf8').replace(from, to));
+  }
   const [, subscriber] = /```ts\n(.*?)```/s.exec(readFileSync(join(folder, 'README.md'), 'utf8'))!;
   writeFileSync(join(folder, 'subscriber.ts'), subscriber!);
 
