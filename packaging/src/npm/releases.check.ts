@@ -1,7 +1,7 @@
 /**
  * Programs written against a release keep working. `proofs/releases/RELEASE/programs` holds the examples of each
- * release with their tests. Apart from `CORRECTIONS`, they are unchanged. They are type-checked and run against today's tarballs. Programs that need
- * `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
+ * release with their tests. Apart from `CORRECTIONS`, they are unchanged. They are type-checked and run against
+ * today's tarballs. Programs that need `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
  *
  * Run with `npm run test:releases`, which builds the packages first.
  */
