@@ -9,12 +9,15 @@ import { box, pool, publisher, queue, rows } from './shop.ts';
 
 export const prisma = new PrismaClient({ adapter: new PrismaPg(pool) });
 
+// By default Prisma waits 2 s for a connection, which a burst can exceed.
+const limits = { maxWait: 30_000 };
+
 export async function placeOrder(id: string) {
   const added = await prisma.$transaction(async (tx) => {
     await tx.order.create({ data: { id } });
     await queue.enqueue(fromPrisma(tx), [{ role: 'mail', kind: 'confirm', payload: id }]);
     return box.send(fromPrisma(tx), outgoing('orders', { data: id }), { sequenceKey: id });
-  });
+  }, limits);
   await added.afterCommit();
 }
 // #endregion
