@@ -45,7 +45,7 @@ test('a new project gets every alert and the dashboard, and only once', needsGcl
   t.after(async () => Promise.all([all.close(), apis.close()]));
   const args = ['--function', 'once:dedup:orders:unique'];
   const expected = await plannedTitles(all, args);
-  assert.equal(expected.length, 4);
+  assert.equal(expected.length, 6);
   const options = {
     state: await all.project(WITH_APIS),
     faults: { REAL: '^(alpha )?monitoring ' },
