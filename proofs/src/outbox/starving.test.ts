@@ -7,7 +7,6 @@ import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';
 import { TransientError } from '../../../shared/src/core/errors.ts';
 import { encodeMessage } from '../../../shared/src/core/stored-message.ts';
-import { outbox } from '../../../shared/src/outbox/outbox.ts';
 import { message, world } from './world.ts';
 
 const { signal } = new AbortController();
@@ -63,9 +62,8 @@ for (const kind of ['rows without order', 'streams', 'groups of the inbox'] as c
 /** One stream that fails, and so many rows behind its first. */
 async function blocked(how: 'permanent' | 'refused', behind: number) {
   const made = world();
-  const { clock, store, failing } = made;
+  const { clock, store, failing, box } = made;
   failing.set('bad', how === 'permanent' ? ['permanent'] : Array.from({ length: 1_000 }, () => 'refused'));
-  const box = outbox(store, { clock });
   const commit = (texts: readonly string[]) =>
     store.transact(async (transaction) =>
       (await box.reserve(transaction, { sequenceKey: 'blocked' })).add(...texts.map(message)),
@@ -130,7 +128,7 @@ for (const how of ['permanent', 'refused'] as const) {
 test('a blocked stream with more rows than a pass has time for starves no stream of its shard', async () => {
   const { clock, add, texts, relayOf, store } = await blocked('permanent', 3_000);
   await clock.advance(1_000);
-  // Shards are chosen by random epochs: of so many streams, some share the shard of the blocked one.
+  // With this many streams, some share the shard of the blocked stream.
   const others = Array.from({ length: 100 }, (_, n) => `other ${n}`);
   for (const other of others) await add(other, { sequenceKey: other });
   // A store that takes a second for each page: a pass of three seconds sees few of them.

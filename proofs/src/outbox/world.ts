@@ -54,7 +54,9 @@ export function world(options: Partial<MemoryOutboxOptions> = {}) {
   };
   const relayOf = (own: RelayOptions = {}, over: RelayStore = store): Relay =>
     relay(over, publisher, { clock, log: silent, ...own });
-  const box = outbox(store, { clock });
+  // IDs and epochs decide a row's shard, and so the page and the pass that read it. Counting makes runs repeatable.
+  let ids = 0;
+  const box = outbox(store, { clock, newId: () => `id-${++ids}` });
   const add = (text: string, slot: SlotOptions = {}): Promise<Added> =>
     store.transact(async (transaction) => (await box.reserve(transaction, slot)).add(message(text)));
   return {
@@ -63,6 +65,7 @@ export function world(options: Partial<MemoryOutboxOptions> = {}) {
     publisher,
     published,
     failing,
+    box,
     add,
     relayOf,
     texts: () => published.map(textOf),
