@@ -1,0 +1,1 @@
+export * from '../../../shared/src/config/index.ts';

@@ -1,0 +1,105 @@
+/** The form of a rule, and its evaluation. Terraform and the deploy script evaluate the same rows in their own languages. */
+
+/**
+ * A test of one function or subscriber. A path is a key such as `later`, `debounce.wait` or `env.OUTBOX`. `kind` is the
+ * function's kind, or `subscriber`. Defaults are not applied, and a comparison with a key that is not set is false.
+ *
+ * - `PATH`: the key is set. A flag that is false counts as not set.
+ * - `PATH=TEXT`: the key has this value.
+ * - `PATH!=PATH`: the two values differ.
+ * - `PATH<OTHER`, `PATH<=OTHER`, `PATH>OTHER`: compares two durations. `OTHER` is a path or a constant such as `7d`.
+ */
+type Condition = string;
+
+/** Each of `keys` that is set breaks the rule if one of `when` holds, all of `all` hold, and none of `unless` does. */
+export type Rule = Readonly<{
+  keys: readonly string[];
+  /** Default: always. */
+  when?: readonly Condition[];
+  all?: readonly Condition[];
+  unless?: readonly Condition[];
+  /** Completes the sentence "KEY of NAME …", without the final period. */
+  reason: string;
+}>;
+
+type Operator = 'set' | '=' | '!=' | '<' | '<=' | '>';
+
+/** `other` is a path, `text` is the value after `=`, and `milliseconds` is a constant duration. */
+type ParsedCondition = Readonly<{
+  path: string;
+  operator: Operator;
+  other?: string;
+  text?: string;
+  milliseconds?: number;
+}>;
+
+export function parseCondition(condition: Condition): ParsedCondition {
+  const [path = '', operator = 'set', right = ''] = condition.split(/(!=|<=|[=<>])/);
+  if (operator === 'set') return { path, operator };
+  if (operator === '=') return { path, operator, text: right };
+  const milliseconds = millisecondsOf(right);
+  const operand = Number.isNaN(milliseconds) ? { other: right } : { milliseconds };
+  return { path, operator: operator as Operator, ...operand };
+}
+
+export const conditionsOf = ({ when = [], all = [], unless = [] }: Rule): Condition[] => [
+  ...when,
+  ...all,
+  ...unless,
+];
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Returns NaN if the value is not a duration. */
+export function millisecondsOf(duration: unknown): number {
+  const [, count, unit = ''] = /^(\d+)([a-z]+)$/.exec(typeof duration === 'string' ? duration : '') ?? [];
+  return Number(count) * (UNIT_MS[unit] ?? Number.NaN);
+}
+
+function valueAt(consumer: object, path: string): unknown {
+  const value = path.split('.').reduce<unknown>((parent, key) => Reflect.get(Object(parent), key), consumer);
+  return value === false ? undefined : value;
+}
+
+function holds(condition: Condition, consumer: object): boolean {
+  const { path, operator, other, text, milliseconds } = parseCondition(condition);
+  const left = valueAt(consumer, path);
+  const right = other === undefined ? undefined : valueAt(consumer, other);
+  const excess = millisecondsOf(left) - (milliseconds ?? millisecondsOf(right));
+  switch (operator) {
+    case 'set':
+      return left !== undefined;
+    case '=':
+      return left !== undefined && `${left as string}` === text;
+    case '!=':
+      return left !== undefined && right !== undefined && !isSameValue(left, right);
+    case '<':
+      return excess < 0;
+    case '<=':
+      return excess <= 0;
+    case '>':
+      return excess > 0;
+  }
+}
+
+/** Lists are compared by their members, and selector functions by identity. */
+const isSameValue = (left: unknown, right: unknown): boolean =>
+  Array.isArray(left) && Array.isArray(right)
+    ? left.length === right.length && left.every((member, index) => member === right[index])
+    : left === right;
+
+/** `cause` is the first condition of `when` that holds. */
+export type Finding = Readonly<{ key: string; reason: string; cause: Condition | undefined }>;
+
+/** Returns the keys that break a rule. `consumer` is a function or a subscriber with its `kind`. */
+export const evaluate = (rules: readonly Rule[], consumer: Readonly<{ kind: string }>): Finding[] =>
+  rules.flatMap(({ keys, when, all = [], unless = [], reason }) => {
+    const test = (condition: Condition): boolean => holds(condition, consumer);
+    const cause = when?.find(test);
+    if ((when !== undefined && cause === undefined) || !all.every(test) || unless.some(test)) return [];
+    return keys.filter(test).map((key) => ({ key, reason, cause }));
+  });
+
+/** For example, "latest of billing cannot be combined with inOrder". */
+export const describeFinding = (name: string, { key, reason }: Finding): string =>
+  `${key.replace(/^env\./, '')} of ${name} ${reason}`;

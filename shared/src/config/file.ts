@@ -1,0 +1,214 @@
+/** The keys of pubsub-guarantees.yaml, as a type and as a table. */
+import { ENV } from './env.ts';
+import { FORMATS, FORWARDING, FUNCTION_KINDS, type FunctionKind, type Key, type Table } from './key.ts';
+import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
+
+export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string }>;
+
+export type FunctionRoute =
+  | Readonly<{ kind: Exclude<FunctionKind, 'saga'>; from: string; to: string }>
+  /** `module` is relative to the config file. */
+  | Readonly<{ kind: 'saga'; from: string; steps: readonly string[]; module: string }>;
+
+export type FunctionOptions = Policies & Readonly<{ maxInstances?: number }>;
+
+type FunctionEnv = Readonly<{ env?: Readonly<Record<string, string | number>> }>;
+type Topic = Readonly<{ existing?: boolean }>;
+type Database = Readonly<{ name?: string; existing?: boolean; prefix?: string }>;
+type Republisher = Readonly<{ service?: string; createApp?: boolean; image?: string }>;
+type Alerts = Readonly<{ channels?: readonly string[] }>;
+
+export type ConfigFile = Readonly<{
+  project?: string;
+  region?: string;
+  topics?: Readonly<Record<string, Topic>>;
+  functions?: Readonly<Record<string, FunctionRoute & FunctionOptions & FunctionEnv>>;
+  subscribers?: Readonly<Record<string, FileSubscriber>>;
+  database?: Database;
+  republisher?: Republisher;
+  serviceAccount?: string;
+  alerts?: false | Alerts;
+  desk?: boolean;
+}>;
+
+export const SUBSCRIBER_KEYS: Table<FileSubscriber> = {
+  topic: { description: 'The topic that the subscriber reads.', format: FORMATS.topic, required: true },
+  ...SUBSCRIBER_OPTIONS,
+};
+
+type RouteKeys = Record<'kind' | 'from' | 'to' | 'steps' | 'module', string>;
+
+export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
+  kind: {
+    description:
+      'dedup drops duplicates, delay delivers later, fifo restores order, pipeline does all three, and saga orchestrates sagas.',
+    format: { enum: FUNCTION_KINDS },
+    required: true,
+  },
+  from: { description: 'The topic that the function reads.', format: FORMATS.topic, required: true },
+  to: {
+    description: 'The topic that the function publishes to.',
+    format: FORMATS.topic,
+    required: true,
+    kinds: FORWARDING,
+  },
+  steps: {
+    description: 'For a saga, the topics that its steps name.',
+    format: {
+      type: 'array',
+      minItems: 1,
+      uniqueItems: true,
+      items: FORMATS.topic,
+      errorMessage: 'Use a list of different topics, such as [stock, payments]',
+    },
+    required: true,
+    kinds: ['saga'],
+  },
+  module: {
+    description:
+      'For a saga, the file whose default export is the list of definitions, relative to this file.',
+    format: {
+      type: 'string',
+      pattern: '\\.[cm]?[jt]s$',
+      errorMessage: 'Use the path of a TypeScript or JavaScript file, such as ./sagas.ts',
+    },
+    required: true,
+    kinds: ['saga'],
+  },
+  ...POLICIES,
+  maxInstances: {
+    description:
+      "The maximum number of instances. Lower it if your project's Cloud Run quota rejects the deployment.",
+    format: {
+      type: 'integer',
+      minimum: 1,
+      maximum: 999_999_999,
+      errorMessage: 'Use an integer of at least 1, such as 10',
+    },
+    default: 20,
+  },
+  env: ENV,
+};
+
+const matching = (pattern: string, errorMessage: string): NonNullable<Key['format']> => ({
+  type: 'string',
+  pattern,
+  errorMessage,
+});
+
+export const DATABASE_KEYS: Table<Database> = {
+  name: {
+    description: 'The database ID.',
+    format: matching(
+      '^(\\(default\\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$',
+      'Use (default), or 4 to 63 lowercase letters, digits and hyphens that start with a letter',
+    ),
+    default: 'pubsub-guarantees',
+  },
+  existing: {
+    description: 'The database exists, and deploy does not create it.',
+    format: FORMATS.flag,
+    default: false,
+  },
+  prefix: {
+    description: 'The prefix of every collection name.',
+    format: matching(
+      '^[A-Za-z][A-Za-z0-9-]{0,99}$',
+      'Use at most 100 letters, digits and hyphens that start with a letter',
+    ),
+    default: 'pubsub-guarantees',
+  },
+};
+
+export const REPUBLISHER_KEYS: Table<Republisher> = {
+  service: {
+    description: 'The App Engine service.',
+    format: matching(
+      '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$',
+      'Use at most 63 lowercase letters, digits and hyphens',
+    ),
+    default: 'republisher',
+  },
+  createApp: {
+    description:
+      "Create the project's App Engine app. This cannot be undone. Also set service: republisher, or the republisher becomes the app's default service.",
+    format: FORMATS.flag,
+    default: false,
+  },
+  image: {
+    description: 'A container image. Selects Cloud Run instead of App Engine.',
+    format: matching(
+      '^[a-z0-9][A-Za-z0-9._/:@-]+$',
+      'Use an image name such as europe-docker.pkg.dev/my-shop/images/republisher:1',
+    ),
+  },
+};
+
+export const FILE_KEYS: Table<ConfigFile> = {
+  project: {
+    description: 'The Google Cloud project. deploy requires it, and dev defaults to demo-project.',
+    format: matching(
+      '^([a-z][a-z0-9.-]*:)?[a-z][a-z0-9-]{4,28}[a-z0-9]$',
+      'Use a project ID of 6 to 30 lowercase letters, digits and hyphens that starts with a letter',
+    ),
+  },
+  region: {
+    description:
+      'The region of the functions and queues. deploy requires it, and dev defaults to us-central1.',
+    format: matching('^[a-z]+-[a-z]+[0-9]+$', 'Use a region such as europe-west1'),
+  },
+  topics: {
+    description: 'Topics that already exist, or that you only publish to. Other topics need no entry here.',
+    names: FORMATS.topic,
+    keys: {
+      existing: {
+        description: 'The topic exists, and deploy does not create it.',
+        format: FORMATS.flag,
+        default: false,
+      },
+    } satisfies Table<Topic>,
+  },
+  functions: { description: 'Ready-made functions, by name.', names: FORMATS.name, keys: FUNCTION_KEYS },
+  subscribers: {
+    description: 'Subscribers in your own code, by name.',
+    names: FORMATS.name,
+    keys: SUBSCRIBER_KEYS,
+  },
+  database: { description: 'The Firestore database.', keys: DATABASE_KEYS },
+  republisher: {
+    description: 'The service that publishes delayed messages when they are due.',
+    keys: REPUBLISHER_KEYS,
+  },
+  serviceAccount: {
+    description: 'The account that your own code runs as. By default, deploy creates one.',
+    format: matching(
+      '^[a-z0-9-]+@[a-z0-9.-]+\\.gserviceaccount\\.com$',
+      'Use the email address of a service account, such as app@my-shop.iam.gserviceaccount.com',
+    ),
+  },
+  alerts: {
+    description: 'Alerts and a dashboard. false deploys neither.',
+    format: {
+      type: ['object', 'boolean'],
+      not: { const: true },
+      errorMessage: 'Use false, or { channels: [...] }',
+    },
+    keys: {
+      channels: {
+        description: 'The notification channels of the alerts.',
+        format: {
+          type: 'array',
+          items: matching(
+            '^projects/[^/,\\s]+/notificationChannels/[^/,\\s]+$',
+            'Use a full name such as projects/my-shop/notificationChannels/123',
+          ),
+        },
+      },
+    } satisfies Table<Alerts>,
+  },
+  desk: {
+    description: 'Deploy the worker of Desk, the operator console. dev always runs Desk.',
+    format: FORMATS.flag,
+    default: false,
+  },
+};

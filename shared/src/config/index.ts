@@ -1,0 +1,12 @@
+/**
+ * The config model: the keys of pubsub-guarantees.yaml, their rules and the names that follow from them, as data. This
+ * folder imports nothing else, because the emulator package compiles its own copy and every function loads it.
+ */
+export * from './env.ts';
+export * from './evaluate.ts';
+export * from './file.ts';
+export * from './key.ts';
+export * from './names.ts';
+export * from './rules.ts';
+export * from './subscriber.ts';
+export * from './warnings.ts';

@@ -1,0 +1,118 @@
+/** The building blocks of the config model: function kinds, value formats and the description of a key. */
+
+export const FUNCTION_KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
+export type FunctionKind = (typeof FUNCTION_KINDS)[number];
+
+export const FORWARDING: readonly FunctionKind[] = ['dedup', 'delay', 'fifo', 'pipeline'];
+export const CLAIMING: readonly FunctionKind[] = ['dedup', 'pipeline', 'saga'];
+export const ORDERING: readonly FunctionKind[] = ['fifo', 'pipeline'];
+export const DELAYING: readonly FunctionKind[] = ['delay', 'pipeline', 'saga'];
+
+type JsonType = 'string' | 'number' | 'integer' | 'boolean' | 'array' | 'object';
+
+/** The accepted values of a key, in the words of JSON Schema. `errorMessage` tells the user what to write instead. */
+export type Format = Readonly<{
+  type?: JsonType | readonly JsonType[];
+  enum?: readonly [string, ...string[]];
+  /** It has no lookahead, which Terraform and Bash lack. Use `forbidden` instead. */
+  pattern?: string;
+  /** A pattern that must not match. */
+  forbidden?: string;
+  minimum?: number;
+  maximum?: number;
+  items?: Format;
+  minItems?: number;
+  uniqueItems?: true;
+  not?: Readonly<{ const: unknown }>;
+  errorMessage?: string;
+}>;
+
+/** One key of pubsub-guarantees.yaml. It holds a value (`format`), fixed `keys`, or entries with `names` of your choice. */
+export type Key = Readonly<{
+  description: string;
+  format?: Format;
+  /** With `names`, the keys of each entry. */
+  keys?: Readonly<Record<string, Key>>;
+  names?: Format;
+  /** Further keys that are accepted beside `keys`. */
+  otherKeys?: Readonly<{ pattern: string; forbidden: string; format: Format }>;
+  default?: string | number | boolean;
+  /** The key must be set if its parent is set and `kinds` includes the function's kind. */
+  required?: true;
+  /** The kinds of function that accept the key (default: those of its parent). It does not limit subscribers. */
+  kinds?: readonly FunctionKind[];
+  /** The environment variable that passes the value to a function. */
+  variable?: string;
+}>;
+
+/** One `Key` for each property of `Shape`. The compiler rejects a missing row, an extra row and a wrong `required`. */
+export type Table<Shape, Row = Key> = {
+  readonly [Name in keyof Shape]-?: Row &
+    (undefined extends Shape[Name] ? { required?: never } : { required: true });
+};
+
+const CONTROL_CHARACTER = '[\\x00-\\x1f]';
+const SELECTOR = '^(attribute:.+|body:(/([^~]|~[01])*)?)$';
+
+const selector: Format = {
+  type: 'string',
+  pattern: SELECTOR,
+  forbidden: CONTROL_CHARACTER,
+  errorMessage: 'Use one selector: attribute:NAME, or body: with a JSON Pointer such as body:/order/id',
+};
+
+/** The formats that several keys share. Compare them by identity: `key.format === FORMATS.duration`. */
+export const FORMATS = {
+  flag: { type: 'boolean' },
+  name: {
+    type: 'string',
+    pattern: '^[a-z][a-z0-9-]{1,18}[a-z0-9]$',
+    errorMessage:
+      'Use 3 to 20 lowercase letters, digits and hyphens that start with a letter and do not end with a hyphen',
+  },
+  topic: {
+    type: 'string',
+    pattern: '^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$',
+    forbidden: '^goog',
+    errorMessage:
+      'Use a topic ID without projects/…/topics/: 3 to 255 letters, digits and -._~+% that start with a letter, but not with goog',
+  },
+  duration: {
+    type: 'string',
+    pattern: '^[1-9][0-9]{0,8}[smhd]$',
+    errorMessage: 'Use an integer above 0 with a unit, such as 90s, 15m, 12h or 8d',
+  },
+  durationOrZero: {
+    type: 'string',
+    pattern: '^(0|[1-9][0-9]{0,8})[smhd]$',
+    errorMessage: 'Use an integer with a unit, such as 90s, 15m, 12h or 8d',
+  },
+  text: {
+    type: ['string', 'number'],
+    pattern: '^\\S(.*\\S)?$',
+    forbidden: CONTROL_CHARACTER,
+    errorMessage: 'Use one line of text in quotes, without control characters or outer spaces',
+  },
+  selector,
+  key: {
+    type: ['string', 'array'],
+    pattern: SELECTOR,
+    forbidden: CONTROL_CHARACTER,
+    minItems: 1,
+    items: selector,
+    errorMessage: 'Use attribute:NAME, body: with a JSON Pointer such as body:/order/id, or a list of these',
+  },
+} as const satisfies Readonly<Record<string, Format>>;
+
+/** Lists a table and the tables inside it, with paths such as `debounce` and `debounce.wait`. Parents come first. */
+export const flatten = (table: Readonly<Record<string, Key>>, prefix = ''): (readonly [string, Key])[] =>
+  Object.entries(table).flatMap(([name, key]) => [
+    [prefix + name, key] as const,
+    ...flatten(key.keys ?? {}, `${prefix}${name}.`),
+  ]);
+
+/** Returns the defaults of a table's own keys. */
+export const defaultsOf = (table: Readonly<Record<string, Key>>): Record<string, unknown> =>
+  Object.fromEntries(
+    Object.entries(table).flatMap(([name, key]) => (key.default === undefined ? [] : [[name, key.default]])),
+  );

@@ -1,0 +1,148 @@
+/** The settings that a function or subscriber must not have. Run `npm run generate` after a change. */
+import { ENV } from './env.ts';
+import type { Rule } from './evaluate.ts';
+import { FUNCTION_KINDS, type FunctionKind, type Key } from './key.ts';
+import { POLICIES } from './subscriber.ts';
+
+const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
+const ORDER_SELECTORS = ['select.sequence', 'select.sequenceKey'];
+const SUBSCRIBER = ['kind=subscriber'];
+
+/** Options that cannot work together. Subscribers and functions also check these rows when they start. */
+export const COMBINATION_RULES: readonly Rule[] = [
+  {
+    keys: ['debounce', 'latest'],
+    when: ['inOrder'],
+    reason:
+      'cannot be combined with inOrder, because a dropped message would leave a gap. Remove one of them',
+  },
+  {
+    keys: ['select.dedupId'],
+    when: SUBSCRIBER,
+    unless: ['once'],
+    reason: 'has no effect without once: true',
+  },
+  {
+    keys: TIMING_SELECTORS,
+    when: SUBSCRIBER,
+    unless: ['later', 'debounce'],
+    reason: 'has no effect without later: true',
+  },
+  {
+    keys: ORDER_SELECTORS,
+    when: SUBSCRIBER,
+    unless: ['inOrder'],
+    reason: 'has no effect without inOrder: true',
+  },
+  {
+    keys: ['select'],
+    unless: ['select.dedupId', ...TIMING_SELECTORS, ...ORDER_SELECTORS],
+    reason: 'has no selector. Add one, such as dedupId: "body:/id"',
+  },
+  {
+    keys: ['select.deliverAt'],
+    when: ['select.delay'],
+    reason: 'cannot be combined with select.delay. Remove one of them',
+  },
+  {
+    keys: TIMING_SELECTORS,
+    when: ['debounce'],
+    reason: 'cannot be combined with debounce, which decides when a message is due. Remove one of them',
+  },
+  {
+    keys: ['select.sequence'],
+    when: TIMING_SELECTORS,
+    unless: ['select.onMissing=continue'],
+    reason:
+      'cannot be combined with a selector for delay, deliverAt or scheduleKey, because a message in a stream cannot be delayed. Put a delay function in front, or set select.onMissing to continue if each message has only one of the two values',
+  },
+  {
+    keys: ['debounce', 'select.scheduleKey'],
+    when: ['env.DELAY_LEDGER=off'],
+    reason: 'needs the ledger. Remove DELAY_LEDGER',
+  },
+  {
+    keys: ['latest'],
+    when: ['env.DEDUP_ON_STORE_UNAVAILABLE=process'],
+    reason: 'needs the store for every message. Remove DEDUP_ON_STORE_UNAVAILABLE',
+  },
+  {
+    // A config file cannot set DEDUP_STORE, but a function's environment can.
+    keys: ['latest'],
+    when: ['env.DEDUP_STORE=redis', 'env.DEDUP_STORE=postgres'],
+    reason: 'needs Firestore. Remove DEDUP_STORE',
+  },
+];
+
+const atMost = (key: string, limit: string, reason = `must be at most ${limit}`): Rule => ({
+  keys: [key],
+  when: [`${key}>${limit}`],
+  reason,
+});
+
+/** Stores keep timestamps only up to the year 9999. */
+const MAX_RETENTION = '36500d';
+const FORGOTTEN = 'or a version would be forgotten while its message is processed';
+
+/** The limits of a config file. Running code checks its own durations, because it has more options, such as a lease. */
+const LIMIT_RULES: readonly Rule[] = [
+  {
+    keys: ['debounce.maxWait'],
+    when: ['debounce.maxWait<debounce.wait', 'debounce.maxWait>7d'],
+    reason: 'must be between debounce.wait and 7d',
+  },
+  {
+    keys: ['latest.retention'],
+    when: ['latest.retention<=30s'],
+    unless: ['env.DEDUP_LEASE'],
+    reason: `must be longer than the lease of 30s, ${FORGOTTEN}`,
+  },
+  {
+    keys: ['latest.retention'],
+    when: ['latest.retention<=env.DEDUP_LEASE'],
+    reason: `must be longer than DEDUP_LEASE, ${FORGOTTEN}`,
+  },
+  atMost('latest.retention', MAX_RETENTION),
+  atMost('env.DEDUP_RETENTION', MAX_RETENTION),
+  // A larger number of milliseconds is not exact.
+  atMost('expire.after', '104249991d'),
+  // The ack deadline is 30 seconds longer, and at most 600 seconds.
+  atMost('env.HANDLER_TIMEOUT', '570s', "is too long for Pub/Sub's longest ack deadline. Use at most 570s"),
+  // A lease must end within 18 retries of 10 seconds.
+  atMost(
+    'env.DEDUP_LEASE',
+    '180s',
+    'is so long that a message could use up its delivery attempts during one claim. Use at most 180s',
+  ),
+  {
+    keys: ['env.OUTBOX_RETENTION'],
+    unless: ['kind=saga', 'env.OUTBOX=on'],
+    reason: 'has no effect without OUTBOX: "on"',
+  },
+];
+
+/** Lists the outermost keys that a kind of function does not accept, with the kinds that do. */
+const foreignKeys = (
+  table: Readonly<Record<string, Key>>,
+  kind: FunctionKind,
+  prefix = '',
+): Readonly<{ path: string; only: string }>[] =>
+  Object.entries(table).flatMap(([name, { kinds, keys = {} }]) =>
+    kinds === undefined || kinds.includes(kind)
+      ? foreignKeys(keys, kind, `${prefix}${name}.`)
+      : [{ path: prefix + name, only: kinds.join(', ') }],
+  );
+
+const kindRules = (kind: FunctionKind): Rule[] =>
+  [...Map.groupBy(foreignKeys({ ...POLICIES, env: ENV }, kind), ({ only }) => only)].map(([only, keys]) => ({
+    keys: keys.map(({ path }) => path),
+    when: [`kind=${kind}`],
+    reason: `does not apply to the kind ${kind}, only to ${only}. Remove it`,
+  }));
+
+/** Returns every rule of a config file, including those that follow from the `kinds` of the policies and variables. */
+export const fileRules = (): Rule[] => [
+  ...FUNCTION_KINDS.flatMap(kindRules),
+  ...COMBINATION_RULES,
+  ...LIMIT_RULES,
+];
