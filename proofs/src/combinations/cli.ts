@@ -1,0 +1,55 @@
+/**
+ * Plays the schedules of all combinations and lists every case that fails.
+ *
+ * - `--schedules N`: the number of schedules for each case (default 30).
+ * - `--match REGEXP`: only the cases whose names match.
+ * - `--warned`: the cases that the config model warns about, instead of the accepted cases.
+ * - `--case NAME --seed N`: one schedule, with its trace.
+ */
+import { parseArgs } from 'node:util';
+import { generateCases } from './cases.ts';
+import { player } from './play.ts';
+import { describeFailure, seedsOf } from './search.ts';
+
+const { values } = parseArgs({
+  options: {
+    schedules: { type: 'string', default: '30' },
+    match: { type: 'string', default: '' },
+    warned: { type: 'boolean' },
+    case: { type: 'string' },
+    seed: { type: 'string' },
+  },
+});
+// The stack traces of planted faults would take much of the time.
+Error.stackTraceLimit = 0;
+
+const { accepted, warned, rejected } = generateCases((name) =>
+  values.case === undefined ? new RegExp(values.match).test(name) : name === values.case,
+);
+const cases = values.case === undefined ? (values.warned ? warned : accepted) : [...accepted, ...warned];
+const numRuns = Number(values.schedules);
+if (cases.length === 0) throw new Error('No case has such a name.');
+if (!Number.isInteger(numRuns) || numRuns < 1) throw new Error('--schedules must be a positive integer.');
+
+let [played, failed] = [0, 0];
+for (const chosen of cases) {
+  const play = player(chosen);
+  for (const seed of values.seed === undefined
+    ? seedsOf(chosen, { seed: 0, numRuns })
+    : [Number(values.seed)]) {
+    const result = await play(seed);
+    const [violation] = result.violations;
+    played += 1;
+    if (values.case !== undefined && (violation ?? values.seed))
+      console.log(describeFailure(chosen, seed, result));
+    if (violation === undefined) continue;
+    console.log(`--case '${chosen.name}' --seed ${seed}: ${violation.invariant}: ${violation.text}`);
+    failed += 1;
+    break;
+  }
+}
+console.log(
+  `${played} schedules of ${cases.length} cases, of which ${failed} failed. ` +
+    `The config model accepts ${accepted.length} cases, warns about ${warned.length} and rejects ${rejected.length}.`,
+);
+process.exitCode = failed > 0 ? 1 : 0;
