@@ -23,6 +23,7 @@ const CHECKS = {
   "Desk's retry delivers every dead letter that is still needed": deadLettersAreDelivered,
   "Desk's dry run is true": predictionsHold,
   'a valid message is dead-lettered only if it failed or expired': deadLettersHaveCauses,
+  'no stage throws an unexpected error': errorsAreExpected,
   'no older message starts after a newer one': olderNeverFollows,
   'a stream starts in sequence': streamsKeepOrder,
   'nothing starts early': nothingStartsEarly,
@@ -142,6 +143,14 @@ function* deadLettersHaveCauses(history: History): Iterable<Breach> {
       if (reason === 'LATE_ARRIVAL' && letters[0]?.detail !== reason) continue;
       yield [change, `is a dead letter with the reason ${reason}`];
     }
+  }
+}
+
+/** The library's own errors have codes, and the handler throws a plain `Error`. */
+function* errorsAreExpected(history: History): Iterable<Breach> {
+  for (const change of history.inputs) {
+    for (const { detail = '' } of history.facts('nacked', change))
+      if (/.Error$/.test(detail)) yield [change, `failed with a ${detail}`];
   }
 }
 

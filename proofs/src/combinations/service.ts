@@ -96,7 +96,7 @@ export class Service<Program> {
     const name = `${this.#name} ${(this.#started += 1)}`;
     const { promise: died, resolve } = Promise.withResolvers<undefined>();
     const process = startProcess(clock, {
-      faultOf(request) {
+      faultOf: (request) => {
         if (!goesWrong(FAULT_PROBABILITY)) return undefined;
         const fault = random.pick(FAULTS);
         const detail = `${request}: ${Object.entries(fault).flat().slice(1).join(' ')}`;
