@@ -1,6 +1,13 @@
 /** Reads and validates a function's environment variables at startup. An invalid value stops the process. */
 import type { Duration } from 'pubsub-guarantees/internal';
 import {
+  CLAIMING,
+  ENV_KEYS,
+  FUNCTION_KINDS,
+  type FunctionKind,
+  ORDERING,
+} from 'pubsub-guarantees/internal/config';
+import {
   bad,
   badSecret,
   choice,
@@ -26,9 +33,6 @@ import { type PostgresConfig, postgresConfig, refusePostgres } from './postgres-
 import { type SagaConfig, sagaConfig } from './saga-config.ts';
 import { type WakeConfig, wakeConfig } from './wake-config.ts';
 
-const FUNCTION_NAMES = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
-type FunctionName = (typeof FUNCTION_NAMES)[number];
-
 export type DedupConfig = Readonly<{
   lease: Duration;
   retention: Duration;
@@ -41,7 +45,7 @@ export type DedupConfig = Readonly<{
 }>;
 
 export type Config = Readonly<{
-  name: FunctionName;
+  name: FunctionKind;
   project: string;
   consumer: string;
   /** The configured subscription. If absent, each message's own subscription is used. */
@@ -75,12 +79,11 @@ export type Config = Readonly<{
 }>;
 
 /** The variable that names the destination of delayed messages, for each function that delays. */
-const DELAYED_TO: Readonly<Partial<Record<FunctionName, 'TARGET_TOPIC' | 'SOURCE_TOPIC' | 'SAGA_TOPIC'>>> = {
+const DELAYED_TO: Readonly<Partial<Record<FunctionKind, 'TARGET_TOPIC' | 'SOURCE_TOPIC' | 'SAGA_TOPIC'>>> = {
   delay: 'TARGET_TOPIC',
   pipeline: 'SOURCE_TOPIC',
   saga: 'SAGA_TOPIC',
 };
-const CLAIMING: readonly FunctionName[] = ['dedup', 'pipeline', 'saga'];
 
 /** Throws ConfigError. */
 export function readConfig(environment: Environment, target: string | undefined): Config {
@@ -90,9 +93,9 @@ export function readConfig(environment: Environment, target: string | undefined)
 }
 
 function settingsOf(environment: Environment, target: string | undefined): Config {
-  const name = FUNCTION_NAMES.find((known) => known === target);
+  const name = FUNCTION_KINDS.find((known) => known === target);
   if (name === undefined)
-    throw bad('FUNCTION_TARGET', target, `one of ${FUNCTION_NAMES.join(', ')}, dead-letters`);
+    throw bad('FUNCTION_TARGET', target, `one of ${FUNCTION_KINDS.join(', ')}, dead-letters`);
   const local = emulators(environment);
   const project = projectOf(environment);
   const saga = name === 'saga' ? sagaConfig(environment, project) : undefined;
@@ -110,7 +113,7 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
   });
   const source = optional(environment, 'SOURCE_SUBSCRIPTION');
   const order = orderConfig(environment);
-  const hasStreams = name === 'fifo' || name === 'pipeline';
+  const hasStreams = ORDERING.includes(name);
   return {
     name,
     project,
@@ -120,7 +123,7 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     }),
     ...(targetTopic !== undefined && { targetTopic }),
     deadLetterTopic,
-    timeout: duration(environment, 'HANDLER_TIMEOUT', '60s', { least: '1s' }),
+    timeout: duration(environment, 'HANDLER_TIMEOUT', ENV_KEYS.HANDLER_TIMEOUT.default, { least: '1s' }),
     firestore: firestoreNames(environment),
     emulators: local,
     order,
@@ -133,22 +136,27 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     ...(optional(environment, 'FUNCTION_TIMEOUT') !== undefined && {
       functionTimeout: duration(environment, 'FUNCTION_TIMEOUT', '60s', { least: '1s' }),
     }),
-    checkWindows: choice(environment, 'CHECK_WINDOWS', ['on', 'off', 'enforce']),
+    checkWindows: choice(environment, 'CHECK_WINDOWS', ENV_KEYS.CHECK_WINDOWS.format.enum),
     declaredWindows: declaredWindows(environment, delay !== undefined),
-    strictAttributes: choice(environment, 'STRICT_ATTRIBUTES', ['off', 'on']) === 'on',
-    debug: choice(environment, 'LOG_LEVEL', ['info', 'debug']) === 'debug',
+    strictAttributes:
+      choice(environment, 'STRICT_ATTRIBUTES', ENV_KEYS.STRICT_ATTRIBUTES.format.enum) === 'on',
+    debug: choice(environment, 'LOG_LEVEL', ENV_KEYS.LOG_LEVEL.format.enum) === 'debug',
     maxBytesInFlight: maxBytesInFlight(environment),
   };
 }
 
 function dedupConfig(environment: Environment): DedupConfig {
-  const lease = duration(environment, 'DEDUP_LEASE', '30s', { least: '1s' });
-  const retention = duration(environment, 'DEDUP_RETENTION', '8d');
+  const lease = duration(environment, 'DEDUP_LEASE', ENV_KEYS.DEDUP_LEASE.default, { least: '1s' });
+  const retention = duration(environment, 'DEDUP_RETENTION', ENV_KEYS.DEDUP_RETENTION.default);
   const store = optional(environment, 'DEDUP_STORE') ?? 'firestore';
   if (store !== 'firestore' && store !== 'redis' && store !== 'postgres')
     throw bad('DEDUP_STORE', store, 'firestore, redis or postgres');
-  const onConflict = choice(environment, 'DEDUP_ON_CONFLICT', ['deadLetter', 'ack', 'process']);
-  const onStoreUnavailable = choice(environment, 'DEDUP_ON_STORE_UNAVAILABLE', ['retry', 'process']);
+  const onConflict = choice(environment, 'DEDUP_ON_CONFLICT', ENV_KEYS.DEDUP_ON_CONFLICT.format.enum);
+  const onStoreUnavailable = choice(
+    environment,
+    'DEDUP_ON_STORE_UNAVAILABLE',
+    ENV_KEYS.DEDUP_ON_STORE_UNAVAILABLE.format.enum,
+  );
   const settings = { lease, retention, onConflict, onStoreUnavailable };
   const redisPrefix = optional(environment, 'REDIS_PREFIX');
   if (store !== 'redis' && redisPrefix !== undefined)

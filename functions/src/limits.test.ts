@@ -12,14 +12,6 @@ const BASE = {
   DELAY_QUEUE: 'later',
   TASKS_LOCATION: 'us-central1',
 };
-const LATEST = { LATEST_KEY: 'body:/id', LATEST_VERSION: 'body:/version' };
-const DEBOUNCE = {
-  DEBOUNCE_KEY: 'body:/id',
-  DEBOUNCE_MAX_WAIT: '1m',
-  SOURCE_SUBSCRIPTION: 'source',
-  RETURN_TOPIC: 'returns',
-  RETURN_SUBSCRIPTION: 'returns',
-};
 
 type Case = Readonly<{
   relation: `${LimitName} < ${LimitName}`;
@@ -88,20 +80,6 @@ const CASES: readonly Case[] = [
     refused: { ORDER_ON_GAP: 'skip', ORDER_GAP_TIMEOUT: '59s' },
     says: 'HANDLER_TIMEOUT is "60s". Expected: at most ORDER_GAP_TIMEOUT (59s), because ',
     accepted: { ORDER_ON_GAP: 'skip', ORDER_GAP_TIMEOUT: '60s' },
-  },
-  {
-    relation: 'DEDUP_LEASE < LATEST_RETENTION',
-    name: 'dedup',
-    refused: { ...LATEST, LATEST_RETENTION: '30s' },
-    says: 'DEDUP_LEASE is "30s". Expected: less than LATEST_RETENTION (30s), because ',
-    accepted: { ...LATEST, LATEST_RETENTION: '31s' },
-  },
-  {
-    relation: 'DEBOUNCE_WAIT < DEBOUNCE_MAX_WAIT',
-    name: 'delay',
-    refused: { ...DEBOUNCE, DEBOUNCE_WAIT: '61s' },
-    says: 'DEBOUNCE_WAIT is "61s". Expected: at most DEBOUNCE_MAX_WAIT (1m), because ',
-    accepted: { ...DEBOUNCE, DEBOUNCE_WAIT: '60s' },
   },
 ];
 

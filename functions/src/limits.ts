@@ -7,7 +7,6 @@
 import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees/internal';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { OrderConfig } from './order-config.ts';
-import type { PolicyConfig } from './policy-config.ts';
 
 /** The default `minimumHandlerTime` of `dedup`, which starts no handler with less time left. */
 const ONCE_LEAST = '5s';
@@ -29,9 +28,6 @@ export type LimitName =
   | 'ORDER_GAP_TIMEOUT'
   | 'DEDUP_LEASE'
   | 'DEDUP_RETENTION'
-  | 'LATEST_RETENTION'
-  | 'DEBOUNCE_WAIT'
-  | 'DEBOUNCE_MAX_WAIT'
   | 'minimum handler time'
   | 'publish timeout'
   | 'longest ack deadline'
@@ -90,17 +86,6 @@ export const RELATIONS: readonly Relation[] = [
     reason: 'a completed record would expire sooner than a claim in progress',
   },
   {
-    small: 'DEDUP_LEASE',
-    large: 'LATEST_RETENTION',
-    isBelow: true,
-    reason: 'a version would be forgotten while it is forwarded',
-  },
-  {
-    small: 'DEBOUNCE_WAIT',
-    large: 'DEBOUNCE_MAX_WAIT',
-    reason: 'every burst would end before its first wait',
-  },
-  {
     small: 'HANDLER_TIMEOUT',
     large: 'ORDER_GAP_TIMEOUT',
     reason: 'ORDER_ON_GAP=skip would skip numbers whose messages are being delivered',
@@ -140,7 +125,6 @@ type Config = Readonly<{
   functionTimeout?: Duration;
   dedup: Readonly<{ lease: Duration; retention: Duration }> | undefined;
   order: OrderConfig;
-  policies?: PolicyConfig;
 }>;
 
 type Limits = Readonly<Partial<Record<LimitName, Duration>>>;
@@ -148,7 +132,6 @@ type Limits = Readonly<Partial<Record<LimitName, Duration>>>;
 /** Returns the limits that apply to this function. */
 function limitsOf(config: Config): Limits {
   const { name, timeout, dedup, order, functionTimeout } = config;
-  const { debounce, latest } = config.policies ?? {};
   const hasStreams = name === 'fifo' || name === 'pipeline';
   return {
     HANDLER_TIMEOUT: timeout,
@@ -161,8 +144,6 @@ function limitsOf(config: Config): Limits {
       'minimum handler time': ONCE_LEAST,
       'claim store timeout': claimCall(dedup.lease),
     }),
-    ...(latest && { LATEST_RETENTION: latest.retention }),
-    ...(debounce && { DEBOUNCE_WAIT: debounce.wait, DEBOUNCE_MAX_WAIT: debounce.maxWait }),
     ...(hasStreams && {
       ORDER_LEASE: order.lease,
       'stream store timeout': orderCall(order.lease),

@@ -26,7 +26,7 @@ const REJECTED: readonly (readonly [kind: string, variables: Record<string, stri
   ['dedup', { SELECT_DEDUP_ID: '["body:/a",1]' }, /^SELECT_DEDUP_ID\[1\] is 1/],
   ['dedup', { SELECT_DEDUP_ID: '[]' }, /^SELECT_DEDUP_ID .*at least one/],
   ['dedup', { SELECT_DELAY: 'body:/wait' }, /^SELECT_DELAY .*a dedup function.* only to delay or pipeline/],
-  ['dedup', { SELECT_ON_MISSING: 'continue' }, /^SELECT_ON_MISSING .*unless a selector/],
+  ['dedup', { SELECT_ON_MISSING: 'continue' }, /^SELECT_ON_MISSING .*no selector.* SELECT_DEDUP_ID/],
   [
     'delay',
     { SELECT_DELAY: 'body:/a', SELECT_DELIVER_AT: 'body:/b' },
@@ -48,9 +48,16 @@ const REJECTED: readonly (readonly [kind: string, variables: Record<string, stri
   ['dedup', { EXPIRE_ON_EXPIRED: 'ack' }, /^EXPIRE_AFTER is not set/],
   ['pipeline', DEBOUNCE, /^DEBOUNCE_KEY .*a pipeline function.* only to delay/],
   ['delay', { ...DEBOUNCE, DEBOUNCE_MAX_WAIT: '' }, /^DEBOUNCE_MAX_WAIT is not set/],
-  ['delay', { ...DEBOUNCE, DEBOUNCE_MAX_WAIT: '8d' }, /^DEBOUNCE_MAX_WAIT .*at most 7d/],
+  ['delay', { ...DEBOUNCE, DEBOUNCE_MAX_WAIT: '8d' }, /^DEBOUNCE_MAX_WAIT is "8d".* and 7d/],
+  ['delay', { ...DEBOUNCE, DEBOUNCE_WAIT: '301s' }, /^DEBOUNCE_MAX_WAIT .*between DEBOUNCE_WAIT=301s/],
+  ['dedup', { ...LATEST, LATEST_RETENTION: '30s' }, /^LATEST_RETENTION .*longer than the lease of 30s/],
+  [
+    'dedup',
+    { ...LATEST, DEDUP_LEASE: '8d', DEDUP_RETENTION: '9d' },
+    /^LATEST_RETENTION is at its default.*DEDUP_LEASE=8d/,
+  ],
   ['delay', { ...DEBOUNCE, DEBOUNCE_KEY: 'id' }, /^DEBOUNCE_KEY is "id"/],
-  ['delay', { ...DEBOUNCE, SELECT_DELAY: 'body:/wait' }, /^DEBOUNCE_KEY .*conflicts with SELECT_DELAY/],
+  ['delay', { ...DEBOUNCE, SELECT_DELAY: 'body:/wait' }, /^SELECT_DELAY .*combined with debounce/],
   ['fifo', LATEST, /^LATEST_KEY .*a fifo function.* only to dedup/],
   ['dedup', { ...LATEST, LATEST_VERSION: 'version' }, /^LATEST_VERSION is "version"/],
   ['dedup', { ...LATEST, DEDUP_STORE: 'redis' }, /^LATEST_KEY .*DEDUP_STORE=redis/],
@@ -71,6 +78,12 @@ for (const [kind, variables, message] of REJECTED) {
     assert.match(problem?.text ?? 'accepted', message);
   });
 }
+
+test('a function starts with durations that only just fit', () => {
+  readConfig({ ...BASE, ...DEBOUNCE, DEBOUNCE_WAIT: '300s' }, 'delay');
+  readConfig({ ...BASE, ...LATEST, LATEST_RETENTION: '30001ms' }, 'dedup');
+  readConfig({ ...BASE, ...LATEST, LATEST_RETENTION: '11s', DEDUP_LEASE: ' 10s' }, 'dedup');
+});
 
 test('delayed messages use the return topic only if a policy is on', () => {
   const delayedTo = (kind: string, variables: object): string | undefined =>

@@ -6,6 +6,7 @@
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { type Clock, jsonLog, type Log, systemClock } from 'pubsub-guarantees/internal';
+import { ownWarnings } from 'pubsub-guarantees/internal/config';
 import { untilStopped } from 'pubsub-guarantees/publish';
 import { bytesInFlight, httpEndpoint, type HttpResponse, payloadsThatFit } from 'pubsub-guarantees/receive';
 import type { StreamWake, WakeStream } from 'pubsub-guarantees/order';
@@ -14,6 +15,7 @@ import { connect } from './clients.ts';
 import { type Config, readConfig } from './config.ts';
 import { deprecationWarnings } from './order-config.ts';
 import { pipeline } from './pipelines.ts';
+import { ruleSubject } from './policy-config.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import { listenerFor } from './requests.ts';
 import { runSweeps, withDeprecatedFields, withinLimit } from './sweeping.ts';
@@ -35,6 +37,8 @@ export async function serve(
     debug: config.debug,
   });
   for (const warning of deprecationWarnings(environment)) log.warn(warning);
+  for (const { text } of ownWarnings(config.consumer, ruleSubject(environment, config.name, config.policies)))
+    log.warn(text, { event: 'config_warning' });
   if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect. Remove it.');
   const { stop, counted, hasBegun, whenStopped } = instance.stopping(log);
   const connected = await connect(config, clock, log);

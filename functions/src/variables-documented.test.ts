@@ -37,8 +37,13 @@ const DEPRECATED = ['COLD_START', 'ORDER_GAP', 'ORDER_POISON'];
 const SET_BY_PLATFORM = ['K_SERVICE', 'GAE_ENV', 'GAE_SERVICE', 'GAE_MEMORY_MB'];
 
 test('the page lists exactly the variables that the functions and the republisher read', () => {
-  const source = sourceOf('{functions,appengine}/src/**/*.ts', 'shared/src/environment/index.ts');
-  const reads = /(?:environment,\s*(?:project,\s*)?|environment\[|process\.env\[|variable = )'([A-Z]\w+)'/g;
+  const source = sourceOf(
+    '{functions,appengine}/src/**/*.ts',
+    'shared/src/environment/index.ts',
+    'shared/src/config/subscriber.ts',
+  );
+  const reads =
+    /(?:environment,\s*(?:project,\s*)?|environment\[|process\.env\[|variable(?: =|:) )'([A-Z]\w+)'/g;
   const used = new Set(matches(source, reads));
   assert.ok(used.size > 35, `Found only ${used.size} variables in the source.`);
   // The dead-letters function has a single variable, which a sentence describes.

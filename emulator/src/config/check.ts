@@ -2,9 +2,9 @@
 import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
+import { policySettings } from '../model/index.js';
 import type { Config, Keys, Problem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
-import { policySettings } from './policies.ts';
 import type { Subscription } from './topology.ts';
 
 /** functions/src/config-check.ts, which this package cannot import. */

@@ -1,14 +1,23 @@
 /** Derives the same resources and variables as terraform/modules/stack and deploy/gcloud.sh. */
 import { dirname, resolve } from 'node:path';
 import {
+  chainWarnings,
+  DELAYING,
+  NAME_SUFFIXES,
+  ORDERING,
+  policyVariables,
+  QUEUE_NAMES,
+  usesQueue,
+} from '../model/index.js';
+import {
   type Config,
   type FunctionConfig,
   type SubscriberConfig,
   targetsOf,
   type Variables,
 } from './config.ts';
-import { DELAYING, maxBytesInFlight, ORDERING, policyVariables, timeoutsOf } from './function-settings.ts';
-import { messagePolicyVariables, usesReturnTopic } from './policies.ts';
+import { envVariables, maxBytesInFlight, timeoutsOf, usesReturnTopic } from './function-settings.ts';
+import { publishersTo } from './rules.ts';
 import type { DerivedFunction, DerivedSubscriber, Subscription, Topology } from './topology.ts';
 
 /** The names that differ between a project and the stack of `npm start`. */
@@ -22,10 +31,10 @@ export type Naming = Readonly<{
 }>;
 
 const DEPLOYED_NAMING: Naming = {
-  delayQueue: 'delay',
-  wakeQueue: 'wake',
-  pushSubscription: (name) => `${name}-push`,
-  deadLetterTopic: (owner) => `${owner}-dead-letters`,
+  delayQueue: QUEUE_NAMES.delay,
+  wakeQueue: QUEUE_NAMES.wake,
+  pushSubscription: (name) => name + NAME_SUFFIXES.pushSubscription,
+  deadLetterTopic: (owner) => owner + NAME_SUFFIXES.deadLetterTopic,
   deadLetterSubscription: (topic) => topic,
 };
 
@@ -49,7 +58,7 @@ export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING)
     deriveFunction(name, each, context),
   );
   const subscribers = Object.fromEntries(
-    Object.entries(config.subscribers).map(([name, each]) => [name, deriveSubscriber(name, each, naming)]),
+    Object.entries(config.subscribers).map(([name, each]) => [name, deriveSubscriber(name, each, context)]),
   );
   const republisher = deriveRepublisher(Object.values(subscribers), context);
   const owners = [...functions, ...Object.values(subscribers), ...(republisher ? [republisher] : [])];
@@ -92,10 +101,9 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
   const subscription = naming.pushSubscription(name, from);
   const deadLetterTopic = naming.deadLetterTopic(name);
   const returnTopic = returnTopicOf(name);
-  const policy = policyVariables(each);
-  const hasOutbox = policy['OUTBOX'] === 'on';
-  const isStateless =
-    kind === 'delay' && policy['DELAY_LEDGER'] === 'off' && policy['DELAY_PAYLOADS'] === 'off';
+  const env = envVariables(each);
+  const hasOutbox = env['OUTBOX'] === 'on';
+  const isStateless = kind === 'delay' && env['DELAY_LEDGER'] === 'off' && env['DELAY_PAYLOADS'] === 'off';
   return {
     name,
     kind,
@@ -124,26 +132,31 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
         REPUBLISHER_SERVICE: config.republisher.service,
       }),
       ...(usesReturnTopic(each) && { RETURN_TOPIC: returnTopic, RETURN_SUBSCRIPTION: returnTopic }),
-      ...policy,
-      ...messagePolicyVariables(each),
+      ...env,
+      ...policyVariables(each),
     },
   };
 }
 
-const returnTopicOf = (owner: string): string => `${owner}-return`;
+const returnTopicOf = (owner: string): string => owner + NAME_SUFFIXES.returnTopic;
 
-const deriveSubscriber = (
+function deriveSubscriber(
   name: string,
-  { topic, ...options }: SubscriberConfig,
-  naming: Naming,
-): DerivedSubscriber => ({
-  topic,
-  subscription: name,
-  deadLetterTopic: naming.deadLetterTopic(name),
-  returnTopic: returnTopicOf(name),
-  returnSubscription: returnTopicOf(name),
-  ...options,
-});
+  each: SubscriberConfig,
+  { config, naming }: Context,
+): DerivedSubscriber {
+  const { topic, ...options } = each;
+  const warnings = chainWarnings(name, { ...each, kind: 'subscriber' }, publishersTo(config, topic));
+  return {
+    topic,
+    subscription: name,
+    deadLetterTopic: naming.deadLetterTopic(name),
+    returnTopic: returnTopicOf(name),
+    returnSubscription: returnTopicOf(name),
+    ...options,
+    ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
+  };
+}
 
 function deriveRepublisher(
   subscribers: readonly DerivedSubscriber[],
@@ -157,9 +170,7 @@ function deriveRepublisher(
     ...Object.entries(config.functions)
       .filter(([, each]) => usesReturnTopic(each))
       .map(([name]) => returnTopicOf(name)),
-    ...subscribers
-      .filter(({ later, debounce }) => later || debounce !== undefined)
-      .map(({ returnTopic }) => returnTopic),
+    ...subscribers.filter(usesQueue).map(({ returnTopic }) => returnTopic),
   ]);
   if (allowedTopics.length === 0) return undefined;
   const deadLetterTopic = naming.deadLetterTopic('republisher');

@@ -1,24 +1,20 @@
 /** Applies a function's `env:` to the defaults of terraform/modules/policy. */
-import type { FunctionConfig, FunctionKind, Variables } from './config.ts';
-
-export const CLAIMING: readonly FunctionKind[] = ['dedup', 'pipeline', 'saga'];
-export const ORDERING: readonly FunctionKind[] = ['fifo', 'pipeline'];
-export const DELAYING: readonly FunctionKind[] = ['delay', 'pipeline', 'saga'];
+import { CLAIMING, DELAYING, ENV_KEYS, millisecondsOf, ORDERING, POLICY_NAMES } from '../model/index.js';
+import type { FunctionConfig, Variables } from './config.ts';
 
 /** Terraform takes these as numbers of seconds, and writes them back as `120s`. */
 const IN_SECONDS = ['HANDLER_TIMEOUT', 'DEDUP_LEASE', 'DEDUP_RETENTION', 'ORDER_LEASE', 'ORDER_GAP_TIMEOUT'];
-/** Terraform leaves a variable out if it has one of these values. */
-const OMITTED: Variables = {
-  LOG_LEVEL: 'info',
-  STRICT_ATTRIBUTES: 'off',
-  CHECK_WINDOWS: 'on',
-  OUTBOX: 'off',
-};
-const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
+/** Terraform leaves these out if they have their default. */
+const OMITTED = ['LOG_LEVEL', 'STRICT_ATTRIBUTES', 'CHECK_WINDOWS', 'OUTBOX'] as const;
 
-/** Converts a duration that the schema accepts, such as `2m`. */
-export const toSeconds = (duration: string): number =>
-  Number(duration.slice(0, -1)) * (UNIT_SECONDS[duration.slice(-1)] ?? Number.NaN);
+const toSeconds = (duration: string): number => millisecondsOf(duration) / 1_000;
+
+const defaults = (...names: readonly (keyof typeof ENV_KEYS)[]): Variables =>
+  Object.fromEntries(names.map((name) => [name, String(Reflect.get(ENV_KEYS[name], 'default'))]));
+
+/** Whether the republisher sends the function's delayed messages to its return topic. */
+export const usesReturnTopic = (each: FunctionConfig): boolean =>
+  DELAYING.includes(each.kind) && POLICY_NAMES.some((policy) => each[policy] !== undefined);
 
 /** A process needs 160 MiB without any message, and 5 bytes for each byte in flight. */
 export const maxBytesInFlight = (memoryBytes: number): string =>
@@ -28,24 +24,27 @@ export const maxBytesInFlight = (memoryBytes: number): string =>
 export function timeoutsOf(
   env: Variables,
 ): Readonly<{ handler: number; platform: number; ackDeadline: number }> {
-  const handler = toSeconds(env['HANDLER_TIMEOUT'] ?? '60s');
+  const handler = toSeconds(env['HANDLER_TIMEOUT'] ?? ENV_KEYS.HANDLER_TIMEOUT.default);
   return { handler, platform: handler + 10, ackDeadline: handler + 30 };
 }
 
-/** Returns the variables that set times and policies. */
-export function policyVariables({ kind, env }: FunctionConfig): Variables {
-  const { handler, platform } = timeoutsOf(env);
-  const given = Object.entries(env)
-    .filter(([name, value]) => OMITTED[name] !== value)
-    .map(([name, value]) => [name, IN_SECONDS.includes(name) ? `${toSeconds(value)}s` : value] as const);
-  return {
-    HANDLER_TIMEOUT: `${handler}s`,
-    FUNCTION_TIMEOUT: `${platform}s`,
+/** Returns the variables of `env:` with their defaults, and those that follow from them. */
+export function envVariables({ kind, env }: FunctionConfig): Variables {
+  const omitted = defaults(...OMITTED);
+  const variables = {
+    ...defaults('HANDLER_TIMEOUT'),
+    FUNCTION_TIMEOUT: `${timeoutsOf(env).platform}s`,
     MAX_BYTES_IN_FLIGHT: maxBytesInFlight(512 * 2 ** 20),
-    ...(CLAIMING.includes(kind) && { DEDUP_LEASE: '30s', DEDUP_RETENTION: '691200s' }),
-    ...(ORDERING.includes(kind) && { ORDER_LEASE: '60s' }),
-    ...(DELAYING.includes(kind) && { DELAY_LEDGER: 'keys', DELAY_PAYLOADS: 'on' }),
+    ...(CLAIMING.includes(kind) && defaults('DEDUP_LEASE', 'DEDUP_RETENTION')),
+    ...(ORDERING.includes(kind) && defaults('ORDER_LEASE')),
+    ...(DELAYING.includes(kind) && defaults('DELAY_LEDGER', 'DELAY_PAYLOADS')),
     ...(kind === 'saga' && { OUTBOX: 'on' }),
-    ...Object.fromEntries(given),
+    ...Object.fromEntries(Object.entries(env).filter(([name, value]) => omitted[name] !== value)),
   };
+  return Object.fromEntries(
+    Object.entries(variables).map(([name, value]) => [
+      name,
+      IN_SECONDS.includes(name) ? `${toSeconds(value)}s` : value,
+    ]),
+  );
 }

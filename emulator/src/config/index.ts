@@ -1,6 +1,7 @@
+export { type FunctionKind, policySettings } from '../model/index.js';
 export { checkConfig } from './check.ts';
-export { CONFIG_FILE, type Config, type FunctionKind } from './config.ts';
+export { CONFIG_FILE, type Config } from './config.ts';
 export { deriveTopology, type Naming } from './derive.ts';
 export { loadConfig } from './load.ts';
-export { policySettings } from './policies.ts';
+export { configWarnings } from './rules.ts';
 export type { DerivedFunction, Subscription, Topology } from './topology.ts';

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { InputError, parseYamlOrJson, readBytes, toUtf8 } from '../input/index.js';
-import { CONFIG_FILE, type Config, type ConfigFile, type Problem, withDefaults } from './config.ts';
-import { policyProblems } from './policies.ts';
+import type { ConfigFile } from '../model/index.js';
+import { CONFIG_FILE, type Config, type Problem, withDefaults } from './config.ts';
 import { type LineProblem, portabilityProblems } from './portable-yaml.ts';
+import { ruleProblems } from './rules.ts';
 import { shapeProblems } from './shape.ts';
-import { variableProblems } from './variables.ts';
 import { wiringProblems } from './wiring.ts';
 
 const MAX_BYTES = 64 * 1_024;
@@ -27,12 +27,7 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
     path: resolve(path),
     locate: (keys) => `${path}:${document.lineOf(keys)}`,
   };
-  const others = [
-    ...misshapen,
-    ...variableProblems(config),
-    ...policyProblems(config),
-    ...wiringProblems(config),
-  ]
+  const others = [...misshapen, ...ruleProblems(config), ...wiringProblems(config)]
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
     // On such a line, a second error is usually a consequence of the first.
     .filter(({ line }) => !unportable.some((problem) => problem.line === line));

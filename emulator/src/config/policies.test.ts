@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertProblems, load } from './config-fixture.ts';
-import { deriveTopology } from './index.ts';
+import { configWarnings, deriveTopology } from './index.ts';
 
 const withLines = (section: string, ...lines: readonly string[]): string =>
   `${section}:\n  one:\n${lines.map((line) => `    ${line}\n`).join('')}`;
@@ -14,6 +14,7 @@ const withSubscriber = (...lines: readonly string[]): string =>
 
 const DEBOUNCE = 'debounce: { key: [attribute:user, body:/id], wait: 30s, maxWait: 5m }';
 const LATEST = 'latest: { key: body:/id, version: body:/version }';
+const retaining = (retention: string): string => LATEST.replace(' }', `, retention: ${retention} }`);
 
 test('a delaying function with a policy gets its return topic, and the republisher may publish there', () => {
   const { functions, subscriptions, republisher } = deriveTopology(load(withFunction('delay', DEBOUNCE)));
@@ -37,6 +38,14 @@ test('a subscriber that debounces gets the queue and the republisher', () => {
   assert.equal(app.subscribers['one']?.debounce?.maxWait, '5m');
   assert.equal(app.delay?.queues.length, 1);
   assert.deepEqual(republisher?.allowedTopics, ['one-return']);
+});
+
+test('warns at the line of debounce.key if it differs from latest.key', () => {
+  const [warning = '', ...others] = configWarnings(load(withSubscriber(LATEST, DEBOUNCE)));
+  assert.match(warning, /topology\.yaml:5: warning: debounce\.key of one differs from latest\.key/);
+  assert.deepEqual(others, []);
+  const sameKey = 'debounce: { key: body:/id, wait: 30s, maxWait: 5m }';
+  assert.deepEqual(configWarnings(load(withSubscriber(LATEST, sameKey))), []);
 });
 
 test('rejects each bad selector at its line', () =>
@@ -65,7 +74,7 @@ for (const [file, problem] of [
   [withFunction('dedup', 'env: { EXPIRE_AFTER: 1m }'), /^6: .* derived from the keys select, expire/],
   [
     withFunction('dedup', 'env: { DEDUP_ON_STORE_UNAVAILABLE: process }', LATEST),
-    /^7: one: LATEST_KEY .*conflicts with/,
+    /^7: latest of one needs the store .* Remove DEDUP_ON_STORE_UNAVAILABLE/,
   ],
   [
     withSubscriber('later: true', 'select: { delay: body:/a, deliverAt: body:/b }'),
@@ -77,6 +86,18 @@ for (const [file, problem] of [
   [withSubscriber('select: { onMissing: continue }'), /^4: select of one has no selector/],
   [withSubscriber('debounce: { key: body:/a, wait: 2m, maxWait: 90s }'), /^4: debounce.maxWait .* between/],
   [withSubscriber('debounce: { key: body:/a, wait: 2m }'), /^4: .* needs the key "maxWait"/],
+  [
+    withSubscriber('inOrder: true', 'later: true', 'select: { sequence: body:/n, scheduleKey: body:/a }'),
+    /^6: select.sequence .* cannot be delayed/,
+  ],
+  [withSubscriber(retaining('30s')), /^4: latest.retention .* longer than the lease of 30s/],
+  [withSubscriber(retaining('36501d')), /^4: latest.retention .* at most 36500d/],
+  [withSubscriber('expire: { after: 104249992d }'), /^4: expire.after .* at most/],
+  [
+    withFunction('dedup', retaining('1m'), 'env: { DEDUP_LEASE: 60s }'),
+    /^6: latest.retention .* DEDUP_LEASE/,
+  ],
+  [withFunction('dedup', 'env: { DEDUP_RETENTION: 36501d }'), /^6: DEDUP_RETENTION .* at most 36500d/],
 ] as const) {
   test(`rejects ${problem.source}`, () => assertProblems(file, problem));
 }

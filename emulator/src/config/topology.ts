@@ -1,5 +1,6 @@
 /** Everything that follows from a config file, as plain data. Names are IDs unless a comment says otherwise. */
-import type { FunctionKind, SubscriberConfig, Variables } from './config.ts';
+import type { DeployedSubscriber, FunctionKind } from '../model/index.js';
+import type { SubscriberConfig, Variables } from './config.ts';
 
 /** No subscription expires. */
 export type Subscription = Readonly<{
@@ -32,13 +33,9 @@ export type DerivedFunction = Readonly<{
   variables: Variables;
 }>;
 
-export type DerivedSubscriber = SubscriberConfig &
-  Readonly<{
-    subscription: string;
-    deadLetterTopic: string;
-    returnTopic: string;
-    returnSubscription: string;
-  }>;
+export type DerivedSubscriber = DeployedSubscriber &
+  SubscriberConfig &
+  Readonly<{ subscription: string; returnTopic: string; returnSubscription: string }>;
 
 /** The value of the variable `PUBSUB_GUARANTEES`. */
 type AppSettings = Readonly<{

@@ -1,7 +1,7 @@
 /** Finds mistakes that involve several keys of a config file. */
+import { NAME_SUFFIXES, ORDERING, RESERVED_NAMES } from '../model/index.js';
 import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
 import { deriveTopology } from './derive.ts';
-import { ORDERING } from './function-settings.ts';
 
 export const wiringProblems = (config: Config): Problem[] => [
   ...reservedNames(config),
@@ -15,7 +15,7 @@ export const wiringProblems = (config: Config): Problem[] => [
 function* reservedNames(config: Config): Generator<Problem> {
   for (const section of ['functions', 'subscribers'] as const) {
     for (const name of Object.keys(config[section])) {
-      if (/^(?:republisher|sweep|desk|desk-.*)$/.test(name)) {
+      if (new RegExp(RESERVED_NAMES).test(name)) {
         yield { keys: [section, name], text: `the name ${name} is reserved for the toolkit. Choose another` };
       } else if (name.startsWith('goog')) {
         yield { keys: [section, name], text: 'Pub/Sub reserves names that start with goog. Choose another' };
@@ -30,7 +30,7 @@ function* collisions(config: Config): Generator<Problem> {
   // `dev` always runs Desk, so the names of its return topics are taken even without `desk: true`.
   const { functions, subscribers } = deriveTopology({ ...config, desk: true });
   const topics = new Map<string | undefined, string>([
-    ['republisher-dead-letters', 'the dead-letter topic of the republisher'],
+    [`republisher${NAME_SUFFIXES.deadLetterTopic}`, 'the dead-letter topic of the republisher'],
   ]);
   for (const [name, each] of [
     ...functions.map((one) => [one.name, one] as const),

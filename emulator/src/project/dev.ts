@@ -1,7 +1,7 @@
 /** `pubsub-guarantees dev`: runs the project of a config file on the local stack, with the user's command beside it. */
 import { Console } from 'node:console';
 import { relative } from 'node:path';
-import { checkConfig, type Config, loadConfig } from '../config/index.ts';
+import { checkConfig, type Config, configWarnings, loadConfig } from '../config/index.ts';
 import { shellWord } from '../input/index.js';
 import { explainBusyPort, runInForeground, type Started } from '../stack/foreground.ts';
 import { readLogLine, terminalLine } from '../stack/log-line.ts';
@@ -55,6 +55,7 @@ async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: De
   // Desk runs in this process, and Google's clients prefer inherited variables to their options.
   Object.assign(process.env, environment);
   files.writeEnvironment(environment);
+  for (const warning of configWarnings(config)) terminal.log(warning);
   terminal.log(devSummary(stack, command.length > 0 ? undefined : shellWord(relative('.', files.envFile))));
   return {
     environment,

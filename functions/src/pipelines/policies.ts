@@ -10,19 +10,14 @@ import { needed } from './needed.ts';
 export function policyStages(policies: PolicyConfig, config: Config, ports: Ports): Stages {
   checkSelectors(policies);
   const { clock, payloads } = ports;
-  const selected = Object.entries(policies.select?.selectors ?? {});
+  const { onMissing = 'deadLetter', ...selectors } = policies.select ?? {};
   return {
     ...(policies.returns && { returnSubscription: policies.returns.subscription }),
-    ...(policies.select && {
-      select: select(Object.fromEntries(selected.map(([field, { selector }]) => [field, selector])), {
-        onMissing: policies.select.onMissing,
-      }),
-    }),
+    ...(policies.select && { select: select(selectors, { onMissing }) }),
     ...(policies.expire && { expire: expire(policies.expire) }),
     ...(policies.debounce && {
       debounce: debounce(needed(ports.tasks, 'task queue'), {
         ...policies.debounce,
-        key: policies.debounce.key.selector,
         topic: needed(policies.returns, 'return topic').topic,
         ledger: needed(ports.ledger, 'schedule ledger'),
         clock,
@@ -31,9 +26,7 @@ export function policyStages(policies: PolicyConfig, config: Config, ports: Port
     }),
     ...(policies.latest && {
       latest: latest(needed(ports.versions, 'version store'), {
-        key: policies.latest.key.selector,
-        version: policies.latest.version.selector,
-        retention: policies.latest.retention,
+        ...policies.latest,
         lease: needed(config.dedup, 'deduplication settings').lease,
         clock,
       }),

@@ -114,10 +114,13 @@ test('policies that cannot work are rejected at the start', (t) => {
   const batch = { maxMessages: 10, maxWait: '1s' } as const;
   const app = (settings: object): Guarantees =>
     open(t, { subscribers: { checkout: { ...VARIABLE.subscribers.checkout, ...settings } } });
-  assert.throws(() => app({ select: { dedupId: 'body:/id' } }), /select\.dedupId is set without once/);
   assert.throws(
-    () => app({ select: { delay: 'body:/wait' }, debounce }),
-    /select\.delay is set with debounce/,
+    () => app({ select: { dedupId: 'body:/id' } }).subscribe('checkout', ignore),
+    /checkout\.select\.dedupId has no effect without once/,
+  );
+  assert.throws(
+    () => app({ select: { delay: 'body:/wait' }, debounce }).subscribe('checkout', ignore),
+    /select\.delay cannot be combined with debounce/,
   );
   assert.throws(() => app({ later: false, returnTopic: undefined, debounce }), /debounce .* return topic/);
   assert.throws(() => app({ expire: { aftr: '1m' } }).subscribe('checkout', ignore), /Did you mean "after"/);

@@ -15,6 +15,7 @@ import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
 import { Background, type Task } from './background.ts';
 import { devLog, reportingFailures } from './dev-log.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
+import { checkCombinations, logWarnings } from './policies.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
 import type { Settings, Subscriber } from './settings.ts';
 import { type AppClock, appClock } from './time.ts';
@@ -92,9 +93,10 @@ export class Runtime {
     return this.#closed.signal;
   }
 
-  /** Starts all of the consumers. Throws ConfigError before it starts any if one is already running. */
+  /** Starts all of the consumers. Throws ConfigError before it starts any if one is already running or invalid. */
   start(consumers: readonly Consumer[]): void {
     for (const { subscriber } of consumers) {
+      checkCombinations(subscriber);
       if (this.#draining !== undefined) {
         throw new ConfigError(
           'INVALID_OPTION',
@@ -135,6 +137,7 @@ export class Runtime {
 
   #listen(consumer: Consumer): void {
     const { name, subscription, returnSubscription } = consumer.subscriber;
+    logWarnings(consumer.subscriber, this.log);
     const syncClock: Middleware = (next) => async (message, context) => {
       await this.clock.sync();
       return trackIn(this.#handlers, next(message, context));

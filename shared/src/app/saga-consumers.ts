@@ -1,4 +1,5 @@
 /** Runs orchestrators and participants as ordinary subscribers. */
+import { POLICY_NAMES } from '../config/index.ts';
 import { refused, refusedAs } from '../core/errors.ts';
 import { compose, type Handler, type Middleware } from '../core/handler.ts';
 import { isObject } from '../core/options.ts';
@@ -11,7 +12,6 @@ import { orchestrator } from '../sagas/orchestrator.ts';
 import { fullIn } from '../sagas/own-topics.ts';
 import { unknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
-import { POLICIES } from './policies.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
 import { HOW_TO_DECLARE, type Settings, type Subscriber } from './settings.ts';
@@ -126,7 +126,7 @@ export class SagaConsumers {
 
   /** The inbox and the step records drop duplicates and tolerate any order, so `once` and `inOrder` are not applied. */
   #consumer(subscriber: Subscriber, handler: Handler): Consumer {
-    const policy = POLICIES.find((name) => subscriber.policies[name] !== undefined);
+    const policy = POLICY_NAMES.find((name) => subscriber.policies[name] !== undefined);
     if (policy !== undefined) {
       throw refusedAs(
         `subscribers.${subscriber.name}.${policy}`,

@@ -1,50 +1,42 @@
 /** The settings of `guarantees()`: the variable PUBSUB_GUARANTEES, with options in code on top. */
-import { type ConfigError, refused, refusedAs } from '../core/errors.ts';
 import {
+  type DeployedSubscriber,
+  POLICY_NAMES,
+  type Policies,
+  type PolicyName,
+  type SubscriberEntry,
+  type SubscriberOptions,
+  usesQueue,
+} from '../config/index.ts';
+import { type ConfigError, refused, refusedAs } from '../core/errors.ts';
+import type { Message } from '../core/message.ts';
+import {
+  atLeast,
   type Check,
-  checkOptions,
-  flag,
-  isObject,
   listOf,
+  objectOf,
+  recordOf,
   required,
   type Shape,
   text,
 } from '../core/options.ts';
 import { DEFAULT_COLLECTION_PREFIX, type Environment, fullName, optional } from '../environment/index.ts';
+import { DEPLOYED_SUBSCRIBER_SHAPE, SUBSCRIBER_SHAPE } from '../environment/subscriber-shape.ts';
 import { nearest } from '../input/nearest.ts';
-import { checkSelectors, POLICIES, type PolicySettings } from './policies.ts';
 
 const VARIABLE = 'PUBSUB_GUARANTEES';
 const WHERE_FROM =
   'the value that `pubsub-guarantees dev -- COMMAND` or the `environment` output of a deployment supplies';
 
-/** An existing subscription and its guarantees. Topics and subscriptions are IDs or full names. */
-type SubscriberSettings = PolicySettings &
-  Readonly<{
-    /** The pull subscription (default: the subscriber's name). */
-    subscription?: string;
-    /** The subscription's topic. Only sagas need it (default: none). */
-    topic?: string;
-    /** Receives the messages that can never succeed. It needs a subscription, or Pub/Sub discards them. */
-    deadLetterTopic: string;
-    /** The private topic through which delayed messages return. `later` requires it (default: none). */
-    returnTopic?: string;
-    /** The pull subscription of `returnTopic`. `later` requires it (default: none). */
-    returnSubscription?: string;
-    /** Drops duplicates (default: false). */
-    once?: boolean;
-    /** Handles the messages of a stream in sequence order (default: false). */
-    inOrder?: boolean;
-    /** Applies `delay`, `deliverAt` and `scheduleKey` (default: false). */
-    later?: boolean;
-  }>;
+type Reader = (message: Message) => unknown;
+type SubscriberSettings = SubscriberEntry<Reader> & Pick<DeployedSubscriber, 'warnings'>;
 
 /**
  * An entry of the option `subscribers`. Without `deadLetterTopic` it is merged with the config file's entry, and so is
  * each of its policies. With `deadLetterTopic` it replaces that entry.
  */
-export type SubscriberOverride = Partial<Omit<SubscriberSettings, keyof PolicySettings>> &
-  Readonly<{ [Policy in keyof PolicySettings]?: Partial<NonNullable<PolicySettings[Policy]>> }>;
+export type SubscriberOverride = Partial<Omit<SubscriberEntry, PolicyName>> &
+  Readonly<{ [Policy in keyof Policies]?: Partial<NonNullable<Policies<Reader>[Policy]>> }>;
 
 /** Where delayed messages wait, and the service that publishes them when they are due. */
 export type DelaySettings = Readonly<{
@@ -66,7 +58,7 @@ type Overrides = Readonly<{
 type Variable = Readonly<{
   project: string;
   firestore: Readonly<{ database: string; prefix: string }>;
-  subscribers: Readonly<Record<string, SubscriberSettings>>;
+  subscribers: Readonly<Record<string, DeployedSubscriber>>;
   delay?: DelaySettings;
 }>;
 
@@ -92,58 +84,27 @@ export type Subscriber = Readonly<{
   inOrder: boolean;
   /** Messages can wait in the queue: `later` or `debounce` is set. */
   later: boolean;
-  policies: PolicySettings;
+  /** The options as they were declared. */
+  policies: SubscriberOptions<Reader>;
+  /** What the deployment found about the functions in front of the subscriber. */
+  warnings: readonly string[];
 }>;
 
-type ObjectCheck = (shape: Readonly<Record<string, Check>>) => Check;
-
-/** In code, an unknown key is a typo. */
-const exactly: ObjectCheck = (shape) => (path, value) =>
-  checkOptions<Record<string, unknown>>(value, shape, path);
-
-/** In the variable, an unknown key comes from a newer deployment. */
-const atLeast: ObjectCheck = (shape) => (path, value) => {
-  isObject(path, value);
-  const known = Object.entries(value as object).filter(([key]) => Object.hasOwn(shape, key));
-  exactly(shape)(path, Object.fromEntries(known));
-};
-
-const SUBSCRIBER: Shape<Required<SubscriberSettings>> = {
-  subscription: text,
-  topic: text,
-  deadLetterTopic: required(text),
-  returnTopic: text,
-  returnSubscription: text,
-  once: flag,
-  inOrder: flag,
-  later: flag,
-  // Each policy checks its own options when its subscriber starts.
-  select: isObject,
-  expire: isObject,
-  debounce: isObject,
-  latest: isObject,
-};
-
-const subscribersOf =
-  (checkEntry: Check): Check =>
-  (path, value) => {
-    isObject(path, value);
-    for (const [name, entry] of Object.entries(value as object)) checkEntry(`${path}.${name}`, entry);
-  };
-
-const delayOf = (object: ObjectCheck): Check =>
+const delayOf = (object: (shape: Readonly<Record<string, Check>>) => Check): Check =>
   object({
     queues: required(listOf(text, 'a list of queue names')),
     republisher: required(object({ service: text, url: text, serviceAccount: text })),
   });
 
+/** In code, an unknown key is a typo. */
 export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
   projectId: text,
   prefix: text,
-  subscribers: subscribersOf(exactly({ ...SUBSCRIBER, deadLetterTopic: text })),
-  delay: delayOf(exactly),
+  subscribers: recordOf(objectOf({ ...SUBSCRIBER_SHAPE, deadLetterTopic: text })),
+  delay: delayOf(objectOf),
 };
 
+/** In the variable, an unknown key comes from a newer deployment. */
 const checkVariable = atLeast({
   version: required((path, value) => {
     if (value !== 1)
@@ -151,7 +112,7 @@ const checkVariable = atLeast({
   }),
   project: required(text),
   firestore: required(atLeast({ database: required(text), prefix: required(text) })),
-  subscribers: required(subscribersOf(atLeast(SUBSCRIBER))),
+  subscribers: required(recordOf(atLeast(DEPLOYED_SUBSCRIBER_SHAPE))),
   delay: delayOf(atLeast),
 });
 
@@ -186,7 +147,7 @@ export function readSettings(
   }
   const project = named ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
   if (project === undefined) throw refusedAs('projectId', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
-  const entries = new Map(Object.entries(variable?.subscribers ?? {}));
+  const entries = new Map<string, SubscriberSettings>(Object.entries(variable?.subscribers ?? {}));
   const replaced: string[] = [];
   for (const [name, override] of Object.entries(overrides.subscribers ?? {})) {
     const isComplete = override.deadLetterTopic !== undefined;
@@ -220,7 +181,7 @@ function mergeEntry(
     const accepted = `a topic, because ${VARIABLE} does not declare this subscriber. ${HOW_TO_DECLARE}`;
     throw refusedAs(`subscribers.${name}.deadLetterTopic`, 'missing', accepted);
   }
-  for (const policy of POLICIES) {
+  for (const policy of POLICY_NAMES) {
     if (declared?.[policy] !== undefined)
       merged[policy] = { ...declared[policy], ...withoutUndefined(override[policy]) };
   }
@@ -228,9 +189,8 @@ function mergeEntry(
 }
 
 function resolveSubscriber(project: string, name: string, entry: SubscriberSettings): Subscriber {
-  checkSelectors(name, entry);
   const { once = false, inOrder = false } = entry;
-  const later = entry.later === true || entry.debounce !== undefined;
+  const later = usesQueue(entry);
   const path = `subscribers.${name}`;
   const resolve = (kind: 'topics' | 'subscriptions', key: 'topic' | 'returnTopic' | 'returnSubscription') =>
     entry[key] && fullName(project, kind, `${path}.${key}`, entry[key]);
@@ -245,6 +205,7 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
     inOrder,
     later,
     policies: entry,
+    warnings: entry.warnings ?? [],
   };
   const { topic, returnTopic, returnSubscription } = subscriber;
   if (later && (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)) {

@@ -88,16 +88,14 @@ const isSameValue = (left: unknown, right: unknown): boolean =>
     ? left.length === right.length && left.every((member, index) => member === right[index])
     : left === right;
 
-/** `cause` is the first condition of `when` that holds. */
-export type Finding = Readonly<{ key: string; reason: string; cause: Condition | undefined }>;
+export type Finding = Readonly<{ key: string; reason: string }>;
 
 /** Returns the keys that break a rule. `consumer` is a function or a subscriber with its `kind`. */
 export const evaluate = (rules: readonly Rule[], consumer: Readonly<{ kind: string }>): Finding[] =>
   rules.flatMap(({ keys, when, all = [], unless = [], reason }) => {
     const test = (condition: Condition): boolean => holds(condition, consumer);
-    const cause = when?.find(test);
-    if ((when !== undefined && cause === undefined) || !all.every(test) || unless.some(test)) return [];
-    return keys.filter(test).map((key) => ({ key, reason, cause }));
+    const applies = (when?.some(test) ?? true) && all.every(test) && !unless.some(test);
+    return applies ? keys.filter(test).map((key) => ({ key, reason })) : [];
   });
 
 /** For example, "latest of billing cannot be combined with inOrder". */

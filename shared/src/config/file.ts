@@ -51,6 +51,7 @@ export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
     format: FORMATS.topic,
     required: true,
     kinds: FORWARDING,
+    otherKinds: 'a saga publishes to its steps',
   },
   steps: {
     description: 'For a saga, the topics that its steps name.',
@@ -63,6 +64,7 @@ export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
     },
     required: true,
     kinds: ['saga'],
+    otherKinds: 'only a saga has steps',
   },
   module: {
     description:
@@ -74,6 +76,7 @@ export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
     },
     required: true,
     kinds: ['saga'],
+    otherKinds: 'only a saga has a module',
   },
   ...POLICIES,
   maxInstances: {

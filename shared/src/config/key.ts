@@ -41,6 +41,8 @@ export type Key = Readonly<{
   required?: true;
   /** The kinds of function that accept the key (default: those of its parent). It does not limit subscribers. */
   kinds?: readonly FunctionKind[];
+  /** Why the other kinds reject a required key. */
+  otherKinds?: string;
   /** The environment variable that passes the value to a function. */
   variable?: string;
 }>;
@@ -54,12 +56,12 @@ export type Table<Shape, Row = Key> = {
 const CONTROL_CHARACTER = '[\\x00-\\x1f]';
 const SELECTOR = '^(attribute:.+|body:(/([^~]|~[01])*)?)$';
 
-const selector: Format = {
+const selector = {
   type: 'string',
   pattern: SELECTOR,
   forbidden: CONTROL_CHARACTER,
   errorMessage: 'Use one selector: attribute:NAME, or body: with a JSON Pointer such as body:/order/id',
-};
+} as const;
 
 /** The formats that several keys share. Compare them by identity: `key.format === FORMATS.duration`. */
 export const FORMATS = {

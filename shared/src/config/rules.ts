@@ -37,7 +37,7 @@ export const COMBINATION_RULES: readonly Rule[] = [
   {
     keys: ['select'],
     unless: ['select.dedupId', ...TIMING_SELECTORS, ...ORDER_SELECTORS],
-    reason: 'has no selector. Add one, such as dedupId: "body:/id"',
+    reason: 'has no selector. Set one, such as select.dedupId, to a value like "body:/id"',
   },
   {
     keys: ['select.deliverAt'],
@@ -84,8 +84,8 @@ const atMost = (key: string, limit: string, reason = `must be at most ${limit}`)
 const MAX_RETENTION = '36500d';
 const FORGOTTEN = 'or a version would be forgotten while its message is processed';
 
-/** The limits of a config file. Running code checks its own durations, because it has more options, such as a lease. */
-const LIMIT_RULES: readonly Rule[] = [
+/** The limits of the policies' durations. A subscriber's stages check their own, because code can also set a lease. */
+export const POLICY_LIMITS: readonly Rule[] = [
   {
     keys: ['debounce.maxWait'],
     when: ['debounce.maxWait<debounce.wait', 'debounce.maxWait>7d'],
@@ -103,9 +103,13 @@ const LIMIT_RULES: readonly Rule[] = [
     reason: `must be longer than DEDUP_LEASE, ${FORGOTTEN}`,
   },
   atMost('latest.retention', MAX_RETENTION),
-  atMost('env.DEDUP_RETENTION', MAX_RETENTION),
   // A larger number of milliseconds is not exact.
   atMost('expire.after', '104249991d'),
+];
+
+/** The limits of `env:` in a config file. A function that is deployed in another way can exceed some of them. */
+const ENV_RULES: readonly Rule[] = [
+  atMost('env.DEDUP_RETENTION', MAX_RETENTION),
   // The ack deadline is 30 seconds longer, and at most 600 seconds.
   atMost('env.HANDLER_TIMEOUT', '570s', "is too long for Pub/Sub's longest ack deadline. Use at most 570s"),
   // A lease must end within 18 retries of 10 seconds.
@@ -144,5 +148,6 @@ const kindRules = (kind: FunctionKind): Rule[] =>
 export const fileRules = (): Rule[] => [
   ...FUNCTION_KINDS.flatMap(kindRules),
   ...COMBINATION_RULES,
-  ...LIMIT_RULES,
+  ...POLICY_LIMITS,
+  ...ENV_RULES,
 ];

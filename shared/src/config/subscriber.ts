@@ -2,7 +2,7 @@
  * The keys of a subscriber, as a type and as a table. Functions have the same policies. To add a key, add it to both and
  * run `npm run generate`.
  */
-import { FORMATS, FORWARDING, type Key, ORDERING, type Table } from './key.ts';
+import { type Format, FORMATS, FORWARDING, type Key, ORDERING, type Table } from './key.ts';
 
 type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
@@ -63,9 +63,14 @@ export type SubscriberEntry<Reader = never> = SubscriberOptions<Reader> &
 /** A deployment adds the warnings about the function in front of a subscriber, which the subscriber cannot see. */
 export type DeployedSubscriber = SubscriberEntry & Readonly<{ warnings?: readonly string[] }>;
 
+/** A function can read only these formats from a variable. */
+type VariableFormat = (typeof FORMATS)['key' | 'selector' | 'duration'] | Required<Pick<Format, 'enum'>>;
+
+export type PolicyKey = Key & Readonly<{ variable: string; format: VariableFormat }>;
+
 type PolicyTable = {
   readonly [Name in PolicyName]-?: Pick<Key, 'description' | 'kinds'> &
-    Readonly<{ keys: Table<NonNullable<Policies[Name]>, Key & Readonly<{ variable: string }>> }>;
+    Readonly<{ keys: Table<NonNullable<Policies[Name]>, PolicyKey> }>;
 };
 
 const TIMED = ['delay', 'pipeline'] as const;
@@ -184,6 +189,9 @@ export const POLICIES: PolicyTable = {
 
 export const POLICY_NAMES = Object.keys(POLICIES) as readonly PolicyName[];
 
+export const policyKeys = (policy: PolicyName): [name: string, key: PolicyKey][] =>
+  Object.entries<PolicyKey>(POLICIES[policy].keys);
+
 export const SUBSCRIBER_OPTIONS: Table<SubscriberOptions> = {
   once: { description: 'Drop duplicates.', format: FORMATS.flag, default: false },
   inOrder: {
@@ -204,10 +212,9 @@ type Setting = Readonly<{ keys: readonly [PolicyName, string]; variable: string;
 
 export const policySettings = (policies: Policies): Setting[] =>
   POLICY_NAMES.flatMap((policy) =>
-    Object.entries<unknown>(policies[policy] ?? {}).flatMap(([name, value]) => {
-      const rows: Readonly<Record<string, Key>> = POLICIES[policy].keys;
-      const variable = rows[name]?.variable;
-      if (variable === undefined || value === undefined) return [];
+    policyKeys(policy).flatMap(([name, { variable }]) => {
+      const value: unknown = Reflect.get(policies[policy] ?? {}, name);
+      if (value === undefined) return [];
       return { keys: [policy, name], variable, value: typeof value === 'string' ? value : toJson(value) };
     }),
   );

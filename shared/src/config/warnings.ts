@@ -6,12 +6,67 @@
  */
 import { conditionsOf, describeFinding, evaluate, type Rule } from './evaluate.ts';
 
+const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
+const UPSTREAM_TIMING_SELECTORS = TIMING_SELECTORS.map((path) => `upstream.${path}`);
+const NOT_DELAYABLE = 'because a message in a stream cannot be delayed';
+
 export const WARNINGS: readonly Rule[] = [
   {
     keys: ['debounce.key'],
     when: ['debounce.key!=latest.key'],
     reason:
       'differs from latest.key, so a burst can drop the newest version of a key. Use the same key for both',
+  },
+  {
+    keys: ['select.sequenceKey'],
+    when: TIMING_SELECTORS,
+    unless: ['select.onMissing=continue'],
+    reason: `makes every message a dead letter together with a selector for delay, deliverAt or scheduleKey, ${NOT_DELAYABLE}. Remove one of them`,
+  },
+  {
+    keys: ['select.sequenceKey'],
+    when: UPSTREAM_TIMING_SELECTORS,
+    unless: ['select.sequence', 'select.onMissing=continue', 'upstream.select.onMissing=continue'],
+    reason: `needs a sequence attribute, which the function dead-letters ${NOT_DELAYABLE}. Add select.sequence`,
+  },
+  {
+    keys: TIMING_SELECTORS,
+    when: ['upstream.kind=fifo', 'upstream.select.sequence', 'upstream.select.sequenceKey'],
+    unless: ['select.onMissing=continue'],
+    reason: `makes every numbered message a dead letter, ${NOT_DELAYABLE}. Delay the messages in front of the function`,
+  },
+  {
+    keys: ['inOrder'],
+    when: ['upstream.debounce', 'upstream.latest'],
+    reason:
+      'waits forever for the sequence number of a message that the function drops. Use latest instead of inOrder',
+  },
+  {
+    keys: ['select.sequence'],
+    when: ['upstream.select.scheduleKey'],
+    reason:
+      'makes a stream wait forever for a schedule that the function replaces. Use latest instead of inOrder',
+  },
+  {
+    keys: ['inOrder'],
+    // Desk's retry closes the gap, unless the function's own stream has passed the message.
+    when: ['upstream.expire.onExpired=ack', 'upstream.kind=fifo', 'upstream.kind=pipeline'],
+    all: ['upstream.expire'],
+    reason:
+      'waits forever for the sequence number of a message that expires in the function. Move expire to the subscriber',
+  },
+  {
+    keys: ['latest'],
+    when: ['upstream.debounce'],
+    reason:
+      "can miss the newest version, because the function's debounce does not compare versions. Move debounce next to latest",
+  },
+  {
+    keys: ['debounce'],
+    when: ['upstream.latest'],
+    unless: ['latest'],
+    reason:
+      "can end on an older version, because it does not see the function's versions. Move latest next to debounce",
   },
 ];
 

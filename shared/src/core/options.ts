@@ -139,6 +139,23 @@ export const objectOf =
   (path, value) =>
     checkOptions<Options>(value, shape, path);
 
+/** Like `objectOf`, but ignores unknown names. Use it for data that a newer version may have written. */
+export const atLeast =
+  <Options extends object>(shape: Shape<Required<Options>>): Check =>
+  (path, value) => {
+    const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
+    const known = isMap && Object.entries(value).filter(([name]) => Object.hasOwn(shape, name));
+    checkOptions<Options>(known ? Object.fromEntries(known) : value, shape, path);
+  };
+
+/** An object whose names are free and whose values all pass `check`. */
+export const recordOf =
+  (check: Check): Check =>
+  (path, value) => {
+    isObject(path, value);
+    for (const [name, member] of Object.entries(value as object)) check(`${path}.${name}`, member);
+  };
+
 /** An object with at least these properties, such as an earlier result that the caller passes back. */
 export const holding =
   (checks: Readonly<Record<string, Check>>): Check =>

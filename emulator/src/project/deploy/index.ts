@@ -1,7 +1,7 @@
 /** `pubsub-guarantees deploy`: check, package, plan, stop on a possible loss, ask, apply and run the doctor. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, parse } from 'node:path';
-import { checkConfig, type Config, deriveTopology, loadConfig } from '../../config/index.ts';
+import { checkConfig, type Config, configWarnings, deriveTopology, loadConfig } from '../../config/index.ts';
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';
@@ -65,6 +65,7 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   const proposal = await deployer.propose(target);
   const retired = target.offline ? [] : requireNoLoss(proposal.losses, retire);
   printPlan(target, proposal, retired);
+  for (const warning of configWarnings(config)) print(`\n${warning}`);
   if (options.dryRun) {
     print('\nDry run: nothing was changed.');
     if (target.offline) await printNextSteps(target.config, obstacles);

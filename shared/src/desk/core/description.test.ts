@@ -43,12 +43,20 @@ test('reads comments and a byte order mark, and rejects a duplicate key with its
 
 test('refuses a wrong file and names the field', () => {
   assert.throws(() => parseDescription('{'), /description is not valid JSON/);
-  assert.throws(
-    () => parse({ retrunTopic: 'x' }),
-    /functions\[0\]\.retrunTopic"\. Did you mean "returnTopic"/,
-  );
+  assert.throws(() => parse({ returnTopic: 1 }), /functions\[0\]\.returnTopic is 1/);
   assert.throws(() => parse({ environment: {} }), /functions\[0\]: SOURCE_SUBSCRIPTION is not set/);
   assert.throws(() => parse({}, {}), /a different name for each function/);
+});
+
+test('ignores unknown keys at every level, because a newer deployment may have written them', () => {
+  const added = { added: { since: 'a later version' } };
+  assert.equal(one({ ...added, sweep: { every: '1m', ...added } }).sweep?.every, '1m');
+  const names = { topic: 'orders', subscription: 'billing', deadLetterTopic: 'dead', returnTopic: 'back' };
+  const subscribers = { billing: { ...names, ...added, expire: { after: '5m', ...added } } };
+  const app = { ...added, firestore: { database: 'data', prefix: 'shop', ...added }, subscribers };
+  const orchestrators = [{ consumer: 'trips', topic: 'saga', schema: 'sagas', ...added }];
+  const file = { version: 1, project: 'shop', functions: [], app, orchestrators, ...added };
+  assert.equal(parseDescription(JSON.stringify(file)).functions[0]?.environment['EXPIRE_AFTER'], '5m');
 });
 
 test('an orchestrator of a program has one store, and a topic with its full name', () => {

@@ -3,6 +3,7 @@
  * Terraform, `gcloud.sh` or the local stack writes it. The file repeats each function's environment variables as
  * deployed, so that Desk can compare them with the live service. It contains no secrets.
  */
+import { CLAIMING, DELAYING, FUNCTION_KINDS, type FunctionKind, ORDERING } from '../../config/index.ts';
 import type { Duration } from '../../core/duration.ts';
 import * as variable from '../../environment/index.ts';
 import { ConfigError, refused, refusedAs } from '../../core/errors.ts';
@@ -11,7 +12,6 @@ import * as is from '../../core/options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
 import { type AppEntry, checkApp, describeSubscribers } from './subscribers.ts';
 
-const KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
 type Variables = Readonly<Record<string, string>>;
 
 /** The intended subscription settings, so that timeouts can be checked before the subscription exists. */
@@ -37,7 +37,7 @@ type Service = Readonly<{
 
 type FunctionEntry = Service &
   Readonly<{
-    kind: (typeof KINDS)[number];
+    kind: FunctionKind;
     sourceTopic: string;
     /** A topic that only this function subscribes to. Desk publishes retries to it. */
     returnTopic?: string;
@@ -98,8 +98,8 @@ export type Description = Omit<DescriptionFile, 'functions' | 'app' | 'orchestra
   Readonly<{ functions: readonly DescribedFunction[]; orchestrators: readonly Orchestrator[] }>;
 
 /**
- * Parses the contents of `guarantees.json`. A `null` field counts as absent. Throws ConfigError `INVALID_OPTION` with
- * the path of the first invalid field.
+ * Parses the contents of `guarantees.json`. A `null` field counts as absent. An unknown field is ignored, because a
+ * newer deployment may have written it. Throws ConfigError `INVALID_OPTION` with the path of the first invalid field.
  *
  * @example
  * const { functions } = parseDescription(await readFile('guarantees.json', 'utf8'));
@@ -107,7 +107,7 @@ export type Description = Omit<DescriptionFile, 'functions' | 'app' | 'orchestra
 export function parseDescription(text: string): Description {
   is.anyText('description', text);
   const parsed = parseJson(text);
-  is.checkOptions<DescriptionFile>(parsed, FILE, 'description');
+  is.atLeast<DescriptionFile>(FILE)('description', parsed);
   const { app, ...file } = parsed as DescriptionFile;
   const functions = file.functions.map((entry, index) => {
     try {
@@ -176,13 +176,13 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
       deadLetterSubscription: subscription('deadLetterSubscription', deadLetterSubscription),
     }),
     firestore: variable.firestoreNames(environment),
-    claims: ['dedup', 'pipeline', 'saga'].includes(kind)
+    claims: CLAIMING.includes(kind)
       ? { store: variable.choice(environment, 'DEDUP_STORE', ['firestore', 'redis', 'postgres']) }
       : undefined,
-    streams: ['fifo', 'pipeline'].includes(kind)
+    streams: ORDERING.includes(kind)
       ? { scope: variable.choice(environment, 'ORDER_SCOPE', ['source', 'consumer']) }
       : undefined,
-    delays: ['delay', 'pipeline', 'saga'].includes(kind)
+    delays: DELAYING.includes(kind)
       ? {
           queues: variable.delayQueues(environment, project),
           topic: policyReturnTopic === undefined ? plainDueTopic : topic('RETURN_TOPIC', policyReturnTopic),
@@ -223,12 +223,12 @@ const SERVICE: is.Shape<Required<Service>> = {
 
 const FUNCTION: is.Shape<Required<FunctionEntry>> = {
   ...SERVICE,
-  kind: is.required(is.oneOf(...KINDS)),
+  kind: is.required(is.oneOf(...FUNCTION_KINDS)),
   sourceTopic: is.required(is.text),
   returnTopic: is.text,
   deadLetterSubscription: is.text,
   pushAccount: is.text,
-  subscription: is.objectOf<PlannedSubscription>({
+  subscription: is.atLeast<PlannedSubscription>({
     ackDeadline: is.duration,
     retention: is.duration,
     topicRetention: is.duration,
@@ -237,7 +237,7 @@ const FUNCTION: is.Shape<Required<FunctionEntry>> = {
     maxDeliveryAttempts: is.whole(5, 100),
     filter: is.anyText,
   }),
-  sweep: is.objectOf<NonNullable<FunctionEntry['sweep']>>({
+  sweep: is.atLeast<NonNullable<FunctionEntry['sweep']>>({
     every: is.required(is.durationFrom('1s')),
     job: resource(/^projects\/[\w:.-]+\/locations\/[\w-]+\/jobs\/[\w-]+$/, 'projects/P/locations/L/jobs/J'),
     account: is.text,
@@ -246,7 +246,7 @@ const FUNCTION: is.Shape<Required<FunctionEntry>> = {
 
 const orchestrator: is.Check = (path, value) => {
   const named = { consumer: is.required(is.text), topic: is.required(is.text) };
-  is.checkOptions(value, { ...named, schema: checkIdentifier, collection: is.text }, path);
+  is.atLeast({ ...named, schema: checkIdentifier, collection: is.text })(path, value);
   const places = ['schema', 'collection'].filter((field) => field in (value as object));
   if (places.length !== 1)
     throw refusedAs(path, `in ${places.length} stores`, 'either a Postgres schema or a Firestore collection');
@@ -256,12 +256,12 @@ const FILE: is.Shape<Required<DescriptionFile>> = {
   version: is.required(is.whole(1, 1)),
   project: is.required(resource(/^[\w:.-]+$/, 'the project ID')),
   projectNumber: resource(/^\d+$/, 'the project number as a string'),
-  functions: is.required(is.listOf(is.objectOf<FunctionEntry>(FUNCTION))),
+  functions: is.required(is.listOf(is.atLeast<FunctionEntry>(FUNCTION))),
   app: checkApp,
   orchestrators: is.listOf(orchestrator),
-  republisher: is.objectOf<Service>(SERVICE),
+  republisher: is.atLeast<Service>(SERVICE),
   localStack: is.text,
-  thresholds: is.objectOf<NonNullable<DescriptionFile['thresholds']>>({
+  thresholds: is.atLeast<NonNullable<DescriptionFile['thresholds']>>({
     backlog: is.whole(1),
     wait: is.duration,
   }),

@@ -1,23 +1,11 @@
 /** The field `app` of `guarantees.json`. Desk treats each subscriber in it like a function that has no service. */
+import { type DeployedSubscriber, policyVariables, usesQueue } from '../../config/index.ts';
 import * as is from '../../core/options.ts';
 import { delayQueues, firestoreNames, fullName } from '../../environment/index.ts';
-import { policyVariables } from './policy-variables.ts';
+import { DEPLOYED_SUBSCRIBER_SHAPE } from '../../environment/subscriber-shape.ts';
 
-type Subscriber = Readonly<{
-  topic: string;
-  subscription: string;
-  /** Its subscription has the same ID. */
-  deadLetterTopic: string;
-  returnTopic: string;
-  returnSubscription?: string;
-  once?: boolean;
-  inOrder?: boolean;
-  later?: boolean;
-  select?: object;
-  expire?: object;
-  debounce?: object;
-  latest?: Readonly<{ key?: unknown; version?: unknown }>;
-}>;
+/** The subscription of `deadLetterTopic` has the same ID. */
+type Subscriber = DeployedSubscriber & Readonly<{ topic: string; subscription: string; returnTopic: string }>;
 
 type Republisher = Readonly<{ service?: string; url?: string; serviceAccount?: string }>;
 type Delay = Readonly<{ queues: readonly string[]; republisher?: Republisher }>;
@@ -32,35 +20,24 @@ export type AppEntry = Readonly<{
   account?: string;
 }>;
 
-const checkSubscriber = is.objectOf<Subscriber>({
+const checkSubscriber = is.atLeast<Subscriber>({
+  ...DEPLOYED_SUBSCRIBER_SHAPE,
   topic: is.required(is.text),
   subscription: is.required(is.text),
-  deadLetterTopic: is.required(is.text),
   returnTopic: is.required(is.text),
-  returnSubscription: is.text,
-  once: is.flag,
-  inOrder: is.flag,
-  later: is.flag,
-  select: is.isObject,
-  expire: is.isObject,
-  debounce: is.isObject,
-  latest: is.isObject,
 });
 
-export const checkApp = is.objectOf<AppEntry>({
+export const checkApp = is.atLeast<AppEntry>({
   version: is.whole(1, 1),
   project: is.text,
   firestore: is.required(
-    is.objectOf<AppEntry['firestore']>({ database: is.required(is.text), prefix: is.required(is.text) }),
+    is.atLeast<AppEntry['firestore']>({ database: is.required(is.text), prefix: is.required(is.text) }),
   ),
-  delay: is.objectOf<Delay>({
+  delay: is.atLeast<Delay>({
     queues: is.required(is.listOf(is.text)),
-    republisher: is.objectOf<Republisher>({ service: is.text, url: is.text, serviceAccount: is.text }),
+    republisher: is.atLeast<Republisher>({ service: is.text, url: is.text, serviceAccount: is.text }),
   }),
-  subscribers: is.required((path, value) => {
-    is.isObject(path, value);
-    for (const [name, each] of Object.entries(value as object)) checkSubscriber(`${path}.${name}`, each);
-  }),
+  subscribers: is.required(is.recordOf(checkSubscriber)),
   account: is.text,
 });
 
@@ -77,7 +54,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
     const path = `description.app.subscribers.${consumer}`;
     const resolve = (kind: 'topics' | 'subscriptions', key: keyof Subscriber, id: string): string =>
       fullName(project, kind, `${path}.${key}`, id);
-    const isDelaying = each.later === true || each.debounce !== undefined;
+    const isDelaying = usesQueue(each);
     if (isDelaying) is.required(is.isObject)('description.app.delay', delay);
     const returnTopic = resolve('topics', 'returnTopic', each.returnTopic);
     const deadLetterTopic = resolve('topics', 'deadLetterTopic', each.deadLetterTopic);
@@ -87,9 +64,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       environment: {
         ...shared,
         ...(isDelaying && delaying),
-        ...policyVariables(each.select, each.expire),
-        ...(each.latest && { LATEST_KEY: JSON.stringify(each.latest.key) }),
-        ...(each.latest?.version !== undefined && { LATEST_VERSION: JSON.stringify(each.latest.version) }),
+        ...policyVariables(each),
       },
       ...(account !== undefined && { account }),
       source: resolve('subscriptions', 'subscription', each.subscription),

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
 import { expire } from '../../policies/expire.ts';
 import { select } from '../../policies/select.ts';
-import { policyVariables } from '../core/policy-variables.ts';
+import { policyVariables } from '../../config/index.ts';
 
 const ALL = { from: '2000-01-01 00:00:00 UTC' };
 const OLD = { originPublishTime: '2029-12-31T00:00:00.000Z' };
@@ -22,7 +22,7 @@ test('a relaunch of an expired message runs, and keeps its first publish time', 
 
 test('a dead letter with another reason does not expire when it is relaunched a day later', async () => {
   const policy = { after: '10m', onExpired: 'ack' } as const;
-  const world = deskWorld({ expire: expire(policy) }, policyVariables({}, policy));
+  const world = deskWorld({ expire: expire(policy) }, policyVariables({ expire: policy }));
   world.state.refuse = () => 'BROKEN';
   await world.publish('shop', 'mended');
   world.state.refuse = () => undefined;
@@ -41,7 +41,7 @@ test('an expired message of a stream is late, and runs without its number', asyn
 
 test('a dead letter with a selected composite ID runs once after its relaunch', async () => {
   const selectors = { dedupId: ['body:/shop', 'body:/id'] };
-  const world = deskWorld({ select: select(selectors) }, policyVariables(selectors));
+  const world = deskWorld({ select: select(selectors) }, policyVariables({ select: selectors }));
   const body = '{"shop":"a","id":9007199254740993}';
   world.state.refuse = () => 'BROKEN';
   await world.publish('shop', body);
@@ -54,7 +54,10 @@ test('a dead letter with a selected composite ID runs once after its relaunch', 
 for (const isDescribed of [true, false]) {
   test(`a message that failed at its ${isDescribed ? 'described' : 'undescribed'} delay selector is not relaunched early`, async () => {
     const selectors = { deliverAt: 'attribute:at' };
-    const world = deskWorld({ select: select(selectors) }, isDescribed ? policyVariables(selectors) : {});
+    const world = deskWorld(
+      { select: select(selectors) },
+      isDescribed ? policyVariables({ select: selectors }) : {},
+    );
     await world.publish('shop', 'reminder');
     const { items } = await world.ask('dead-letters relaunch', ALL);
     assert.equal(items[0]?.class, isDescribed ? 'fails-again' : 'runs');
@@ -66,7 +69,7 @@ for (const isDescribed of [true, false]) {
 
 test('a replay applies the selectors, so it skips what has run and delivers nothing early', async () => {
   const selectors = { dedupId: 'body:/id', delay: 'body:/wait' };
-  const world = deskWorld({ select: select(selectors) }, policyVariables(selectors));
+  const world = deskWorld({ select: select(selectors) }, policyVariables({ select: selectors }));
   const bodies = ['{"id":1,"wait":0}', '{"id":2,"wait":"3d"}', 'not JSON'];
   const publishTime = new Date(world.clock.now());
   const retained = bodies.map((body, id) => ({

@@ -1,4 +1,5 @@
 /** Applies a consumer's selectors and expiry to a message that Desk sends again, so that the dry run stays true. */
+import { policyKeys } from '../../config/index.ts';
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
@@ -9,13 +10,12 @@ import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { SELECT_VARIABLES } from '../core/policy-variables.ts';
 
 type Receiver = DescribedFunction | undefined;
 
 function selectorsOf({ environment }: DescribedFunction): Selectors {
-  const entries = Object.entries(SELECT_VARIABLES).flatMap(([name, variable]) => {
-    const text = environment[variable];
+  const entries = policyKeys('select').flatMap(([name, { variable }]) => {
+    const text = name !== 'onMissing' && environment[variable];
     return text ? [[name, text.startsWith('[') ? JSON.parse(text) : text]] : [];
   });
   return Object.fromEntries(entries);

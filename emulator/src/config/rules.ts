@@ -1,0 +1,54 @@
+/** Applies the rules and the warnings of the config model to the functions and subscribers of a file. */
+import { chainWarnings, describeFinding, evaluate, fileRules, ownWarnings } from '../model/index.js';
+import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
+
+type Consumer = Readonly<{
+  section: string;
+  name: string;
+  topic: string;
+  settings: Readonly<{ kind: string }>;
+}>;
+
+const consumersOf = ({ functions, subscribers }: Config): Consumer[] => [
+  ...Object.entries(functions).map(([name, settings]) => ({
+    section: 'functions',
+    name,
+    topic: settings.from,
+    settings,
+  })),
+  ...Object.entries(subscribers).map(([name, each]) => ({
+    section: 'subscribers',
+    name,
+    topic: each.topic,
+    settings: { ...each, kind: 'subscriber' },
+  })),
+];
+
+const keysOf = ({ section, name }: Consumer, path: string): Keys => [section, name, ...path.split('.')];
+
+export function ruleProblems(config: Config): Problem[] {
+  const rules = fileRules();
+  return consumersOf(config).flatMap((consumer) =>
+    evaluate(rules, consumer.settings).map((finding) => ({
+      keys: keysOf(consumer, finding.key),
+      text: describeFinding(consumer.name, finding),
+    })),
+  );
+}
+
+/** Returns the functions that publish to a topic, by name. */
+export const publishersTo = (
+  { functions }: Config,
+  topic: string,
+): Readonly<Record<string, FunctionConfig>> =>
+  Object.fromEntries(Object.entries(functions).filter(([, each]) => targetsOf(each).includes(topic)));
+
+/** Returns one `FILE:LINE: warning: TEXT` line for each combination that starts but cannot keep its promises. */
+export const configWarnings = (config: Config): string[] =>
+  consumersOf(config).flatMap((consumer) => {
+    const { name, topic, settings } = consumer;
+    return [
+      ...ownWarnings(name, settings),
+      ...chainWarnings(name, settings, publishersTo(config, topic)),
+    ].map(({ key, text }) => `${config.locate(keysOf(consumer, key))}: warning: ${text}`);
+  });

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  conditionsOf,
+  evaluate,
+  fileRules,
+  flatten,
+  FUNCTION_KEYS,
+  parseCondition,
+  POLICIES,
+  type Rule,
+  SUBSCRIBER_KEYS,
+  WARNINGS,
+} from './index.ts';
+
+const CONSUMER = {
+  kind: 'subscriber',
+  once: true,
+  later: false,
+  debounce: { key: ['body:/a', 'body:/b'], wait: '2m', maxWait: '120s' },
+  latest: { key: ['body:/a', 'body:/b'], version: 'body:/v' },
+};
+
+const breaks = (rule: Partial<Rule>): boolean =>
+  evaluate([{ keys: ['once'], reason: '', ...rule }], CONSUMER).length > 0;
+
+test('evaluates each form of condition, and a comparison with an absent key is false', () => {
+  const expected = {
+    debounce: true,
+    later: false,
+    'expire.after': false,
+    'kind=subscriber': true,
+    'kind=dedup': false,
+    'debounce.key!=latest.version': true,
+    'debounce.key!=latest.key': false,
+    'debounce.key!=select.dedupId': false,
+    'debounce.wait<=debounce.maxWait': true,
+    'debounce.wait<debounce.maxWait': false,
+    'debounce.wait>119s': true,
+    'debounce.wait>2m': false,
+    'latest.retention<=30s': false,
+  };
+  for (const [condition, holds] of Object.entries(expected))
+    assert.equal(breaks({ when: [condition] }), holds, condition);
+});
+
+test('a rule needs a key that is set, one of when, all of all, and none of unless', () => {
+  assert.ok(breaks({ when: ['later', 'debounce'], all: ['once', 'latest'], unless: ['later'] }));
+  assert.ok(!breaks({ keys: ['later'] }));
+  assert.ok(!breaks({ all: ['once', 'later'] }));
+  assert.ok(!breaks({ unless: ['later', 'once'] }));
+});
+
+test('every path in a rule or a warning is a key of the model', () => {
+  const known = [...flatten(SUBSCRIBER_KEYS), ...flatten(FUNCTION_KEYS)].map(([path]) => path);
+  const used = [...fileRules(), ...WARNINGS].flatMap((rule) => [
+    ...rule.keys,
+    ...conditionsOf(rule)
+      .map(parseCondition)
+      .flatMap(({ path, other = path }) => [path, other])
+      .map((path) => path.replace(/^upstream\./, '')),
+  ]);
+  assert.deepEqual(new Set(used).difference(new Set(known)), new Set(['env.DEDUP_STORE']));
+});
+
+test("a policy key's variable is its path in capitals", () => {
+  for (const [path, { variable }] of flatten(POLICIES).filter(([name]) => name.includes('.')))
+    assert.equal(variable, path.replaceAll(/\.|(?=[A-Z])/g, '_').toUpperCase());
+});
