@@ -195,6 +195,39 @@ test('gives the command no usable Google credentials, and stops it on SIGTERM', 
   assert.equal(await dev.ended, 7);
 });
 
+test('prints the warnings of a file, and a subscriber logs them once when it starts', async (t) => {
+  const config = `functions:
+  settle: { kind: delay, from: edits, to: settled, debounce: { key: body:/id, wait: 1s, maxWait: 5s } }
+subscribers:
+  ordered: { topic: settled, inOrder: true }
+  search:
+    topic: edits
+    latest: { key: body:/id, version: body:/version }
+    debounce: { key: body:/user, wait: 1s, maxWait: 5s }
+`;
+  const script = `
+    import { guarantees } from ${JSON.stringify(import.meta.resolve('pubsub-guarantees/app'))};
+    const warn = (text, { event }) => console.log(event, text);
+    const app = guarantees({ log: { info() {}, warn, error: warn } });
+    for (const name of ['ordered', 'search']) app.subscribe(name, () => {});
+    process.exit(0);`;
+  const dev = project(t, config, { 'app.mjs': script }).dev(
+    '--',
+    process.execPath,
+    '--conditions=source',
+    'app.mjs',
+  );
+  assert.equal(await dev.ended, 0, dev.err());
+  assert.match(
+    dev.err(),
+    /yaml:4: warning: Behind settle, inOrder of ordered .*\n.*yaml:8: warning: debounce\.key of search/,
+  );
+  assert.match(
+    dev.out(),
+    /^config_warning Behind settle, inOrder of ordered .*\nconfig_warning debounce\.key of search .*\n$/,
+  );
+});
+
 test('names a busy port, and leaves no file behind', async (t) => {
   const base = await freeBase();
   const holder = createServer().listen(base + 1, '127.0.0.1');
