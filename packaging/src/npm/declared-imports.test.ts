@@ -5,15 +5,18 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertImportsDeclared } from './declared-imports.ts';
 
-test('static and dynamic imports must be dependencies or peers', async (t) => {
+test('static and dynamic imports must be dependencies, peers or packed files', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'declared-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const code = "import 'node:fs'; import './b.js'; import '@a/b/c'; export const load = () => import('pg');";
   writeFileSync(join(folder, 'a.js'), code);
   const bare = { name: 'mine', version: '1.0.0' };
   await assert.rejects(assertImportsDeclared(folder, { ...bare, devDependencies: { pg: '*' } }, ['a.js']), {
-    message: /does not declare:\n {2}a\.js imports @a\/b\/c\n {2}a\.js imports pg$/,
+    message:
+      /are not packed:\n {2}a\.js imports \.\/b\.js\n {2}a\.js imports @a\/b\/c\n {2}a\.js imports pg$/,
   });
   const declared = { ...bare, dependencies: { '@a/b': '*' }, peerDependencies: { pg: '*' } };
-  await assertImportsDeclared(folder, declared, ['a.js', 'README.md']);
+  writeFileSync(join(folder, 'b.js'), '');
+  await assert.rejects(assertImportsDeclared(folder, declared, ['a.js']), /a\.js imports \.\/b\.js$/);
+  await assertImportsDeclared(folder, declared, ['a.js', 'b.js', 'README.md']);
 });

@@ -1,10 +1,14 @@
 /** In the monorepo every package can import every other's dependencies. An installed package can import only its own. */
 import { isBuiltin } from 'node:module';
+import { posix } from 'node:path';
 import { build } from 'esbuild';
 import { packageOf } from '../workspaces.ts';
 import type { Manifest } from './published.ts';
 
-/** Rejects if one of the JavaScript `files`, relative to `folder`, imports a package that the manifest does not declare. */
+/**
+ * Rejects if one of the JavaScript `files`, relative to `folder`, imports a package that the manifest does not declare,
+ * or a file that is not among `files`.
+ */
 export async function assertImportsDeclared(
   folder: string,
   manifest: Manifest,
@@ -23,13 +27,17 @@ export async function assertImportsDeclared(
     platform: 'node',
     logLevel: 'silent',
   });
-  const undeclared = Object.entries(metafile.inputs).flatMap(([file, { imports }]) =>
-    imports
-      .filter(({ path }) => !/^[.<]/.test(path) && !isBuiltin(path) && !declared.has(packageOf(path)))
-      .map(({ path }) => `\n  ${file} imports ${path}`),
+  const packed = new Set(files);
+  const isAvailable = (file: string, path: string): boolean =>
+    path.startsWith('.')
+      ? packed.has(posix.join(posix.dirname(file), path))
+      : path.startsWith('<') || isBuiltin(path) || declared.has(packageOf(path));
+  const missing = Object.entries(metafile.inputs).flatMap(([file, { imports }]) =>
+    imports.filter(({ path }) => !isAvailable(file, path)).map(({ path }) => `\n  ${file} imports ${path}`),
   );
-  if (undeclared.length > 0)
+  if (missing.length > 0) {
     throw new Error(
-      `${manifest.name} has imports that its package.json does not declare:${undeclared.join('')}`,
+      `${manifest.name} imports packages that its package.json does not declare, or files that are not packed:${missing.join('')}`,
     );
+  }
 }

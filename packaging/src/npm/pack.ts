@@ -4,7 +4,7 @@
  * Each run replaces the output folder, including an incomplete one from a crashed run.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, statSync } from 'node:fs';
+import { cpSync, existsSync, globSync, statSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
@@ -20,7 +20,7 @@ export type Tarball = Readonly<{ manifest: Manifest; path: string; bytes: number
 
 const run = promisify(execFile);
 
-/** `root` and `out` are absolute paths. Rejects if a package is not built or has an undeclared import. */
+/** `root` and `out` are absolute paths. Rejects if a package is not built or imports something that it would lack once installed. */
 export async function packTarballs(root: string, out: string): Promise<readonly Tarball[]> {
   return await Promise.all(PUBLISHED.map((folder) => packTarball(root, folder, out)));
 }
@@ -38,7 +38,9 @@ async function packTarball(
   await rm(staged, { recursive: true, force: true });
   // npm applies the exclusions when it packs. The asynchronous `cp` takes several times the CPU time.
   const included = (manifest.files ?? []).filter((path) => !path.startsWith('!'));
-  const filter = (path: string): boolean => statSync(path).isDirectory() || !isStale(root, workspace, path);
+  const compilations = await compilationsOf(from);
+  const filter = (path: string): boolean =>
+    statSync(path).isDirectory() || !isStale(from, compilations, path);
   for (const path of [...included, 'README.md'])
     cpSync(join(from, path), join(staged, path), { recursive: true, filter });
   cpSync(join(root, 'LICENSE'), join(staged, 'LICENSE'));
@@ -49,13 +51,23 @@ async function packTarball(
   return { manifest, path: join(out, filename), bytes: size, files: files.length };
 }
 
-/** Whether `path` is a file in `dist` that has no source. The compiler never deletes the output of a removed file. */
-function isStale(root: string, workspace: string, path: string): boolean {
-  const output = relative(join(root, workspace, 'dist'), path);
-  if (output.startsWith('..')) return false;
-  // Both packages compile dist/input from the library's sources. See emulator/tsconfig.input.json.
-  const owner = output.startsWith('input/') ? 'shared' : workspace;
-  return !existsSync(join(root, owner, 'src', output.replace(/\.(?:js|js\.map|d\.ts)$/, '.ts')));
+type Compilation = Readonly<{ outDir: string; rootDir: string }>;
+
+/** The emulator also compiles folders of the library, each with a `tsconfig.NAME.json`. The main project comes last. */
+async function compilationsOf(folder: string): Promise<readonly Compilation[]> {
+  const projects = globSync('tsconfig.*.json', { cwd: folder }).map((name) => readJson(join(folder, name)));
+  const others = (await Promise.all(projects)) as Readonly<{ compilerOptions: Compilation }>[];
+  return [...others.map(({ compilerOptions }) => compilerOptions), { outDir: 'dist', rootDir: 'src' }];
+}
+
+/** Whether `path` is compiler output that has no source. The compiler never deletes the output of a removed file. */
+function isStale(folder: string, compilations: readonly Compilation[], path: string): boolean {
+  for (const { outDir, rootDir } of compilations) {
+    const output = relative(join(folder, outDir), path);
+    if (!output.startsWith('..'))
+      return !existsSync(join(folder, rootDir, output.replace(/\.(?:js|js\.map|d\.ts)$/, '.ts')));
+  }
+  return false;
 }
 
 type Listed<File> = Readonly<{ filename: string; size: number; files: readonly File[] }>;
