@@ -98,6 +98,10 @@ for (const [file, problem] of [
     /^6: latest.retention .* DEDUP_LEASE/,
   ],
   [withFunction('dedup', 'env: { DEDUP_RETENTION: 36501d }'), /^6: DEDUP_RETENTION .* at most 36500d/],
+  [
+    withFunction('fifo', 'env: { OUTBOX: "on", OUTBOX_RETENTION: 36501d }'),
+    /^6: OUTBOX_RETENTION .* at most/,
+  ],
 ] as const) {
   test(`rejects ${problem.source}`, () => assertProblems(file, problem));
 }
