@@ -1,16 +1,9 @@
 /** Reads and validates a function's environment variables at startup. An invalid value stops the process. */
 import type { Duration } from 'pubsub-guarantees/internal';
-import {
-  CLAIMING,
-  ENV_KEYS,
-  FUNCTION_KINDS,
-  type FunctionKind,
-  ORDERING,
-} from 'pubsub-guarantees/internal/config';
+import { CLAIMING, FUNCTION_KINDS, type FunctionKind, ORDERING } from 'pubsub-guarantees/internal/config';
 import {
   bad,
   badSecret,
-  choice,
   declaredWindows,
   duration,
   type Emulators,
@@ -25,6 +18,7 @@ import {
   topic,
 } from 'pubsub-guarantees/internal/environment';
 import { type DelayConfig, delayConfig } from './delay-config.ts';
+import { envChoice, envDuration } from './env-keys.ts';
 import { checkLimits } from './limits.ts';
 import { type OrderConfig, orderConfig } from './order-config.ts';
 import { type OutboxConfig, outboxConfig } from './outbox-config.ts';
@@ -123,7 +117,7 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     }),
     ...(targetTopic !== undefined && { targetTopic }),
     deadLetterTopic,
-    timeout: duration(environment, 'HANDLER_TIMEOUT', ENV_KEYS.HANDLER_TIMEOUT.default, { least: '1s' }),
+    timeout: envDuration(environment, 'HANDLER_TIMEOUT'),
     firestore: firestoreNames(environment),
     emulators: local,
     order,
@@ -136,27 +130,22 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     ...(optional(environment, 'FUNCTION_TIMEOUT') !== undefined && {
       functionTimeout: duration(environment, 'FUNCTION_TIMEOUT', '60s', { least: '1s' }),
     }),
-    checkWindows: choice(environment, 'CHECK_WINDOWS', ENV_KEYS.CHECK_WINDOWS.format.enum),
+    checkWindows: envChoice(environment, 'CHECK_WINDOWS'),
     declaredWindows: declaredWindows(environment, delay !== undefined),
-    strictAttributes:
-      choice(environment, 'STRICT_ATTRIBUTES', ENV_KEYS.STRICT_ATTRIBUTES.format.enum) === 'on',
-    debug: choice(environment, 'LOG_LEVEL', ENV_KEYS.LOG_LEVEL.format.enum) === 'debug',
+    strictAttributes: envChoice(environment, 'STRICT_ATTRIBUTES') === 'on',
+    debug: envChoice(environment, 'LOG_LEVEL') === 'debug',
     maxBytesInFlight: maxBytesInFlight(environment),
   };
 }
 
 function dedupConfig(environment: Environment): DedupConfig {
-  const lease = duration(environment, 'DEDUP_LEASE', ENV_KEYS.DEDUP_LEASE.default, { least: '1s' });
-  const retention = duration(environment, 'DEDUP_RETENTION', ENV_KEYS.DEDUP_RETENTION.default);
+  const lease = envDuration(environment, 'DEDUP_LEASE');
+  const retention = envDuration(environment, 'DEDUP_RETENTION', '1ms');
   const store = optional(environment, 'DEDUP_STORE') ?? 'firestore';
   if (store !== 'firestore' && store !== 'redis' && store !== 'postgres')
     throw bad('DEDUP_STORE', store, 'firestore, redis or postgres');
-  const onConflict = choice(environment, 'DEDUP_ON_CONFLICT', ENV_KEYS.DEDUP_ON_CONFLICT.format.enum);
-  const onStoreUnavailable = choice(
-    environment,
-    'DEDUP_ON_STORE_UNAVAILABLE',
-    ENV_KEYS.DEDUP_ON_STORE_UNAVAILABLE.format.enum,
-  );
+  const onConflict = envChoice(environment, 'DEDUP_ON_CONFLICT');
+  const onStoreUnavailable = envChoice(environment, 'DEDUP_ON_STORE_UNAVAILABLE');
   const settings = { lease, retention, onConflict, onStoreUnavailable };
   const redisPrefix = optional(environment, 'REDIS_PREFIX');
   if (store !== 'redis' && redisPrefix !== undefined)

@@ -2,7 +2,6 @@
 import {
   bad,
   calledUrl,
-  choice,
   delayQueues,
   email,
   type Environment,
@@ -11,6 +10,7 @@ import {
   required,
   topic,
 } from 'pubsub-guarantees/internal/environment';
+import { envChoice } from './env-keys.ts';
 
 export type DelayConfig = Readonly<{
   /** Full queue names. Each task's name selects one of them. */
@@ -34,8 +34,8 @@ export function delayConfig(
     queues: delayQueues(environment, project),
     topic: topic(environment, project, topicVariable),
     republisher: republisher(environment),
-    ledger: choice(environment, 'DELAY_LEDGER', ['keys', 'all', 'off']),
-    payloads: choice(environment, 'DELAY_PAYLOADS', ['on', 'off']) === 'on',
+    ledger: envChoice(environment, 'DELAY_LEDGER'),
+    payloads: envChoice(environment, 'DELAY_PAYLOADS') === 'on',
   };
 }
 

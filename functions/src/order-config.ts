@@ -1,6 +1,8 @@
 /** Reads a function's variables for ordering. */
 import type { Duration } from 'pubsub-guarantees/internal';
-import { bad, choice, duration, type Environment, optional } from 'pubsub-guarantees/internal/environment';
+import { ENV_KEYS } from 'pubsub-guarantees/internal/config';
+import { bad, type Environment, optional } from 'pubsub-guarantees/internal/environment';
+import { envChoice, envDuration } from './env-keys.ts';
 
 export type OrderConfig = Readonly<{
   /** How long a process can own a stream without progress. It must exceed the time to forward one message. */
@@ -44,20 +46,20 @@ const GAP: Alias<OrderConfig['onGap']> = {
 
 export function orderConfig(environment: Environment): OrderConfig {
   return {
-    lease: duration(environment, 'ORDER_LEASE', '60s', { least: '1s' }),
+    lease: envDuration(environment, 'ORDER_LEASE'),
     start:
       optional(environment, 'ORDER_START') === 'counter'
         ? 'counter'
-        : whole(environment, 'ORDER_START', 1, ', or counter'),
-    maxAttempts: whole(environment, 'ORDER_MAX_ATTEMPTS', 10),
-    onPoison: orDeprecated(environment, POISON, choice(environment, 'ORDER_ON_POISON', ['block', 'skip'])),
-    onGap: orDeprecated(environment, GAP, choice(environment, 'ORDER_ON_GAP', ['wait', 'skip'])),
+        : whole(environment, 'ORDER_START', ENV_KEYS.ORDER_START.default, ', or counter'),
+    maxAttempts: whole(environment, 'ORDER_MAX_ATTEMPTS', ENV_KEYS.ORDER_MAX_ATTEMPTS.default),
+    onPoison: orDeprecated(environment, POISON, envChoice(environment, 'ORDER_ON_POISON')),
+    onGap: orDeprecated(environment, GAP, envChoice(environment, 'ORDER_ON_GAP')),
     gap: {
-      timeout: duration(environment, 'ORDER_GAP_TIMEOUT', '5m', { least: '1s' }),
+      timeout: envDuration(environment, 'ORDER_GAP_TIMEOUT'),
     },
-    onUnknownStale: choice(environment, 'ORDER_ON_UNKNOWN_STALE', ['deadLetter', 'ack']),
-    scope: choice(environment, 'ORDER_SCOPE', ['source', 'consumer']),
-    fastHold: choice(environment, 'ORDER_FAST_HOLD', ['off', 'on']) === 'on',
+    onUnknownStale: envChoice(environment, 'ORDER_ON_UNKNOWN_STALE'),
+    scope: envChoice(environment, 'ORDER_SCOPE'),
+    fastHold: envChoice(environment, 'ORDER_FAST_HOLD') === 'on',
   };
 }
 

@@ -81,7 +81,7 @@ function readPolicy(environment: Environment, policy: PolicyName): object {
 }
 
 function readValue(environment: Environment, { variable, format }: PolicyKey): unknown {
-  if (format?.enum !== undefined) return choice(environment, variable, format.enum);
+  if (format.enum !== undefined) return choice(environment, variable, format.enum);
   if (format === FORMATS.selector) return required(environment, variable, 'a selector such as body:/version');
   if (format === FORMATS.key) return keySelector(environment, variable);
   required(environment, variable, 'a duration such as 30s or 10m');

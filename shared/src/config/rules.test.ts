@@ -67,3 +67,9 @@ test("a policy key's variable is its path in capitals", () => {
   for (const [path, { variable }] of flatten(POLICIES).filter(([name]) => name.includes('.')))
     assert.equal(variable, path.replaceAll(/\.|(?=[A-Z])/g, '_').toUpperCase());
 });
+
+test('the default of a choice is its first value, because functions read it that way', () => {
+  const choices = flatten(FUNCTION_KEYS).filter(([, { format, required }]) => format?.enum && !required);
+  assert.ok(choices.length > 10);
+  for (const [path, key] of choices) assert.equal(key.default, key.format?.enum?.[0], path);
+});
