@@ -4,7 +4,7 @@
  */
 import { millisecondsOf } from '../../../shared/src/config/index.ts';
 import { byVersion, GIVEN_UP, History, type Observed, type Order } from './history.ts';
-import type { Change } from './traffic.ts';
+import { type Change, seesNumbers } from './traffic.ts';
 import type { Fact } from './world.ts';
 
 /** The code of the handler's permanent failure. */
@@ -116,6 +116,7 @@ function deadLettersAreDelivered(history: History): readonly Breach[] {
 /** Without other traffic for its key, a message that Desk promises to deliver starts or returns as a dead letter. */
 function* predictionsHold(history: History): Iterable<Breach> {
   const { facts, quietMs } = history.observed;
+  const { once, inOrder } = history.consumer;
   for (const change of history.inputs) {
     const siblings = history.observed.traffic.changes.filter(
       (other) => other.key === change.key && other !== change,
@@ -125,6 +126,8 @@ function* predictionsHold(history: History): Iterable<Breach> {
       const since = facts.filter(({ atMs }) => atMs >= resent.atMs);
       if (since.some((fact) => fact.kind === 'resent' && siblings.some(({ id }) => id === fact.change)))
         continue;
+      // A stream that has lost a success needs the message to advance, and `once` then skips the handler.
+      if (once && inOrder && history.facts('completed', change).length > 0) continue;
       const results = [...history.facts('started', change), ...history.facts('dead letter', change)];
       if (!results.some((fact) => history.isBefore(resent, fact)))
         yield [change, `did not start, although the dry run said ${resent.detail}`];
@@ -171,7 +174,7 @@ function* olderNeverFollows(history: History): Iterable<Breach> {
 /** A number starts after each lower number has completed or left the stream. Desk sends late messages unordered. */
 function* streamsKeepOrder(history: History): Iterable<Breach> {
   const { consumers, traffic } = history.observed;
-  if (!history.consumer.inOrder || !traffic.isNumbered) return;
+  if (!seesNumbers(history.consumer) || !traffic.isNumbered) return;
   const isUnordered = (change: Change): boolean =>
     consumers.some((each) =>
       history.facts('resent', change, each).some(({ detail }) => detail === 'unordered'),

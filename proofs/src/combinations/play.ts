@@ -8,6 +8,7 @@ import { codeOf, PermanentError } from '../../../shared/src/core/errors.ts';
 import type { Message } from '../../../shared/src/core/message.ts';
 import { retry } from '../../../shared/src/core/outcome.ts';
 import { settle } from '../../../shared/src/receive/settle.ts';
+import { isPending } from '../../../shared/src/schedules/entry.ts';
 import { Broker } from './broker.ts';
 import type { Case, Consumer } from './cases.ts';
 import { findViolations, HANDLER_ERROR, type Violation } from './invariants.ts';
@@ -85,6 +86,7 @@ export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<P
     const idleMs = traffic.isNumbered ? STREAM_IDLE_MS : 0;
     const isBusy = (): boolean =>
       broker.backlog + stores.tasks.pending() > 0 ||
+      stores.ledger.entries().values().some(isPending) ||
       clock.monotonic() <= Math.max(lastPublishMs, (facts.at(-1)?.atMs ?? 0) + idleMs);
     let quietMs = Infinity;
     let hasEnded = false;

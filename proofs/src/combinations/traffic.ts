@@ -73,6 +73,10 @@ type Form = Omit<Traffic, 'changes' | 'encode'>;
 
 const TIMING = ['delay', 'deliverAt', 'scheduleKey'];
 
+/** The numbers of delayed messages are only in their bodies. */
+export const seesNumbers = (consumer: Consumer): boolean =>
+  selects(consumer, 'sequence') || (consumer.inOrder === true && !selects(consumer, ...TIMING));
+
 /** A selector makes its value mandatory. A message cannot have both a sequence number and a due time. */
 function drawForm(consumers: readonly Consumer[], random: Random): Form {
   const isSelected = (...fields: readonly string[]) => consumers.some((each) => selects(each, ...fields));
@@ -110,7 +114,7 @@ function encode(consumers: readonly Consumer[], form: Form, change: Change, isSe
   const [first] = consumers;
   const isMissedBy = (consumer: Consumer | undefined, field: string) =>
     !isSelectable || !selects(consumer, field);
-  const ordering = consumers.find(({ inOrder }) => inOrder);
+  const ordering = consumers.find(seesNumbers);
   const identifying = consumers.find((each) => each.once || each.inOrder || each.debounce);
   const hasSequence = form.isNumbered && isMissedBy(ordering, 'sequence');
   // A consumer in front would reject a `sequenceKey` without `sequence`, and a `sequence` without any key.
