@@ -184,7 +184,7 @@ export function generateCases(isWanted: (name: string) => boolean = () => true):
   const folder = mkdtempSync(join(tmpdir(), 'combinations-'));
   const path = join(folder, 'pubsub-guarantees.json');
   try {
-    for (const [name, chain] of new Map(choices().map((each) => [nameOf(each), each]))) {
+    for (const [name, chain] of new Map(Array.from(choices(), (each) => [nameOf(each), each]))) {
       if (!isWanted(name)) continue;
       const file = fileOf(chain);
       writeFileSync(path, JSON.stringify(file));

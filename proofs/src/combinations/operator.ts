@@ -62,7 +62,7 @@ export function startDesk(world: World, broker: Broker, description: Description
   return async () => {
     const run = { desk, plan: String((plans += 1)), input: parseInput(relaunch.parameters, RETRY_ALL) };
     let sent = 0;
-    for (const candidate of await Array.fromAsync(relaunch.candidates(run, () => {}))) {
+    for await (const candidate of relaunch.candidates(run, () => {})) {
       const { value: letter } = await readDeadLetter(records, candidate.id);
       const about = {
         consumer: letter.consumer,

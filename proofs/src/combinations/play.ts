@@ -86,7 +86,7 @@ export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<P
     const idleMs = traffic.isNumbered ? STREAM_IDLE_MS : 0;
     const isBusy = (): boolean =>
       broker.backlog + stores.tasks.pending() > 0 ||
-      stores.ledger.entries().values().some(isPending) ||
+      [...stores.ledger.entries().values()].some(isPending) ||
       clock.monotonic() <= Math.max(lastPublishMs, (facts.at(-1)?.atMs ?? 0) + idleMs);
     let quietMs = Infinity;
     let hasEnded = false;

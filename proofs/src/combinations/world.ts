@@ -1,32 +1,39 @@
 /** The state that the processes of one schedule share: time, randomness, the stores, and a record of what happened. */
-import { memoryDocuments } from '../../../shared/src/dedup/memory.ts';
+import { type MemoryDocuments, memoryDocuments } from '../../../shared/src/dedup/memory.ts';
 import { memoryLatest } from '../../../shared/src/policies/latest/memory.ts';
-import { randomFrom } from '../../../shared/src/testing/engine/random.ts';
+import type { LatestStore } from '../../../shared/src/policies/latest/store.ts';
+import { type Random, randomFrom } from '../../../shared/src/testing/engine/random.ts';
 import {
+  type MemoryLedger,
   memoryLedger,
+  type MemoryPayloads,
   memoryPayloads,
+  type MemoryStreams,
   memoryStreams,
+  type MemoryTasks,
   memoryTasks,
+  type VirtualClock,
   virtualClock,
 } from '../../../shared/src/testing/index.ts';
 
 /** An observation from outside the library. The invariants read nothing else. */
 export type Fact = Readonly<{
   atMs: number;
-  kind: /** The change reached the consumer's source topic. `detail` is the message ID. */
+  /**
+   * - `published`: the change reached the consumer's topic. `detail` is the message ID, as for `delivered`.
+   * - `started`: the handler started, or a function's message reached its target topic.
+   * - `acked`, `nacked`, `failed` and `dead letter`: `detail` is the reason.
+   * - `predicted` and `resent`: `detail` is the class of Desk's dry run.
+   */
+  kind:
     | 'published'
-    /** `detail` is the message ID. */
     | 'delivered'
-    /** `detail` is the outcome's reason. */
-    | 'acked'
-    | 'nacked'
-    /** The handler started, or a function's message reached its target topic. */
     | 'started'
     | 'completed'
     | 'failed'
-    /** `detail` is the reason. */
+    | 'acked'
+    | 'nacked'
     | 'dead letter'
-    /** `detail` is the class of Desk's dry run. */
     | 'predicted'
     | 'resent'
     | 'fault';
@@ -36,9 +43,25 @@ export type Fact = Readonly<{
   detail?: string;
 }>;
 
-export type World = ReturnType<typeof createWorld>;
+export type World = Readonly<{
+  clock: VirtualClock;
+  random: Random;
+  facts: readonly Fact[];
+  stores: Readonly<{
+    claims: MemoryDocuments;
+    latest: LatestStore;
+    streams: MemoryStreams;
+    ledger: MemoryLedger;
+    payloads: MemoryPayloads;
+    tasks: MemoryTasks;
+  }>;
+  record: (fact: Omit<Fact, 'atMs'>) => void;
+  /** Decides whether a fault with this probability happens now. */
+  goesWrong: (probability: number) => boolean;
+  endFaults: () => void;
+}>;
 
-export function createWorld(seed: number) {
+export function createWorld(seed: number): World {
   const clock = virtualClock();
   const random = randomFrom(seed);
   const facts: Fact[] = [];
@@ -56,10 +79,9 @@ export function createWorld(seed: number) {
       payloads: memoryPayloads({ clock }),
       tasks: memoryTasks({ clock }),
     },
-    record: (fact: Omit<Fact, 'atMs'>): void => void facts.push({ atMs: clock.monotonic(), ...fact }),
-    /** Decides whether a fault with this probability happens now. */
-    goesWrong: (probability: number): boolean => !isCalm && random.chance(probability),
-    endFaults(): void {
+    record: (fact) => void facts.push({ atMs: clock.monotonic(), ...fact }),
+    goesWrong: (probability) => !isCalm && random.chance(probability),
+    endFaults() {
       isCalm = true;
     },
   };
