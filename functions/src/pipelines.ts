@@ -22,7 +22,8 @@ const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
 export async function pipeline(config: Config, ports: Ports): Promise<Pipeline> {
   const assemble = await ASSEMBLERS[config.name]();
   const policies =
-    config.policies && (await import('./pipelines/policies.ts')).policyStages(config.policies, config, ports);
+    config.policies &&
+    (await import('./pipelines/policies.ts')).functionPolicies(config.policies, config, ports);
   const { sweeps, ...rest } = assemble(config, ports, policies ?? {});
   const { outbox } = ports;
   if (outbox === undefined) return { ...rest, sweeps };

@@ -1,22 +1,11 @@
-/**
- * Wraps a handler in middleware, in the order that their guarantees require.
- *
- * From outermost to innermost: selectors, dead-lettering and attribute checks, `retryLater`, delay or debounce,
- * ordering or newest wins, deduplication, expiry, publishing, the handler.
- *
- * With `once`, the handler's dead letters are published before the claim is released. With `inOrder` they are not,
- * because the `onPoison` policy decides whether a failed message keeps its place in the stream.
- */
+/** The public entry to the stages of a consumer. stages.ts has their order. */
 import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
-import { deadLettering, publishDeadLetters } from './dead-letter/dead-lettering.ts';
-import { ATTRIBUTE, without } from './core/attributes.ts';
-import { ack } from './core/outcome.ts';
-import { dueMsOf } from './publish/origin.ts';
-import { refusedAs, textOf } from './core/errors.ts';
-import { checkedVariants, compose, type Handler, type Middleware, type StartCheck } from './core/handler.ts';
+import { refusedAs } from './core/errors.ts';
+import type { Handler, Middleware } from './core/handler.ts';
 import {
   callable,
+  type Check,
   checkOptions,
   publisher as aPublisher,
   required,
@@ -24,7 +13,7 @@ import {
   text,
 } from './core/options.ts';
 import type { Publisher } from './publish/publisher.ts';
-import { publishing } from './publish/publishing.ts';
+import { assembleStages, STAGE_OPTIONS, type StageOption } from './stages.ts';
 
 export type GuardedOptions = Readonly<{
   /** Publishes dead letters and the messages that the handler returns. Create it with `pubsubPublisher(client)`. */
@@ -104,80 +93,11 @@ export function guarded<Body>(
   options: GuardedOptions,
 ): GuardedHandler {
   checkOptions<GuardedOptions>(options, SHAPE);
-  const { publisher, deadLetterTopic, retryLater, later, inOrder, once } = options;
-  const { select, debounce, latest, expire, returnSubscription } = options;
-  const { attributes = checkAttributes({ applied: ['later', 'inOrder'] }) } = options;
   checkCombination(options);
-  const deadLetters = deadLettering(publisher, deadLetterTopic);
-  const claimed = once === undefined ? [] : inOrder === undefined ? [once, deadLetters] : [once];
-  const check = expire && expiryCheck(expire, inOrder && deadLetters);
-  const checked = check && checkedVariants.get(handler)?.(check);
-  const expiry = check && checked === undefined ? startingAfter(check) : undefined;
-  const inner = compose(checked ?? plain(handler), present([...claimed, expiry, publishing(publisher)]));
-  const outer = present([
-    returnSubscription === undefined ? undefined : markReturns(returnSubscription),
-    ...(select === undefined ? [] : [publishDeadLetters(publisher, deadLetterTopic), select]),
-    deadLetters,
-    attributes,
-    expire && (later ?? retryLater) && keepDueTime,
-    retryLater,
-    later ?? debounce,
-    inOrder ?? latest,
-  ]);
-  return Object.assign(compose(inner, outer), { inner });
+  const { attributes = checkAttributes({ applied: ['later', 'inOrder'] }) } = options;
+  const { outer, inner } = assembleStages({ ...options, attributes, handler: plain(handler) });
+  return Object.assign(outer, { inner });
 }
-
-const present = (stages: readonly (Middleware | undefined)[]): readonly Middleware[] =>
-  stages.filter((stage) => stage !== undefined);
-
-/** Compares short names, because a delivery may name the project by its ID or by its number. */
-function markReturns(subscription: string): Middleware {
-  const shortName = (name = ''): string => name.slice(name.lastIndexOf('/') + 1);
-  const expected = shortName(subscription);
-  return (next) => (message, context) => {
-    if (shortName(message.subscription) !== expected) return next(message, context);
-    if (message.attributes[ATTRIBUTE.deadLetterReason] !== 'SELECTOR_FAILED')
-      return next(message, { ...context, isReturn: true });
-    // A relaunched message that failed at a selector has not been delayed or debounced yet.
-    return next(
-      { ...message, attributes: without(message.attributes, [ATTRIBUTE.deadLetterReason]) },
-      context,
-    );
-  };
-}
-
-/** `later` and `retryLater` remove `delay` and `deliverAt` from an overdue message, and expiry needs its due time. */
-const keepDueTime: Middleware = (next) => (message, context) => {
-  const dueMs = dueMsOf(message);
-  const due = dueMs !== undefined && new Date(dueMs).toISOString();
-  const attributes = { ...message.attributes, ...(due && { [ATTRIBUTE.deliveredAfter]: due }) };
-  return next({ ...message, attributes }, { ...context, hasExpiry: true });
-};
-
-/**
- * Runs `expire` apart from the handler, so that the inbox can call it inside its claim. In a stream, an expired message
- * is done once its dead letter is confirmed, so it never blocks.
- */
-function expiryCheck(expire: Middleware, streamDeadLetters: Middleware | undefined): StartCheck {
-  const judge = compose(async () => ack(), present([streamDeadLetters, expire]));
-  return async (message, context) => {
-    const outcome = await judge(message, context);
-    if (outcome.kind === 'ack' && outcome.reason === 'handled') return undefined;
-    if (outcome.kind !== 'deadLetter' || outcome.published !== true) return outcome;
-    context.log.warn('dead-lettered', {
-      messageId: message.id,
-      code: 'EXPIRED',
-      error: textOf(outcome.error),
-    });
-    return ack('expired');
-  };
-}
-
-const startingAfter =
-  (check: StartCheck): Middleware =>
-  (next) =>
-  async (message, context) =>
-    (await check(message, context)) ?? next(message, context);
 
 function checkCombination(options: GuardedOptions): void {
   const { select, retryLater, later, debounce, inOrder, latest, returnSubscription } = options;
@@ -195,15 +115,7 @@ function checkCombination(options: GuardedOptions): void {
 const SHAPE: Shape<Required<GuardedOptions>> = {
   publisher: required(aPublisher),
   deadLetterTopic: required(text),
-  attributes: callable,
-  retryLater: callable,
-  later: callable,
-  inOrder: callable,
-  once: callable,
-  select: callable,
-  debounce: callable,
-  latest: callable,
-  expire: callable,
+  ...(Object.fromEntries(STAGE_OPTIONS.map((option) => [option, callable])) as Record<StageOption, Check>),
   returnSubscription: text,
 };
 

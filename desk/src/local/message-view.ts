@@ -20,7 +20,7 @@ ${tags({ ...attributes, ...(orderingKey !== '' && { 'ordering key': orderingKey 
 
 const MAX_TAGS = 6;
 /** The functions add these attributes to every forwarded message, so only the open card shows them. */
-const ADDED = new Set(['originPublishTime', 'deliveredAfter']);
+const ADDED = new Set(['originPublishTime', 'originMessageId', 'deliveredAfter', 'debounceTime']);
 
 function tags(attributes: Readonly<Record<string, string>>): Html {
   const all = Object.entries(attributes).filter(([name]) => !ADDED.has(name));

@@ -1,6 +1,5 @@
 /** `saga`: runs the orchestrator inside an inbox. */
-import { ack, compose, type Middleware, TransientError } from 'pubsub-guarantees/internal';
-import { deadLettering } from 'pubsub-guarantees/dead-letters';
+import { ack, compose, guarded, type Middleware, TransientError } from 'pubsub-guarantees/internal';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { orchestrator, sweepSagas } from 'pubsub-guarantees/sagas';
 import type { Ports } from '../clients.ts';
@@ -34,15 +33,14 @@ export function sagaPipeline(config: Config, ports: Ports): Pipeline {
     projectId: config.project,
     ...(onConflict !== 'process' && { onConflict }),
   })(orchestrator(store, definitions, { topic }));
-  const stages = [
-    deadLettering(publisher, config.deadLetterTopic),
-    attributesChecked(config, ports),
-    retryLaterStage(config, ports),
-    later(config, ports),
-    ...(ports.outbox === undefined ? [] : [leaveToRelay]),
-  ];
   return {
-    handler: compose(handled, stages),
+    handler: guarded(compose(handled, ports.outbox === undefined ? [] : [leaveToRelay]), {
+      publisher,
+      deadLetterTopic: config.deadLetterTopic,
+      attributes: attributesChecked(config, ports),
+      retryLater: retryLaterStage(config, ports),
+      later: later(config, ports),
+    }),
     sweeps: { sagas: sweepSagas(store, publisher, { topic, clock }), ...laterSweeps(ports) },
   };
 }

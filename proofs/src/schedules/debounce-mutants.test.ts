@@ -1,4 +1,3 @@
-import { dueAt } from '../../../shared/src/delay/due-at.ts';
 import type { Decision, Rule } from '../../../shared/src/schedules/decide.ts';
 import type { Entry } from '../../../shared/src/schedules/entry.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
@@ -20,7 +19,12 @@ const enqueued = (entry: Entry): Decision<unknown> => ({ answer: { kind: 'enqueu
 const isSchedule = ({ answer }: Decision<unknown>): boolean => Object(answer).kind === 'enqueue';
 const rescheduled = (entry: Entry, dueTimeMs: number): Decision<unknown> => {
   const generation = `${entry.generation}+`;
-  const delayed = { ...dueAt(entry.delayed!, dueTimeMs), entry: { ...entry.delayed!.entry!, generation } };
+  const delayed = {
+    ...entry.delayed!,
+    dueTimeMs,
+    scheduleTimeMs: dueTimeMs,
+    entry: { ...entry.delayed!.entry!, generation },
+  };
   return enqueued({ ...entry, generation, dueTimeMs, delayed });
 };
 

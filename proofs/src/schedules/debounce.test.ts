@@ -39,12 +39,12 @@ test('a redelivery and an older message leave the entry unchanged', async () => 
 });
 
 for (const data of ['small', LARGE]) {
-  test(`deliveredAfter is the real due time of a message of ${data.length} bytes from a backlog`, async () => {
+  test(`a message of ${data.length} bytes from a backlog keeps its age, apart from the wait`, async () => {
     const stage = play({ debounce: window, payloads: memoryPayloads({ clock: virtualClock(START) }) });
     await stage.deliver({ ...stage.message(KEY, data), publishTime: new Date(START - 30 * 86_400_000) });
     await stage.clock.advance(10_000);
     assert.deepEqual(stage.published(), [data]);
-    assert.equal(stage.target.published[0]?.attributes['deliveredAfter'], '2030-01-01T00:00:10.000Z');
+    assert.equal(stage.target.published[0]?.attributes['deliveredAfter'], '2029-12-02T00:00:10.000Z');
   });
 }
 
@@ -74,7 +74,7 @@ test('a returning message goes to the handler', async () => {
 test('a message with its own timing or without the key is dead-lettered', async () => {
   const stage = play({ debounce: window });
   const cases = [
-    ...['sequence', 'delay', 'deliverAt', 'scheduleKey'].map(
+    ...['delay', 'deliverAt', 'scheduleKey'].map(
       (name) => [{ ...KEY, [name]: '0' }, 'INVALID_ATTRIBUTE', `the attribute ${name}.`] as const,
     ),
     [{ ...KEY, cancel: 'true' }, 'INVALID_ATTRIBUTE', 'cancel'] as const,

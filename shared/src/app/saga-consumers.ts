@@ -4,7 +4,7 @@ import { refused, refusedAs } from '../core/errors.ts';
 import { compose, type Handler, type Middleware } from '../core/handler.ts';
 import { isObject } from '../core/options.ts';
 import { ack } from '../core/outcome.ts';
-import { deadLettering } from '../dead-letter/dead-lettering.ts';
+import { guarded } from '../guarded.ts';
 import { relay } from '../outbox/relay.ts';
 import { parseCommand, SAGA_ATTRIBUTE } from '../sagas/attributes.ts';
 import type { SagaDefinition } from '../sagas/definition.ts';
@@ -15,7 +15,7 @@ import { sweepSagas } from '../sagas/sweep.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
 import { HOW_TO_DECLARE, type Settings, type Subscriber } from './settings.ts';
-import { ALL_CONSUMERS, laterStages } from './stages.ts';
+import { ALL_CONSUMERS, subscriberStages } from './stages.ts';
 
 export type Orchestrator = Subscriber & Readonly<{ topic: string }>;
 
@@ -135,15 +135,15 @@ export class SagaConsumers {
       );
     }
     const { stores, transport, clock, log } = this.#runtime;
-    const { stages, sweeps } = laterStages(this.#runtime, subscriber);
-    const outer = [deadLettering(transport, subscriber.deadLetterTopic), stages.retryLater, stages.later];
+    const { stages, sweeps } = subscriberStages(this.#runtime, subscriber);
     const { sweep } = relay(stores.outbox(), transport, { clock, log, payloads: stores.payloads() });
     return {
       subscriber,
-      handler: compose(
-        handler,
-        outer.filter((stage) => stage !== undefined),
-      ),
+      handler: guarded(handler, {
+        publisher: transport,
+        deadLetterTopic: subscriber.deadLetterTopic,
+        ...stages,
+      }),
       sweeps: [...sweeps, { name: 'outbox sweep', consumer: ALL_CONSUMERS, run: sweep }],
     };
   }

@@ -6,9 +6,9 @@ import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { delay } from '../delay/delay.ts';
 import { retryLater } from '../delay/retry-later.ts';
-import type { GuardedOptions } from '../guarded.ts';
-import { debounce, expire, latest, select } from '../policies/index.ts';
+import { policyStages } from '../policies/stages.ts';
 import { sweepSchedules } from '../schedules/sweep.ts';
+import type { StageOption } from '../stages.ts';
 import type { Task } from './background.ts';
 import type { Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
@@ -22,45 +22,34 @@ export const payloadSweep = ({ stores }: Runtime): Task => ({
   run: stores.payloads().sweep,
 });
 
-type Later = Readonly<{
-  stages: Readonly<{ retryLater?: Middleware; later?: Middleware; debounce?: Middleware }>;
-  sweeps: readonly Task[];
-}>;
+type Stages = Readonly<{ stages: Partial<Record<StageOption, Middleware>>; sweeps: readonly Task[] }>;
 
-/** Delayed and rescheduled messages go to the return topic, which no other subscriber reads. */
-export function laterStages(runtime: Runtime, subscriber: Subscriber): Later {
-  const { name, later, returnTopic: topic, policies } = subscriber;
-  if (!later || topic === undefined) return { stages: {}, sweeps: [] };
+/** Builds the stages that delay, retry, debounce, select, expire or compare versions, and their sweeps. */
+export function subscriberStages(runtime: Runtime, subscriber: Subscriber): Stages {
   const { stores, transport, clock } = runtime;
-  stores.assertSharedWithRepublisher(name);
-  const queue = transport.queue();
-  const ledger = stores.ledger();
-  const options = { clock, topic, payloads: stores.payloads() };
+  const { name, later, returnTopic = '', policies } = subscriber;
+  if (later) stores.assertSharedWithRepublisher(name);
+  // Delayed and rescheduled messages go to the return topic, which no other subscriber reads.
+  const delaying = () => ({
+    queue: transport.queue(),
+    topic: returnTopic,
+    ledger: stores.ledger(),
+    payloads: stores.payloads(),
+  });
+  const stages = policyStages(policies, { clock, delaying, versions: () => ({ store: stores.latest() }) });
+  if (!later) return { stages, sweeps: [] };
+  const { queue, ledger, ...options } = delaying();
   return {
     stages: {
+      ...stages,
       // A message that another delivery holds returns after one claim lease and uses no delivery attempt.
-      retryLater: retryLater(queue, { ...options, inProgress: '30s', contention: '5s' }),
-      ...(policies.debounce
-        ? { debounce: debounce(queue, { ...policies.debounce, ...options, ledger }) }
-        : { later: delay(queue, { ...options, ledger }) }),
+      retryLater: retryLater(queue, { ...options, clock, inProgress: '30s', contention: '5s' }),
+      ...(!stages.debounce && { later: delay(queue, { ...options, clock, ledger }) }),
     },
     sweeps: [
       { name: 'schedule sweep', consumer: name, run: sweepSchedules(ledger, queue, { clock }) },
       payloadSweep(runtime),
     ],
-  };
-}
-
-/** The policies that need no queue. */
-export function policyStages(
-  { stores, clock }: Runtime,
-  { policies }: Subscriber,
-): Pick<GuardedOptions, 'select' | 'expire' | 'latest'> {
-  const { onMissing = 'deadLetter', ...selectors } = policies.select ?? {};
-  return {
-    ...(policies.select && { select: select(selectors, { onMissing }) }),
-    ...(policies.expire && { expire: expire(policies.expire) }),
-    ...(policies.latest && { latest: latest(stores.latest(), { ...policies.latest, clock }) }),
   };
 }
 
@@ -78,12 +67,12 @@ function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
   return (['once', 'inOrder', 'later'] as const).filter((guarantee) => requests[guarantee]);
 }
 
-/** A `sequence` either orders the message or has its own warning, and `latest` does not depend on the order. */
+/** A `sequence` either orders the message or has its own warning, and `latest` and `debounce` have their own order. */
 function ignoresOrderingKey(
   { inOrder, policies }: Subscriber,
   { orderingKey, attributes }: Message,
 ): boolean {
-  if (orderingKey === undefined || policies.latest !== undefined) return false;
+  if (orderingKey === undefined || (policies.latest ?? policies.debounce) !== undefined) return false;
   return inOrder
     ? attributes[ATTRIBUTE.sequence] === undefined
     : !requestedGuarantees(attributes).includes('inOrder');

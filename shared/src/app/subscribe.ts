@@ -1,12 +1,12 @@
 /** Builds a subscriber: the user's handler inside the guarantees that its settings name. */
 import { type BodySchema, parseBody, standardSchema, validateBody } from '../body-schema.ts';
-import { batchHandlers } from '../core/batching.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
 import { compose, type Context, type Handler, type SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, durationFrom, objectOf, oneOf, whole } from '../core/options.ts';
 import { ack, deadLetter, isOutcome, type Outcome } from '../core/outcome.ts';
+import { withTraits } from '../core/traits.ts';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { dedup } from '../dedup/dedup.ts';
 import { guarded, type GuardedOptions } from '../guarded.ts';
@@ -14,7 +14,7 @@ import { orderedDelivery } from '../order/in-order.ts';
 import { BATCH_SHAPE, batched, type BatchMessage, type BatchOptions } from '../policies/batched.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
-import { checkRequests, laterStages, payloadSweep, policyStages } from './stages.ts';
+import { checkRequests, payloadSweep, subscriberStages } from './stages.ts';
 import { streamLimits } from './stream-limits.ts';
 
 /** A message as a subscriber receives it. */
@@ -87,21 +87,22 @@ export function subscriberConsumer<Body>(
   const receiveOptions = { ...limits, concurrency };
   const { transport: publisher, stores, clock, background } = runtime;
   const { name: consumer, deadLetterTopic, returnSubscription } = subscriber;
-  const { stages, sweeps } = laterStages(runtime, subscriber);
+  const { stages, sweeps } = subscriberStages(runtime, subscriber);
   const guards: GuardedOptions = {
     publisher,
     deadLetterTopic,
     attributes: checkRequests(runtime, subscriber),
     ...(returnSubscription !== undefined && { returnSubscription }),
     ...stages,
-    ...policyStages(runtime, subscriber),
     ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
   };
   const plain = batch
     ? toBatchHandler(handle as AppBatchHandler<Body>, schema, { ...batch, clock })
     : toHandler(handle as AppHandler<Body>, schema);
-  if (!subscriber.inOrder)
-    return { subscriber, handler: guarded(plain, guards), sweeps, options: receiveOptions };
+  if (!subscriber.inOrder) {
+    const handler = guarded(withTraits(plain, { ignoresOrder: true }), guards);
+    return { subscriber, handler, sweeps, options: receiveOptions };
+  }
 
   const timeoutMs = toMilliseconds(options.handlerTimeout ?? '60s');
   const slots = streamLimits(clock, concurrency, timeoutMs);
@@ -151,9 +152,7 @@ function toBatchHandler<Body>(
     async (messages, context) => toOutcome(await handle(messages.map(settlingInvalidData), context)),
     options,
   );
-  const handler = toHandler(collect, schema);
-  batchHandlers.add(handler);
-  return handler;
+  return withTraits(toHandler(collect, schema), { isBatch: true });
 }
 
 /** Without this, one unreadable message would fail every batch that it joins. */

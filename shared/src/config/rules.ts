@@ -82,6 +82,8 @@ const atMost = (key: string, limit: string, reason = `must be at most ${limit}`)
 
 /** Stores keep timestamps only up to the year 9999. */
 const MAX_RETENTION = '36500d';
+/** A larger number of milliseconds is not exact. */
+const MAX_DURATION = '104249991d';
 const FORGOTTEN = 'or a version would be forgotten while its message is processed';
 
 /** The limits of the policies' durations. A subscriber's stages check their own, because code can also set a lease. */
@@ -103,9 +105,11 @@ export const POLICY_LIMITS: readonly Rule[] = [
     reason: `must be longer than DEDUP_LEASE, ${FORGOTTEN}`,
   },
   atMost('latest.retention', MAX_RETENTION),
-  // A larger number of milliseconds is not exact.
-  atMost('expire.after', '104249991d'),
+  atMost('expire.after', MAX_DURATION),
 ];
+
+const HAS_OUTBOX = ['kind=saga', 'env.OUTBOX=on'];
+const SKIPPED = 'with ORDER_ON_GAP skip, or a message could be skipped while it is being delivered';
 
 /** The limits of `env:` in a config file. A function that is deployed in another way can exceed some of them. */
 const ENV_RULES: readonly Rule[] = [
@@ -119,10 +123,36 @@ const ENV_RULES: readonly Rule[] = [
     '180s',
     'is so long that a message could use up its delivery attempts during one claim. Use at most 180s',
   ),
+  ...[
+    'PUBLISHER_REPEATS_WITHIN',
+    'DELAY_SPREAD',
+    'REPUBLISHER_OUTAGE',
+    'ORDER_LEASE',
+    'ORDER_GAP_TIMEOUT',
+  ].map((variable) => atMost(`env.${variable}`, MAX_DURATION)),
+  { keys: ['env.OUTBOX_RETENTION'], when: ['env.OUTBOX_RETENTION<1m'], reason: 'must be at least 1m' },
+  { keys: ['env.OUTBOX_RETENTION'], unless: HAS_OUTBOX, reason: 'has no effect without OUTBOX: "on"' },
+  { keys: ['env.OUTBOX_SHARDS'], unless: HAS_OUTBOX, reason: 'needs OUTBOX: "on"' },
   {
-    keys: ['env.OUTBOX_RETENTION'],
-    unless: ['kind=saga', 'env.OUTBOX=on'],
-    reason: 'has no effect without OUTBOX: "on"',
+    keys: ['env.COUNTER_SCOPE'],
+    unless: [...HAS_OUTBOX, 'env.ORDER_START=counter'],
+    reason: 'needs OUTBOX: "on", or counter as ORDER_START',
+  },
+  {
+    keys: ['env.DEDUP_ON_CONFLICT'],
+    all: ['kind=saga', 'env.DEDUP_ON_CONFLICT=process'],
+    reason: 'cannot be process, because a saga could apply an event twice',
+  },
+  {
+    keys: ['env.ORDER_GAP_TIMEOUT'],
+    all: ['env.ORDER_ON_GAP=skip', 'env.ORDER_GAP_TIMEOUT<60s'],
+    unless: ['env.HANDLER_TIMEOUT'],
+    reason: `must be at least the handler timeout of 60s ${SKIPPED}`,
+  },
+  {
+    keys: ['env.ORDER_GAP_TIMEOUT'],
+    all: ['env.ORDER_ON_GAP=skip', 'env.ORDER_GAP_TIMEOUT<env.HANDLER_TIMEOUT'],
+    reason: `must be at least HANDLER_TIMEOUT ${SKIPPED}`,
   },
 ];
 

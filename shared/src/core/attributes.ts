@@ -24,7 +24,10 @@ export const ATTRIBUTE = {
   sequenceEpoch: 'sequenceEpoch',
   // Added by the toolkit on the way out.
   originPublishTime: 'originPublishTime',
+  originMessageId: 'originMessageId',
   deliveredAfter: 'deliveredAfter',
+  debounceTime: 'debounceTime',
+  resentAs: 'resentAs',
   fencingToken: 'fencingToken',
   sourceSchemaName: 'sourceSchemaName',
   sourceSchemaRevisionId: 'sourceSchemaRevisionId',
@@ -47,6 +50,13 @@ export const PUBLISHED_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.deliverAt,
   ATTRIBUTE.scheduleKey,
   ATTRIBUTE.cancel,
+  ATTRIBUTE.sequence,
+  ATTRIBUTE.sequenceKey,
+  ATTRIBUTE.sequenceEpoch,
+];
+
+/** The attributes that place a message in a stream. */
+export const SEQUENCE_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.sequence,
   ATTRIBUTE.sequenceKey,
   ATTRIBUTE.sequenceEpoch,

@@ -4,12 +4,12 @@
  * `compose` catches errors between all layers, so a middleware always receives an outcome. An exception can therefore
  * never bypass a middleware that holds a lease.
  */
-import { batchHandlers } from './batching.ts';
 import { PermanentError, TransientError } from './errors.ts';
 import type { Log } from './log.ts';
 import type { Message } from './message.ts';
 import { isOutcome, type Outcome, outcomeOf } from './outcome.ts';
 import { callable, listOf } from './options.ts';
+import { inheriting } from './traits.ts';
 
 /** Information about the current delivery, passed to a handler with the message. */
 export type Context = Readonly<{
@@ -76,33 +76,8 @@ function made(handler: Handler): Handler {
   return handler;
 }
 
-/** The time that must remain of a delivery for a handler to start, and the option that sets it. */
-export type LeastTime = Readonly<{ milliseconds: number; option: string }>;
-
-const leastTimes = new WeakMap<Handler, LeastTime>();
-
-/** Records the handler's minimum time, so that a receiver whose timeout is too short fails at startup. */
-export function withLeastTime(handler: Handler, least: LeastTime): Handler {
-  leastTimes.set(handler, least);
-  return handler;
-}
-
-/** The longest minimum time of the handler and its middleware, or undefined if none has one. */
-export const leastTimeOf = (handler: Handler): LeastTime | undefined => leastTimes.get(handler);
-
-/** Decides whether a message may start. Returns undefined if it may, and otherwise its outcome. */
-export type StartCheck = (message: Message, context: Context) => Promise<Outcome | undefined>;
-
-/** Handlers that recognise duplicates themselves. Each maps to a variant that runs a check after that and before its work. */
-export const checkedVariants = new WeakMap<object, (check: StartCheck) => Handler>();
-
-function caught(handler: Handler, inner?: Handler): Handler {
-  const [own, inside] = [leastTimes.get(handler), inner && leastTimes.get(inner)];
-  const longest = (inside?.milliseconds ?? -1) > (own?.milliseconds ?? -1) ? inside : own;
-  const catches = catching(handler);
-  if (batchHandlers.has(inner ?? handler)) batchHandlers.add(catches);
-  return longest === undefined ? catches : withLeastTime(catches, longest);
-}
+const caught = (handler: Handler, ...inner: readonly Handler[]): Handler =>
+  inheriting(catching(handler), handler, ...inner);
 
 function catching(handler: Handler): Handler {
   return async (message, context) => {

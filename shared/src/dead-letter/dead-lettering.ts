@@ -9,9 +9,10 @@ import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.t
 import type { Context, Middleware } from '../core/handler.ts';
 import { checkOutgoing, LIMITS, type Message } from '../core/message.ts';
 import { deadLetter, type Outcome, retry } from '../core/outcome.ts';
-import type { Annotated } from '../publish/annotate.ts';
+import { type Annotated, annotateIfRoom } from '../publish/annotate.ts';
 import { dedupIdOf } from '../publish/identity.ts';
 import { originOf } from '../publish/origin.ts';
+import { firstIdAttribute } from '../publish/position.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { encodeMessage } from '../core/stored-message.ts';
 import { observePublish } from '../telemetry/stages.ts';
@@ -108,15 +109,19 @@ function compose(
   error: unknown,
   maxBytes: number,
 ): Annotated {
+  const dedupId = dedupIdOf(message, context);
   const origin = {
-    [ATTRIBUTE.dedupId]: dedupIdOf(message, context),
+    [ATTRIBUTE.dedupId]: dedupId,
     ...originOf({}, message),
   };
   const from = { consumer: context.consumer, source: context.source };
   const letter = composeDeadLetter({ ...message, topic, error, from, origin, maxBytes });
   try {
     checkOutgoing(letter.message, maxBytes);
-    return letter;
+    return {
+      ...letter,
+      message: annotateIfRoom(letter.message, [firstIdAttribute(message, dedupId)], maxBytes),
+    };
   } catch {
     const attributes = { [ATTRIBUTE.deadLetterEncoding]: WHOLE_MESSAGE };
     return composeDeadLetter({ topic, data: encodeMessage(message), attributes, error, from, maxBytes });

@@ -6,7 +6,8 @@
  * a message in progress waits, and is never acknowledged before the work is done.
  */
 import { systemClock } from '../core/clock.ts';
-import { type Middleware, withLeastTime } from '../core/handler.ts';
+import type { Middleware } from '../core/handler.ts';
+import { withTraits } from '../core/traits.ts';
 import { ack } from '../core/outcome.ts';
 import { measureClaims } from './measured-claims.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
@@ -58,6 +59,6 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
         return next(message, { ...context, possibleDuplicate: true });
       },
     });
-    return withLeastTime(handler, leastTime(settings));
+    return withTraits(handler, { leastTime: leastTime(settings) });
   };
 }

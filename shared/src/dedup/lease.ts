@@ -8,10 +8,20 @@
 import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
 import { leaseLost, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import type { HeldClaim, HeldClaims } from './claim-store.ts';
+import type { HeldClaim } from './claim-store.ts';
 import { deadlineSignal } from '../async/deadline-signal.ts';
 
-export type Lease = Readonly<{
+/** What a lease needs to know about its claim. */
+type Leased = Readonly<{ request: Readonly<{ key: string; leaseMs: number }> }>;
+
+type Renewer<Held> = Readonly<{
+  renew(
+    held: Held,
+    nonce: number,
+  ): Promise<Readonly<{ kind: 'renewed'; held: Held; nonce: number }> | Readonly<{ kind: 'lost' }>>;
+}>;
+
+export type Lease<Held = HeldClaim> = Readonly<{
   /** Aborted if the lease is lost, or if the delivery times out or is aborted. It is created on first use. */
   signal: AbortSignal;
   /** True once the claim may belong to another delivery. */
@@ -20,14 +30,14 @@ export type Lease = Readonly<{
    * Stops renewing until `resume`, waits for a renewal in flight, and returns the latest claim. `certain` is false if
    * the outcome of the last renewal is unknown.
    */
-  pause(): Promise<Readonly<{ held: HeldClaim; certain: boolean }>>;
+  pause(): Promise<Readonly<{ held: Held; certain: boolean }>>;
   resume(): void;
   /** Stops renewing, waits for a renewal in flight, and returns the latest claim. */
-  stop(): Promise<HeldClaim>;
+  stop(): Promise<Held>;
 }>;
 
-export type LeaseOptions = Readonly<{
-  held: HeldClaim;
+export type LeaseOptions<Held = HeldClaim> = Readonly<{
+  held: Held;
   /** When the claim was sent. For an adopted claim, it is the owner's first attempt. */
   sentAt: Moment;
   /** The delivery's deadline on the monotonic clock. Renewals stop then. */
@@ -39,7 +49,11 @@ export type LeaseOptions = Readonly<{
 /** Pause before a renewal of unknown outcome is tried again. */
 const RETRY_MS = 1_000;
 
-export function holdLease(store: HeldClaims, clock: Clock, options: LeaseOptions): Lease {
+export function holdLease<Held extends Leased>(
+  store: Renewer<Held>,
+  clock: Clock,
+  options: LeaseOptions<Held>,
+): Lease<Held> {
   const { deliveryDeadline, log } = options;
   const { leaseMs, key } = options.held.request;
   const pauseMs = Math.min(RETRY_MS, leaseMs / 10);

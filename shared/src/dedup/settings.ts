@@ -2,7 +2,7 @@
 import type { Clock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { refused } from '../core/errors.ts';
-import type { LeastTime } from '../core/handler.ts';
+import type { LeastTime } from '../core/traits.ts';
 import {
   callable,
   checkBelow,

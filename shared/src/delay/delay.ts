@@ -133,7 +133,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
       const dedupId = dedupIdOf(message, context);
       const dueTimeMs = deliveryOptions.deliverAtMs;
       if (dueTimeMs === undefined || dueTimeMs <= (time.nowMs() ?? -Infinity)) {
-        const due = composeDue(message, dedupId);
+        const due = composeDue(message, dedupId, context);
         warnOfDropped(message, context, due);
         return next(due.message, context);
       }

@@ -20,15 +20,16 @@ import type { Message } from '../core/message.ts';
 import { ack, type Outcome } from '../core/outcome.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf } from '../publish/identity.ts';
-import { originMsOf } from '../publish/origin.ts';
+import { firstPublishMsOf } from '../publish/origin.ts';
+import { forwardedIdOf } from '../publish/position.ts';
 import {
   cancelByMessage,
   type Decision,
   lookByMessage,
   markRefused,
-  type Retime,
   scheduleByMessage,
   type Scheduled,
+  type ScheduleRule,
   scheduleStored,
 } from '../schedules/decide.ts';
 import { enqueue } from '../schedules/enqueue.ts';
@@ -47,9 +48,10 @@ export type LedgerSchedulerParts = Readonly<{
   maxTaskBytes: number;
   payloads?: PayloadStore | undefined;
   newGeneration?: () => string;
-  /** For debounce: the rule that sets the due time, and how far ahead that can be. */
-  burst?: Readonly<{ retime: Retime; waitMs: number }>;
 }>;
+
+/** For debounce: the rule that sets the due time, how far ahead that can be, and the position of the message. */
+type Debounced = Readonly<{ rule: ScheduleRule; waitMs: number; position: Version }>;
 
 type Asked = Parameters<typeof scheduleByMessage>[0];
 
@@ -60,15 +62,16 @@ export type LedgerScheduler = (
   message: Message,
   context: Context,
   deliveryOptions: DeliveryOptions,
+  burst?: Debounced,
 ) => Promise<Outcome>;
 
 /** The returned function passes on errors from the ledger, the payload store and the queue. */
 export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): LedgerScheduler {
-  const { ledger, clock, topic, payloads, burst, newGeneration = randomUUID } = parts;
+  const { ledger, clock, topic, payloads, newGeneration = randomUUID } = parts;
   const maxTaskBytes = Math.min(parts.maxTaskBytes, MAX_ENTRY_BYTES);
 
   const cancel = async (message: Message, context: Context, ref: ScheduleRef): Promise<Outcome> => {
-    const asked = { ref, version: versionOf(message), generation: newGeneration() };
+    const asked = { ref, version: versionOf(message, context), generation: newGeneration() };
     const { answer, released } = await ledger.change(entryId(ref), cancelByMessage(asked));
     if (released !== undefined) await payloads?.done(released);
     countAndLog(context, answer, { messageId: message.id });
@@ -92,11 +95,12 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     }
   };
 
-  /** Applies `scheduleByMessage` to a large message, and releases a stored payload that turns out to be unused. */
+  /** Schedules a large message, and releases a stored payload that turns out to be unused. */
   const scheduleLarge = async (
     id: string,
     asked: Asked,
     encoding: TaskEncoding & Readonly<{ plain: Message }>,
+    burst: Debounced | undefined,
   ): Promise<Decision<Scheduled>> => {
     const { version, delayed } = asked;
     // A stale debounced message may be the one that is being delivered. If it is not, its payload expires.
@@ -104,14 +108,17 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     const ownerAfter = (after: string): string =>
       hashOf('entry', id, topic, String(version.atMs), version.id, after);
     for (let round = 0; round < ROUNDS; round += 1) {
-      const { answer: look } = await ledger.change(id, lookByMessage(asked));
+      const { answer: look } = await ledger.change(id, lookByMessage(asked, burst?.rule));
       // An earlier delivery may have stored the payload and crashed before writing the entry.
       if (look === 'stale' && mayRelease)
         return { answer: look, released: payloadRefOf(delayed, ownerAfter(''), encoding.plain) };
       if (typeof look === 'string' || look.kind === 'enqueue') return { answer: look };
       const { after } = look;
       const ready = await offload(delayed, { ...encoding, owner: ownerAfter(after) });
-      const decision = await ledger.change(id, scheduleStored({ ...asked, delayed: ready }, after));
+      const decision = await ledger.change(
+        id,
+        scheduleStored({ ...asked, delayed: ready }, after, burst?.rule),
+      );
       const { answer, ...rest } = decision;
       if (answer === 'again') continue;
       const unused = mayRelease ? await unusedOf(id, ready.payload, answer) : undefined;
@@ -139,6 +146,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     context: Context,
     ref: ScheduleRef,
     dueTimeMs: number,
+    burst?: Debounced,
   ): Promise<Outcome> => {
     const id = entryId(ref);
     const generation = newGeneration();
@@ -150,6 +158,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
       dueTimeMs,
       dedupId,
       entry: { id, generation },
+      ...(burst && { debounceMs: burst.position.atMs }),
     });
     warnOfDropped(message, context, composed);
     // An oversized message is rejected before anything is written to the ledger.
@@ -159,12 +168,12 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
       ...composed.delayed,
       ...(burst && { dueTimeMs: Math.ceil(clock.now()) + burst.waitMs }),
     };
-    const asked = { ref, version: versionOf(message), generation, delayed, retime: burst?.retime };
+    const asked = { ref, version: versionOf(message, context), generation, delayed };
     const small = withinLimit(delayed, encoding);
     const { answer, released, replaced } =
       small === undefined
-        ? await scheduleLarge(id, asked, encoding)
-        : await ledger.change(id, scheduleByMessage({ ...asked, delayed: small }));
+        ? await scheduleLarge(id, asked, encoding, burst)
+        : await ledger.change(id, (burst?.rule ?? scheduleByMessage)({ ...asked, delayed: small }));
     await free(payloads, released);
     const current = typeof answer === 'string' ? undefined : answer.entry;
     if (current === undefined) {
@@ -182,7 +191,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     return ack('scheduled');
   };
 
-  return (message, context, { scheduleKey, cancel: isCancel, deliverAtMs }) => {
+  return (message, context, { scheduleKey, cancel: isCancel, deliverAtMs }, burst) => {
     const { consumer, source } = context;
     if (scheduleKey === undefined) {
       const ref = { consumer, source, identity: messageKey(message, context) };
@@ -191,18 +200,24 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     const ref = { consumer, source, key: scheduleKey };
     if (isCancel) return cancel(message, context, ref);
     // Without a delay, the publish time is the due time, which is the same for every redelivery.
-    return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime());
+    return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime(), burst);
   };
 }
 
+/** Pub/Sub's message IDs are 64-bit integers. */
+const ID_DIGITS = 20;
+
 /**
- * Uses the earlier of the original and the current publish time. A retried dead letter therefore cannot override newer
- * changes, and a publisher cannot claim a future version.
+ * Uses the first publish time, so that a retried dead letter cannot override newer changes. A function can forward two
+ * messages in either order, so their first IDs break a tie. A retry from Desk counts with its new ID.
  */
-const versionOf = ({ id, publishTime, attributes }: Message): Version => ({
-  atMs: Math.min(publishTime.getTime(), originMsOf(attributes) ?? Infinity),
-  id,
-});
+function versionOf(message: Message, { source, isReturn }: Context): Version {
+  const atMs = firstPublishMsOf(message);
+  const forwardedId = forwardedIdOf(message, source);
+  if (forwardedId === undefined) return { atMs, id: message.id };
+  const ids = [isReturn ? message.id : forwardedId, message.id];
+  return { atMs, id: ids.map((id) => id.padStart(ID_DIGITS, '0')).join('') };
+}
 
 async function free(payloads: PayloadStore | undefined, payload: Delayed['payload']): Promise<void> {
   if (payload !== undefined) await payloads?.done(payload);

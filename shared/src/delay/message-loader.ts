@@ -4,11 +4,11 @@
  * A crash before the mark causes a repeat with the same `dedupId`. A failed mark only keeps the payload in storage
  * until it expires.
  */
+import { ATTRIBUTE } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { load as loadPayload } from '../tasks/claim-check.ts';
-import { dueAt } from './due-at.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 
 export type MessageLoader = Readonly<{
@@ -26,14 +26,22 @@ const LOST: ReadonlySet<string> = new Set(['PAYLOAD_MISSING', 'PAYLOAD_DAMAGED',
 /** Returns whether the payload is permanently unavailable. */
 export const isPayloadLost = (error: unknown): boolean => LOST.has(codeOf(error));
 
+/** Debounce sets these attributes on the task after the payload is stored. */
+const TIMES: readonly string[] = [ATTRIBUTE.deliveredAfter, ATTRIBUTE.debounceTime];
+
+function withTimesOf(task: Delayed, loaded: Delayed): Delayed {
+  const times = Object.entries(task.message.attributes).filter(([name]) => TIMES.includes(name));
+  const attributes = { ...loaded.message.attributes, ...Object.fromEntries(times) };
+  return { ...loaded, message: { ...loaded.message, attributes } };
+}
+
 export function messageLoader(payloads: PayloadStore | undefined): MessageLoader {
   const load: MessageLoader['load'] = async (delayed, log) => {
     try {
       const loaded = await loadPayload(delayed, payloads);
-      // Debounce sets the due time after the payload is stored.
       return loaded.payload === undefined || loaded.entry === undefined
         ? loaded
-        : dueAt(loaded, loaded.dueTimeMs);
+        : withTimesOf(delayed, loaded);
     } catch (error) {
       if (codeOf(error) !== 'PAYLOAD_DONE') throw error;
       log.info('An earlier run already finished this task.', {

@@ -5,10 +5,12 @@
 import { ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { checkOutgoing, type Message } from '../core/message.ts';
-import { annotate, outgoing } from '../publish/annotate.ts';
+import { annotateIfRoom, outgoing } from '../publish/annotate.ts';
 import { dedupIdOf, publishable } from '../publish/identity.ts';
 import { originOf } from '../publish/origin.ts';
+import { firstIdAttribute } from '../publish/position.ts';
 import { schemaAttributes } from '../publish/schema.ts';
+import { withDelayApplied } from '../tasks/compose-delayed.ts';
 
 const ATTEMPT = /^[1-9][0-9]{0,8}$/;
 
@@ -23,19 +25,19 @@ export function attemptOf({ attributes }: Message): number {
  * could then run twice or repeat forever.
  */
 export function rescheduledMessage(message: Message, context: Context, attempt: number): Message {
-  const theirs = without(publishable(message.attributes), [
-    ATTRIBUTE.delay,
-    ATTRIBUTE.deliverAt,
+  const theirs = without(publishable(withDelayApplied(message, context).attributes), [
     ATTRIBUTE.originPublishTime,
   ]);
+  const dedupId = dedupIdOf(message, context);
   const needed = {
-    [ATTRIBUTE.dedupId]: dedupIdOf(message, context),
+    [ATTRIBUTE.dedupId]: dedupId,
     // With expiry, even `0` matters: it shows that the handler may have started.
     ...((attempt > 0 || context.hasExpiry === true) && { [ATTRIBUTE.retryAttempt]: String(attempt) }),
   };
-  const { message: annotated } = annotate(outgoing('-', message, { ...theirs, ...needed }), [
+  const annotated = annotateIfRoom(outgoing('-', message, { ...theirs, ...needed }), [
     schemaAttributes(message.attributes),
     originOf(message.attributes, message),
+    ATTRIBUTE.sequence in theirs ? {} : firstIdAttribute(message, dedupId),
   ]);
   checkOutgoing(annotated);
   return { ...message, attributes: annotated.attributes };

@@ -98,6 +98,7 @@ test('a pause of ten minutes is kept to, three times, without one nack, and then
   assert.deepEqual(w.runs[3]?.attributes, {
     tenant: 'a',
     dedupId: 's/1',
+    originMessageId: '1',
     originPublishTime: '2030-01-01T00:00:00.000Z',
     retryAttempt: '3',
   });
@@ -221,12 +222,12 @@ test('a count that is not ours counts as none, and is replaced', async () => {
   }
 });
 
-test('the delay that was applied does not come back, the ordering key does', async () => {
+test('a rescheduled message has its due time in place of its delay', async () => {
   const w = world([retry(busy, '1s')]);
-  await w.deliver(w.message({ delay: '5', deliveredAfter: 'then' }, 'k1'));
+  await w.deliver(w.message({ delay: '5' }, 'k1'));
   await w.clock.runToIdle();
   assert.equal(w.runs[1]?.attributes['delay'], undefined);
-  assert.equal(w.runs[1]?.attributes['deliveredAfter'], 'then');
+  assert.equal(w.runs[1]?.attributes['deliveredAfter'], '2030-01-01T00:00:05.000Z');
 });
 
 test('a member of a stream keeps its place: it is never rescheduled', async () => {

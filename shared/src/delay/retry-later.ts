@@ -22,6 +22,7 @@ import type { Context, Handler, Middleware } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
 import type { Message } from '../core/message.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
+import { traitsOf } from '../core/traits.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf, withDedupId } from '../publish/identity.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
@@ -77,7 +78,7 @@ const LONGEST_PAUSE = `${LONGEST_DELAY_SECONDS}s` as const;
 
 /**
  * Returns middleware that retries a message after the delay that its handler requests. A message with a `sequence` is
- * not rescheduled, because it would leave a gap. Throws ConfigError for an invalid option.
+ * not rescheduled, because it would leave a gap, unless `guarded` also has `debounce` or `latest`. Throws ConfigError for an invalid option.
  *
  * `guarded` puts it in the right position. If you compose middleware yourself, place it inside `deadLettering` and
  * outside `dedup`, `inbox` and ordering, which must release the message first.
@@ -149,7 +150,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
   };
 
   const stage =
-    (next: Handler): Handler =>
+    (next: Handler, { withoutSequence } = traitsOf(next)): Handler =>
     async (message, context) => {
       // Set `dedupId` before the inner claim, because the message returns with a new ID.
       const received = withDedupId(message, dedupIdOf(message, context));
@@ -157,7 +158,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       if (outcome.kind !== 'retry') return outcome;
       const brokenMs = brokenRecordPauseMs(message, outcome.error, clock.now());
       const pauseMs = brokenMs ?? pauseOf(outcome, pauses);
-      if (pauseMs === 0 || (brokenMs === undefined && hasItsPlace(message))) return outcome;
+      if (pauseMs === 0 || (brokenMs === undefined && hasItsPlace(message, !withoutSequence))) return outcome;
       // The delivery has already ended, so Pub/Sub will redeliver the message.
       if (context.signal.aborted) return outcome;
       // An ack would complete the outer claim, and the returning message would be dropped as a duplicate.
@@ -167,7 +168,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       const attempt = isOwn ? before + 1 : before;
       if (isOwn && attempt >= maxAttempts) return deadLetter(exhausted(attempt, outcome.error));
       try {
-        await reschedule(received, context, pauseMs, attempt);
+        await reschedule(withoutSequence?.(received) ?? received, context, pauseMs, attempt);
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
@@ -231,8 +232,9 @@ function brokenRecordPauseMs(message: Message, error: unknown, nowMs: number): n
 }
 
 /** Returns whether the message belongs to a stream or a schedule, where republishing would change its position. */
-const hasItsPlace = ({ attributes }: Message): boolean =>
-  attributes[ATTRIBUTE.sequence] !== undefined || attributes[ATTRIBUTE.scheduleKey] !== undefined;
+const hasItsPlace = ({ attributes }: Message, keepsOrder: boolean): boolean =>
+  (keepsOrder && attributes[ATTRIBUTE.sequence] !== undefined) ||
+  attributes[ATTRIBUTE.scheduleKey] !== undefined;
 
 const misplaced = (cause: unknown): ConfigError =>
   new ConfigError(

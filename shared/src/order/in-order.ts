@@ -8,7 +8,8 @@
  */
 import { parseDeliveryOptions, type Sequence } from '../core/attributes.ts';
 import { rejectBatches } from '../core/batching.ts';
-import { type Context, type Handler, leastTimeOf, type Middleware } from '../core/handler.ts';
+import type { Context, Handler, Middleware } from '../core/handler.ts';
+import { traitsOf } from '../core/traits.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
 import { leaseLost, refused, TransientError } from '../core/errors.ts';
@@ -68,7 +69,7 @@ export function orderedDelivery(
   const fitting = (handler: Handler): Handler => {
     callable('handler', handler);
     rejectBatches(handler, 'in-order delivery');
-    const least = leastTimeOf(handler);
+    const least = traitsOf(handler).leastTime;
     if (least === undefined || least.milliseconds < policy.leaseMs) return handler;
     const accepted =
       `more than the inner middleware's ${least.option} (${least.milliseconds} ms), ` +

@@ -1,6 +1,7 @@
 /** Collects the concurrent deliveries of one process, and runs one handler for all of them. */
 import { onAbort } from '../async/on-abort.ts';
-import { batchHandlers, RECEIVER, type ReceiverState } from '../core/batching.ts';
+import { RECEIVER, type ReceiverState } from '../core/batching.ts';
+import { withTraits } from '../core/traits.ts';
 import { type Cancel, type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import type { Context } from '../core/handler.ts';
@@ -83,6 +84,5 @@ export function batched<Base extends Message = Message>(
       const isFull = open.size >= Math.min(maxMessages, receiver?.concurrency ?? maxMessages);
       if (isFull || receiver?.closing.aborted) flush();
     });
-  batchHandlers.add(collect);
-  return collect;
+  return withTraits(collect, { isBatch: true });
 }

@@ -1,8 +1,8 @@
 /**
- * Debounce on the schedule ledger: each key has one entry, and a newer message replaces it.
+ * Debounce on the schedule ledger: each key has one entry, and a newer message replaces it (schedules/burst.ts).
  *
- * Publish time decides which message wins. The ledger's clock decides when it is due, so that a backlog collapses like
- * a live burst. An older or redelivered message writes nothing, so it cannot extend the wait.
+ * The ledger's clock decides when a burst is due, so that a backlog collapses like a live burst. An older or
+ * redelivered message cannot extend the wait.
  */
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { systemClock } from '../core/clock.ts';
@@ -22,15 +22,17 @@ import {
   required,
   taskQueue as aQueue,
 } from '../core/options.ts';
+import { traitsOf, withTraits } from '../core/traits.ts';
 import type { DelayOptions } from '../delay/delay.ts';
-import { dueAt } from '../delay/due-at.ts';
 import { ledgerScheduler } from '../delay/ledger-scheduler.ts';
-import type { Retime } from '../schedules/decide.ts';
+import { joinBurst } from '../schedules/burst.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { checkRoom, MAX_TASK_BYTES, taskBytes } from '../tasks/task-options.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { observeStage } from '../telemetry/stages.ts';
-import { parseSelector, readSelector, type Selector } from './selector.ts';
+import { arrivalOf } from './debounce/arrival.ts';
+import { inBurstOrder } from './debounce/in-burst-order.ts';
+import { type ParsedSelector, parseSelector, readSelector, type Selector } from './selector.ts';
 
 export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'payloads'> &
   Readonly<{
@@ -47,11 +49,12 @@ export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'pay
   }>;
 
 /** Each of these asks for a delivery of its own, which debounce could drop or move. */
-const CONFLICTING = [ATTRIBUTE.sequence, ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.scheduleKey];
+const CONFLICTING = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.scheduleKey];
 
 /**
  * Delivers only the last message of each burst, through the republisher and the return topic. A message with its own
- * `sequence`, `delay`, `deliverAt` or `scheduleKey` is dead-lettered. Throws ConfigError for an invalid option.
+ * `delay`, `deliverAt` or `scheduleKey` is dead-lettered. Pass the result directly to `guarded`, which then also keeps
+ * the bursts of a key in order. Throws ConfigError for an invalid option.
  *
  * @example
  * const topic = 'projects/shop/topics/search-return';
@@ -84,32 +87,64 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
   );
   checkRoom(maxTaskBytes, queue);
   const key = parseSelector('debounce.key', options.key);
-  const waitMs = toMilliseconds(wait);
-  const burst = { waitMs, retime: extendBurst(waitMs, toMilliseconds(maxWait)) };
-  const schedule = ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads, burst });
+  const window = { waitMs: toMilliseconds(wait), maxWaitMs: toMilliseconds(maxWait) };
+  const schedule = ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads });
+  const runBurst = inBurstOrder(ledger, clock);
+  let hasWarned = false;
 
-  return (next) =>
-    observeStage('later', async (message, context) => {
-      // A due message never has `cancel`. Desk's probe does, and must not reach the handler.
-      if (context.isReturn && message.attributes[ATTRIBUTE.cancel] === undefined)
-        return next(message, context);
+  const onArrival: Middleware = (next) => {
+    const { versionOf, withoutSequence } = traitsOf(next);
+    return observeStage('later', async (message, context) => {
+      if (context.isReturn && !isCancel(message)) return next(message, context);
       rejectOwnTiming(message);
-      return schedule(message, context, {
-        ...parseDeliveryOptions(message),
-        scheduleKey: readSelector(key, message),
-      });
+      const deliveryOptions = parseDeliveryOptions(message);
+      const scheduleKey = readSelector(key, message);
+      // A message without a version is dead-lettered now, before it can replace a valid one.
+      const version = versionOf?.(message);
+      const hasSameKey = version?.key === scheduleKey;
+      if (version !== undefined && !hasSameKey && !hasWarned) {
+        hasWarned = true;
+        context.log.warn(DIFFERENT_KEYS, { event: 'config_warning', messageId: message.id });
+      }
+      const arrival = arrivalOf(message, hasSameKey ? version : undefined);
+      const burst = { rule: joinBurst(arrival, window), waitMs: window.waitMs, position: arrival.position };
+      return schedule(
+        withoutSequence?.(message) ?? message,
+        context,
+        { ...deliveryOptions, scheduleKey },
+        burst,
+      );
     });
+  };
+
+  const onReturn: Middleware = (next) => {
+    const { versionOf } = traitsOf(next);
+    return async (message, context) => {
+      if (isCancel(message)) rejectOwnTiming(message);
+      const burstKey = keyIfPresent(key, message);
+      // Newest wins orders the bursts if it has the same key.
+      if (burstKey === undefined || versionOf?.(message).key === burstKey) return next(message, context);
+      return runBurst(burstKey, message, context, next);
+    };
+  };
+
+  return withTraits(onArrival, { onReturn, selectors: [key.read] });
 }
 
-/** A message joins a burst that is still waiting. Once the burst is being delivered, it starts a new one. */
-const extendBurst =
-  (waitMs: number, maxWaitMs: number): Retime =>
-  (fresh, replaced) => {
-    const openDeadlineMs = replaced?.state === 'scheduled' ? replaced.burstDeadlineMs : undefined;
-    const burstDeadlineMs = Math.min(openDeadlineMs ?? Infinity, Math.ceil(fresh.atMs + maxWaitMs));
-    const dueTimeMs = Math.min(Math.ceil(fresh.atMs + waitMs), burstDeadlineMs);
-    return { ...fresh, burstDeadlineMs, dueTimeMs, delayed: dueAt(fresh.delayed, dueTimeMs) };
-  };
+const DIFFERENT_KEYS =
+  'A message has different keys for debounce and latest, so a burst can drop the newest version. Use the same key.';
+
+/** A due message never has `cancel`. Desk's probe does, and must not reach the handler. */
+const isCancel = ({ attributes }: Message): boolean => attributes[ATTRIBUTE.cancel] !== undefined;
+
+/** A message that was delayed before debounce was enabled, or before its key changed, may return without the key. */
+function keyIfPresent(key: ParsedSelector, message: Message): string | undefined {
+  try {
+    return readSelector(key, message);
+  } catch {
+    return undefined;
+  }
+}
 
 function rejectOwnTiming({ attributes }: Message): void {
   const name = CONFLICTING.find((attribute) => attributes[attribute] !== undefined);

@@ -2,12 +2,13 @@
  * Newest wins: one handler runs at a time for each key, and once a version has started, no older version starts.
  * A message is acknowledged without running only if a newer version has started or its own version is done.
  */
-import { pauseAfter } from '../async/backoff.ts';
 import { rejectBatches } from '../core/batching.ts';
-import { momentOf, systemClock } from '../core/clock.ts';
+import { systemClock } from '../core/clock.ts';
 import type { Duration } from '../core/duration.ts';
 import { inProgressElsewhere, PermanentError, refused } from '../core/errors.ts';
-import { type Context, type Middleware, withLeastTime } from '../core/handler.ts';
+import type { Context, Middleware } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import { withTraits } from '../core/traits.ts';
 import { hashOf, identifierHash } from '../core/hash.ts';
 import { checkOptions, callable, required } from '../core/options.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
@@ -20,7 +21,7 @@ import { parseSelector, readSelector, type Selector, selectorFailed } from './se
 import { type VersionAnswer, type VersionClaim, versionClaim } from './latest/claims.ts';
 import { type LatestStore, latestRecordId } from './latest/store.ts';
 import { parseVersion, VERSION_FORMAT } from './latest/version.ts';
-import { Waiters } from './latest/waiters.ts';
+import { Waiters } from './waiters.ts';
 
 export type LatestOptions = Readonly<{
   /** Selects the entity that a message describes, for example `body:/id`. */
@@ -34,8 +35,6 @@ export type LatestOptions = Readonly<{
   retention?: Duration;
 }> &
   Pick<DedupOptions, 'lease' | 'waitBudget' | 'minimumHandlerTime' | 'clock'>;
-
-const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };
 
 /**
  * Runs only the newest version of each key. The handler gets `context.latestKey` and `context.fencingToken`.
@@ -64,26 +63,27 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
   const waiters = new Waiters(clock);
 
   /** Polls while another delivery holds the lease, until the wait budget or the delivery's time is used up. */
-  const claimOrWait = async (id: string, claim: VersionClaim, { deadline, signal }: Context) => {
+  const claimOrWait = (id: string, claim: VersionClaim, { deadline, signal }: Context) => {
     const lastStart = deadline - settings.minimumHandlerMs;
     const until = Math.min(clock.monotonic() + settings.waitBudgetMs, lastStart);
-    for (let polls = 1; ; polls += 1) {
-      const sentAt = momentOf(clock);
-      const answer = await claim.claim(sentAt.monotonicMs <= lastStart);
-      const leftMs = until - clock.monotonic();
-      if (answer.kind !== 'inProgress' || leftMs <= 0) return { answer, sentAt };
-      await waiters.sleep(id, Math.min(pauseAfter(polls, POLL_BACKOFF), leftMs), signal);
-      if (signal.aborted) return { answer, sentAt };
-    }
+    return waiters.poll(id, until, signal, async ({ monotonicMs }) => {
+      const answer = await claim.claim(monotonicMs <= lastStart);
+      return { answer, isBusy: answer.kind === 'inProgress' };
+    });
   };
 
-  return (next) => {
+  const versionOf = (message: Message) => {
+    const key = readSelector(keySelector, message);
+    const version = parseVersion(readSelector(versionSelector, message));
+    if (version === undefined) throw selectorFailed(versionSelector, `the value is not ${VERSION_FORMAT}`);
+    return { key, ...version };
+  };
+
+  const middleware: Middleware = (next) => {
     callable('handler', next);
     rejectBatches(next, 'newest wins');
     const handler = observeStage('latest', async (message, context) => {
-      const key = readSelector(keySelector, message);
-      const version = parseVersion(readSelector(versionSelector, message));
-      if (version === undefined) throw selectorFailed(versionSelector, `the value is not ${VERSION_FORMAT}`);
+      const { key, ...version } = versionOf(message);
       const id = latestRecordId(context.consumer, key);
       const request = {
         key: id,
@@ -108,8 +108,9 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
         waiters.wake(id);
       }
     });
-    return withLeastTime(handler, leastTime(settings));
+    return withTraits(handler, { leastTime: leastTime(settings), versionOf });
   };
+  return withTraits(middleware, { selectors: [keySelector.read, versionSelector.read] });
 }
 
 function toOutcome(answer: Exclude<VersionAnswer, { kind: 'claimed' }>, subject: string): Outcome {

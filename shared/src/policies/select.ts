@@ -4,6 +4,8 @@ import { refused, refusedAs, textOf } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { anything, checkOptions, oneOf } from '../core/options.ts';
+import { isResentAs } from '../core/resent.ts';
+import { withTraits } from '../core/traits.ts';
 import {
   parseSelector,
   type ParsedSelector,
@@ -42,6 +44,7 @@ type Field = Readonly<{ name: Name; selector: ParsedSelector }>;
 
 const DUE_TIME: readonly Name[] = ['delay', 'deliverAt'];
 const TIMING: readonly Name[] = [...DUE_TIME, 'scheduleKey'];
+const STREAM: readonly Name[] = ['sequence', 'sequenceKey'];
 const KEYS: readonly Name[] = ['dedupId', 'scheduleKey', 'sequenceKey'];
 const SHAPE = {
   dedupId: anything,
@@ -67,7 +70,10 @@ const SHAPE = {
  */
 export function select(selectors: Selectors, options: SelectOptions = {}): Middleware {
   const apply = compileSelectors(selectors, options);
-  return (next) => async (message, context) => next(apply(message, context.isReturn), context);
+  const middleware: Middleware = (next) => async (message, context) =>
+    next(apply(message, context.isReturn), context);
+  const reselected = parseFields(selectors).filter(({ name }) => !TIMING.includes(name));
+  return withTraits(middleware, { selectors: reselected.map(({ selector }) => selector.read) });
 }
 
 /** Returns a function that adds the selected attributes to a message, or throws PermanentError `SELECTOR_FAILED`. */
@@ -84,7 +90,8 @@ export function compileSelectors(
   }
   return (message, isReturn = false) => {
     const isCancel = message.attributes[ATTRIBUTE.cancel] !== undefined;
-    const skipped = isReturn ? TIMING : isCancel ? DUE_TIME : [];
+    const applied = isReturn ? TIMING : isCancel ? DUE_TIME : [];
+    const skipped = isResentAs(message, 'unordered') ? [...applied, ...STREAM] : applied;
     const values: Partial<Record<Name, string>> = {};
     for (const field of fields.filter(({ name }) => !skipped.includes(name))) {
       try {
@@ -134,5 +141,5 @@ function merge({ attributes, orderingKey }: Message, values: Attributes, isLenie
   const isInStream = ATTRIBUTE.sequence in all && (ATTRIBUTE.sequenceKey in all || orderingKey !== undefined);
   // A number without its key, or a key without its number, would be a dead letter after all.
   if (!isLenient || isInStream) return all;
-  return { ...own, ...without(values, [ATTRIBUTE.sequence, ATTRIBUTE.sequenceKey]) };
+  return { ...own, ...without(values, STREAM) };
 }

@@ -27,6 +27,10 @@ export function annotate(
   }
 }
 
+/** `annotate` for attributes whose absence deserves no warning. */
+export const annotateIfRoom = (...args: Parameters<typeof annotate>): OutgoingMessage =>
+  annotate(...args).message;
+
 /** Addresses a received message to `topic`, with new attributes. */
 export const outgoing = (
   topic: string,

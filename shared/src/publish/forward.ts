@@ -14,10 +14,11 @@ import {
   type OutgoingMessage,
 } from '../core/message.ts';
 import { ack } from '../core/outcome.ts';
-import { annotate, outgoing } from './annotate.ts';
-import { identityOf, publishable } from './identity.ts';
+import { annotate, annotateIfRoom, outgoing } from './annotate.ts';
+import { dedupIdOf, identityOf, publishable } from './identity.ts';
 import { checkOptions, text, whole } from '../core/options.ts';
 import { originOf } from './origin.ts';
+import { firstIdAttribute } from './position.ts';
 import { schemaAttributes } from './schema.ts';
 
 export type ForwardOptions = Readonly<{
@@ -45,8 +46,8 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     refuseSchedule(deliveryOptions);
     const { sequence } = deliveryOptions;
     const { attributes } = message;
-    // The next subscriber must start its own retry count.
-    const theirs = without(publishable(attributes), [ATTRIBUTE.retryAttempt, ...CARRIED]);
+    // The next subscriber must start its own retry count, and Desk's requests are not meant for it.
+    const theirs = without(publishable(attributes), [ATTRIBUTE.retryAttempt, ATTRIBUTE.resentAs, ...CARRIED]);
     // Most important first.
     const ours = [
       identityOf(message, context),
@@ -68,7 +69,10 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     const orderingKey = context.latestKey ?? roomy.orderingKey ?? sequence?.key;
     const fitted = orderingKey === undefined ? roomy : ordered(roomy, orderingKey, maxBytes);
     checkOutgoing(fitted, maxBytes);
-    return ack('handled', [fitted]);
+    // The sequence number of an ordered message already breaks ties.
+    if (ATTRIBUTE.fencingToken in fitted.attributes) return ack('handled', [fitted]);
+    const firstId = firstIdAttribute(message, dedupIdOf(message, context));
+    return ack('handled', [annotateIfRoom(fitted, [firstId], maxBytes)]);
   };
 }
 

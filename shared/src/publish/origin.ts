@@ -13,6 +13,10 @@ export function originMsOf(attributes: Attributes): number | undefined {
   return time !== undefined && time > 0 ? time : undefined;
 }
 
+/** The earlier of `originPublishTime` and the publish time, so that a publisher cannot claim a later time. */
+export const firstPublishMsOf = ({ attributes, publishTime }: Message): number =>
+  Math.min(publishTime.getTime(), originMsOf(attributes) ?? Infinity);
+
 /**
  * The `originPublishTime` attribute for an outgoing message. An assumed publish time is not passed on, because
  * readers would mistake it for Pub/Sub's.

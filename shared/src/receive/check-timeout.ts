@@ -1,7 +1,8 @@
 /** Validates `handlerTimeout` before a receiver takes its first message. */
 import { refused } from '../core/errors.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { type Handler, leastTimeOf } from '../core/handler.ts';
+import type { Handler } from '../core/handler.ts';
+import { traitsOf } from '../core/traits.ts';
 
 /**
  * Returns the timeout in milliseconds. Throws ConfigError `INVALID_OPTION` if it is too short for `dedup` or `inbox`
@@ -9,7 +10,7 @@ import { type Handler, leastTimeOf } from '../core/handler.ts';
  */
 export function checkTimeout(handler: Handler, handlerTimeout: Duration): number {
   const milliseconds = toMilliseconds(handlerTimeout, 'handlerTimeout');
-  const least = leastTimeOf(handler);
+  const least = traitsOf(handler).leastTime;
   if (least === undefined || milliseconds > least.milliseconds) return milliseconds;
   const accepted =
     `more than ${least.option} (${least.milliseconds} ms), ` +

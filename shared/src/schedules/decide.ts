@@ -32,58 +32,58 @@ export type Decision<Answer> = Readonly<{
 export type Rule<Answer> = (entry: Entry | undefined, nowMs: number) => Decision<Answer>;
 
 type Writer = Readonly<{ ref: ScheduleRef; version: Version }>;
-/** Sets the due time of a new entry inside the transaction, from the entry that it replaces. Debounce uses this. */
-export type Retime = (fresh: Entry & Readonly<{ delayed: Delayed }>, replaced: Entry | undefined) => Entry;
 /** `generation` is random and made before the first run of the rule. */
-type NewSchedule = Writer & Readonly<{ generation: string; delayed: Delayed; retime?: Retime | undefined }>;
+type NewSchedule = Writer & Readonly<{ generation: string; delayed: Delayed }>;
+
+/** `enqueue` means that the caller must create the entry's task. `settled` means that nothing is left to do. */
+export type Scheduled = Readonly<{ kind: 'enqueue'; entry: Entry }> | 'settled' | 'stale';
+
+export type ScheduleRule = (asked: NewSchedule) => Rule<Scheduled>;
+
+/** Schedules a message, unless its key has a newer change. */
+export const scheduleByMessage: ScheduleRule = (asked) => (entry, nowMs) => {
+  const order = entry === undefined ? 1 : compareVersions(asked.version, topVersion(entry));
+  // A refused message may not have been dead-lettered yet, so it is scheduled again.
+  if (entry !== undefined && order === 0 && entry.state !== 'refused') return redelivered(entry);
+  if (order < 0) return { answer: 'stale' };
+  // This also replaces a firing entry. A publisher cannot be told that it was too late, so both messages are delivered.
+  const fresh = begun(asked, 'scheduled', nowMs, entry);
+  return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...givenWay(entry) };
+};
+
+/** The task of a redelivered message may be missing, and must get the same name. */
+export const redelivered = (entry: Entry): Decision<Scheduled> => ({
+  answer:
+    entry.state === 'scheduled' || entry.state === 'unscheduled' ? { kind: 'enqueue', entry } : 'settled',
+});
+
+const isNewSchedule = ({ answer, entry }: Decision<Scheduled>): boolean =>
+  entry !== undefined && typeof answer !== 'string';
 
 /**
- * Schedules a message. `enqueue` means that the caller must create the entry's task. `settled` means that nothing is
- * left to do.
- */
-export const scheduleByMessage =
-  (asked: NewSchedule): Rule<Readonly<{ kind: 'enqueue'; entry: Entry }> | 'settled' | 'stale'> =>
-  (entry, nowMs) => {
-    const order = entry === undefined ? 1 : compareVersions(asked.version, topVersion(entry));
-    // A refused message may not have been dead-lettered yet, so it is scheduled again.
-    if (entry !== undefined && order === 0 && entry.state !== 'refused') {
-      // This is a redelivery. Its task may be missing, and must get the same name.
-      const isWaiting = entry.state === 'scheduled' || entry.state === 'unscheduled';
-      return { answer: isWaiting ? { kind: 'enqueue', entry } : 'settled' };
-    }
-    if (order < 0) return { answer: 'stale' };
-    // This also replaces a firing entry. A publisher cannot be told that it was too late, so both messages are
-    // delivered.
-    const plain = begun(asked, 'scheduled', nowMs, entry);
-    const fresh = asked.retime?.(plain, entry) ?? plain;
-    // A burst that is being delivered is not replaced: its run still needs the payload, and releases it.
-    const isNextBurst = fresh.burstDeadlineMs !== undefined && entry?.state === 'firing';
-    return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...(!isNextBurst && givenWay(entry)) };
-  };
-
-export type Scheduled = ReturnType<ReturnType<typeof scheduleByMessage>>['answer'];
-
-/**
- * A dry run of `scheduleByMessage`, for a message whose payload must be stored first. Returns `needed` if it would
- * write an entry. `after` is the generation of a refused entry with the same version, or empty.
+ * A dry run of `rule`, for a message whose payload must be stored first. Returns `needed` if it would schedule the
+ * message. `after` is the generation of a refused entry with the same version, or empty.
  */
 export const lookByMessage =
-  (asked: NewSchedule): Rule<Scheduled | Readonly<{ kind: 'needed'; after: string }>> =>
+  (
+    asked: NewSchedule,
+    rule = scheduleByMessage,
+  ): Rule<Scheduled | Readonly<{ kind: 'needed'; after: string }>> =>
   (entry, nowMs) => {
-    const decision = scheduleByMessage(asked)(entry, nowMs);
-    if (decision.entry === undefined) return decision;
+    const decision = rule(asked)(entry, nowMs);
+    if (!isNewSchedule(decision)) return decision;
     return { answer: { kind: 'needed', after: refusedBefore(entry, asked.version) } };
   };
 
 /**
- * Applies `scheduleByMessage` once the payload is stored. Returns `again` if the queue has since rejected another
- * delivery of the message, because their shared payload is about to be marked as done.
+ * Applies `rule` once the payload is stored. Returns `again` if the queue has since rejected another delivery of the
+ * message, because their shared payload is about to be marked as done.
  */
 export const scheduleStored =
-  (asked: NewSchedule, after: string): Rule<Scheduled | 'again'> =>
+  (asked: NewSchedule, after: string, rule = scheduleByMessage): Rule<Scheduled | 'again'> =>
   (entry, nowMs) => {
-    const decision = scheduleByMessage(asked)(entry, nowMs);
-    const isSame = decision.entry === undefined || refusedBefore(entry, asked.version) === after;
+    const decision = rule(asked)(entry, nowMs);
+    const isSame = !isNewSchedule(decision) || refusedBefore(entry, asked.version) === after;
     return isSame ? decision : { answer: 'again' };
   };
 
@@ -259,7 +259,7 @@ export const markTried =
     return { answer: 'marked', entry: { ...entry, tried } };
   };
 
-function begun(
+export function begun(
   { ref, version, generation, delayed }: NewSchedule,
   state: 'scheduled' | 'unscheduled',
   nowMs: number,
@@ -308,7 +308,7 @@ function rerun(entry: Entry | undefined, version: Version): 'mine' | 'tooLate' |
   return compareVersions(topVersion(entry), version) > 0 ? 'superseded' : undefined;
 }
 
-const givenWay = (entry: Entry | undefined): Pick<Decision<never>, 'released' | 'replaced'> =>
+export const givenWay = (entry: Entry | undefined): Pick<Decision<never>, 'released' | 'replaced'> =>
   entry === undefined ? {} : { ...releasedBy(entry.delayed), ...(isPending(entry) && { replaced: true }) };
 
 const releasedBy = (delayed: Delayed | undefined): Pick<Decision<never>, 'released'> =>

@@ -47,6 +47,22 @@ export type EntryState =
 /** A republisher's lease on an entry. */
 export type Run = Readonly<{ token: string; untilMs: number }>;
 
+/** A newest-wins version or a sequence number. It orders two debounced messages if their `scale` is the same. */
+export type Rank = Readonly<{
+  by: 'version' | 'sequence';
+  scale: string /** A decimal integer. */;
+  value: string;
+}>;
+
+/** What debounce remembers about a key. */
+export type Burst = Readonly<{
+  /** The position and the rank of the newest message. */
+  position: Version;
+  rank?: Rank;
+  /** A hash of each recent message that had a `dedupId`, with the time of its arrival. Oldest first. */
+  seen: readonly Readonly<{ id: string; atMs: number }>[];
+}>;
+
 export type Entry = Readonly<{
   ref: ScheduleRef;
   version: Version;
@@ -67,6 +83,8 @@ export type Entry = Readonly<{
   delayed?: Delayed;
   /** Set only by debounce: the latest due time of the burst, which is `maxWait` after its first message. */
   burstDeadlineMs?: number;
+  /** Set only by debounce. An older release removes it when it writes the entry. */
+  burst?: Burst;
   firing?: Run;
   /** The leases of schedules that were replaced while firing, and that may still publish. */
   inFlight?: readonly Run[];

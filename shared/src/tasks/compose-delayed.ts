@@ -5,9 +5,11 @@ import { ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
 import type { Message } from '../core/message.ts';
-import { annotate, type Annotated, outgoing } from '../publish/annotate.ts';
+import { annotate, annotateIfRoom, type Annotated, outgoing } from '../publish/annotate.ts';
 import { withDedupId, publishable } from '../publish/identity.ts';
-import { originOf } from '../publish/origin.ts';
+import { dueMsOf, firstPublishMsOf, originOf } from '../publish/origin.ts';
+import { debounceTimeAttribute, firstIdAttribute } from '../publish/position.ts';
+import { parseTimestamp } from '../core/timestamp.ts';
 import { schemaAttributes } from '../publish/schema.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
 import type { Delayed } from './task-body.ts';
@@ -16,14 +18,29 @@ import type { Delayed } from './task-body.ts';
 const ASKED = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt];
 
 /**
+ * Replaces `delay` or `deliverAt` by `deliveredAfter`, so that later stages still count from the due time. A due time
+ * before the first publish delayed nothing, so only the consumer's own expiry counts from it.
+ */
+export function withDelayApplied(message: Message, { hasExpiry }: Pick<Context, 'hasExpiry'>): Message {
+  if (ASKED.every((name) => message.attributes[name] === undefined)) return message;
+  const attributes = without(message.attributes, ASKED);
+  const dueMs = dueMsOf(message);
+  if (dueMs === undefined || (!hasExpiry && dueMs <= firstPublishMsOf(message)))
+    return { ...message, attributes };
+  const due = { [ATTRIBUTE.deliveredAfter]: new Date(dueMs).toISOString() };
+  return { ...message, attributes: annotateIfRoom(outgoing('-', message, attributes), [due]).attributes };
+}
+
+/**
  * Prepares a message that is already due. It removes the delay and adds `dedupId`, so that a redelivery through a task
- * has the same identity. `dropped` lists `dedupId` if it did not fit.
+ * has the same identity and age. `dropped` lists `dedupId` if it did not fit.
  */
 export function composeDue(
   message: Message,
   dedupId: string,
+  context: Pick<Context, 'hasExpiry'>,
 ): Readonly<{ message: Message; dropped: readonly string[] }> {
-  const due = withDedupId({ ...message, attributes: without(message.attributes, ASKED) }, dedupId);
+  const due = withDedupId(withDelayApplied(message, context), dedupId);
   const dropped = due.attributes[ATTRIBUTE.dedupId] === undefined ? [ATTRIBUTE.dedupId] : [];
   return { message: due, dropped };
 }
@@ -34,6 +51,8 @@ export type DelayedParts = Readonly<{
   dueTimeMs: number;
   dedupId: string;
   entry?: Delayed['entry'];
+  /** For a debounced message, the time from which it counts. */
+  debounceMs?: number;
 }>;
 
 /**
@@ -42,12 +61,13 @@ export type DelayedParts = Readonly<{
  */
 export function composeDelayed(
   message: Message,
-  { key, topic, dueTimeMs, dedupId, entry }: DelayedParts,
+  { key, topic, dueTimeMs, dedupId, entry, debounceMs }: DelayedParts,
 ): Readonly<{ delayed: Delayed; plain: Message; dropped: readonly string[] }> {
-  const {
-    message: { attributes },
-    dropped,
-  } = annotated(message, dedupId, dueTimeMs);
+  const { message: required, dropped } = annotated(message, dedupId, dueTimeMs);
+  const { attributes } = annotateIfRoom(required, [
+    debounceMs === undefined ? {} : debounceTimeAttribute(debounceMs),
+    firstIdAttribute(message, dedupId),
+  ]);
   const plain = { ...message, attributes };
   // The next hop reads its trace context from these attributes.
   const traced = {
@@ -66,7 +86,11 @@ export function composeDelayed(
 function annotated(message: Message, dedupId: string, dueTimeMs: number): Annotated {
   const { attributes } = message;
   const isNamed = attributes[ATTRIBUTE.dedupId] !== undefined;
+  // An overdue message keeps the fresh age that Desk gave it. A later due time also moves it for debounce.
+  const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '') ?? 0;
+  const hasFreshAge = ATTRIBUTE.debounceTime in attributes && appliedMs > dueTimeMs;
   const theirs = without(publishable(attributes), [
+    ...(hasFreshAge ? [] : [ATTRIBUTE.debounceTime]),
     ...ASKED,
     ATTRIBUTE.deliveredAfter,
     ATTRIBUTE.originPublishTime,
@@ -74,7 +98,7 @@ function annotated(message: Message, dedupId: string, dueTimeMs: number): Annota
   return annotate(outgoing('-', message, theirs), [
     isNamed ? {} : { [ATTRIBUTE.dedupId]: dedupId },
     schemaAttributes(attributes),
-    { [ATTRIBUTE.deliveredAfter]: new Date(dueTimeMs).toISOString() },
+    { [ATTRIBUTE.deliveredAfter]: new Date(hasFreshAge ? appliedMs : dueTimeMs).toISOString() },
     originOf(attributes, message),
   ]);
 }

@@ -58,6 +58,7 @@ const ENVELOPE_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.originPublishTime,
   ATTRIBUTE.deliveredAfter,
+  ATTRIBUTE.debounceTime,
   ATTRIBUTE.traceparent,
   ATTRIBUTE.tracestate,
 ];

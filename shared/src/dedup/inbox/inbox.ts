@@ -9,7 +9,8 @@
 import { rejectBatches } from '../../core/batching.ts';
 import { sleep, systemClock } from '../../core/clock.ts';
 import { inProgressElsewhere, textOf, TransientError } from '../../core/errors.ts';
-import { checkedVariants, type Handler, type StartCheck, withLeastTime } from '../../core/handler.ts';
+import type { Handler } from '../../core/handler.ts';
+import { type StartCheck, withTraits } from '../../core/traits.ts';
 import { LIMITS } from '../../core/message.ts';
 import { ack, type Outcome, retry } from '../../core/outcome.ts';
 import { publishUnordered, publishOwnGroup } from '../../outbox/unordered-rows.ts';
@@ -175,14 +176,12 @@ export function inbox<Tx>(
       },
       unguarded: (_received, reason) => retry(new TransientError('UNRECOGNISED_CLAIM', reason)),
     });
-    return withLeastTime(claimed, leastTime(settings));
+    return withTraits(claimed, { leastTime: leastTime(settings) });
   };
 
   return (handler) => {
     callable('handler', handler);
     rejectBatches(handler, 'the inbox');
-    const built = build(handler);
-    checkedVariants.set(built, (check) => build(handler, check));
-    return built;
+    return withTraits(build(handler), { withStartCheck: (check) => build(handler, check) });
   };
 }

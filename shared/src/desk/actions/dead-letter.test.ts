@@ -148,8 +148,8 @@ test('an edit needs an editor who sees data, and an invalid one stores nothing',
 test('an edit removes omitted attributes, but keeps the identity of the message', async () => {
   const { world, id } = await withDeadLetter('shop', 'a', { delay: 'soon', dedupId: 'd', 'a=b': 'c' });
   await world.ask('dead-letters fix', { id, attributes: ['a=b=c', 'region=eu'] });
-  const { originPublishTime, ...others } = world.returned()[0]!.attributes;
-  assert.ok(originPublishTime);
+  const { originPublishTime, originMessageId, ...others } = world.returned()[0]!.attributes;
+  assert.ok(originPublishTime && originMessageId);
   assert.deepEqual([others, world.effects], [{ dedupId: 'd', 'a=b': 'c', region: 'eu' }, ['a']]);
 });
 

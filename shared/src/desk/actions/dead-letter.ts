@@ -33,7 +33,12 @@ import {
   relaunch,
 } from '../dead-letters/relaunch.ts';
 import { ID } from '../dead-letters/selection.ts';
-import { attributeLines, MAX_EDITABLE_BYTES, predictionText } from '../dead-letters/show.ts';
+import {
+  attributeLines,
+  ORIGIN_ATTRIBUTES,
+  MAX_EDITABLE_BYTES,
+  predictionText,
+} from '../dead-letters/show.ts';
 import { draft } from '../plans/draft.ts';
 import type { Kind } from '../plans/kind.ts';
 import { progressOf, readChunk } from '../plans/plan.ts';
@@ -193,7 +198,7 @@ function changesTo(message: Message, lines: readonly string[]) {
   const kept = [
     ...Object.keys(parameter.parseAttributes('attributes', set)),
     ATTRIBUTE.dedupId,
-    ATTRIBUTE.originPublishTime,
+    ...ORIGIN_ATTRIBUTES,
   ];
   const unset = Object.entries(message.attributes)
     .filter(([name, value]) => !lines.includes(`${name}=${value}`) && !kept.includes(name))

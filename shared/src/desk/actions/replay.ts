@@ -17,7 +17,7 @@ import { functionOf, notPossible } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changed, kind, type Run } from '../plans/kind.ts';
 import {
-  asRepeatable,
+  asReplayed,
   FORECASTS,
   forecast,
   placeOf,
@@ -114,7 +114,7 @@ export const replay = kind<typeof PARAMETERS, Receipt>({
         if (seen.has(id)) return;
         seen.add(id);
         const { message: selected, failure } = withSelected(receiver, retained, true);
-        const message = withFixedDelay(asRepeatable(selected, dedupIdOf(selected, receiver)));
+        const message = withFixedDelay(asReplayed(selected, dedupIdOf(selected, receiver)));
         const judged =
           failure === undefined
             ? await judge(run, receiver, message, isFirstMatch)

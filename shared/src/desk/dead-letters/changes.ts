@@ -1,5 +1,5 @@
 /** The plans that change a stored dead letter and publish nothing: edit, discard and restore. */
-import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from '../../core/attributes.ts';
 import { refusedAs, storeUnavailable } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { byteLength, type Message } from '../../core/message.ts';
@@ -159,8 +159,7 @@ export function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
 
 /** Checks without the sequence number, because a stream that has passed the message would hide a dedupId conflict. */
 async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Message): Promise<boolean> {
-  const { sequence, sequenceKey, sequenceEpoch } = ATTRIBUTE;
-  const attributes = without(message.attributes, [sequence, sequenceKey, sequenceEpoch]);
+  const attributes = without(message.attributes, SEQUENCE_ATTRIBUTES);
   const receiver = desk.description.functions.find((one) => one.consumer === consumer);
   return (await forecast(desk, receiver, { ...message, attributes })).class === 'dedup-conflict';
 }

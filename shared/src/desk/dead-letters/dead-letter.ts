@@ -36,6 +36,8 @@ export type DeadLetter = Readonly<{
   source: string;
   reason: string;
   error: string;
+  /** Set if Pub/Sub gave the message up: whether that happened in the consumer's return subscription. */
+  hasReturned?: boolean;
   group: string;
   /** Its newest-wins key, `sequenceKey`, `scheduleKey` or `dedupId`, whichever it has first. */
   key: string | undefined;

@@ -72,9 +72,11 @@ export function keepDeadLetters(desk: Desk): Handler {
     if (known !== undefined) {
       const { attempts, copies } = known.value;
       if (copies.includes(copy)) return ack('duplicate');
+      // A stream counts an expired message as done. The dry run must know that, even if an earlier failure arrives late.
+      const hasExpired = known.value.state === 'open' && known.value.reason === 'EXPIRED';
       const again = {
         ...known.value,
-        ...arrival,
+        ...(hasExpired ? { lastSeenMs: nowMs } : arrival),
         attempts: attempts + 1,
         copies: [...copies, copy].slice(-COPIES),
       };
@@ -89,7 +91,7 @@ export function keepDeadLetters(desk: Desk): Handler {
 
 type Arrival = Pick<
   DeadLetter,
-  'consumer' | 'source' | 'reason' | 'error' | 'group' | 'state' | 'lastSeenMs'
+  'consumer' | 'source' | 'reason' | 'error' | 'hasReturned' | 'group' | 'state' | 'lastSeenMs'
 >;
 
 /** `known` is undefined if this call created the record. */
@@ -158,6 +160,8 @@ function causeOf({ description }: Desk, attributes: Attributes, standard: string
     source: cut(attributes[ATTRIBUTE.deadLetterSource] ?? described?.source ?? subscription ?? ''),
     reason: cut(attributes[ATTRIBUTE.deadLetterReason] ?? reason),
     error: cut(attributes[ATTRIBUTE.deadLetterError] ?? error),
+    ...(subscription !== undefined &&
+      described && { hasReturned: !described.source.endsWith(`/${subscription}`) }),
   };
 }
 

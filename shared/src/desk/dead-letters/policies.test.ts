@@ -86,3 +86,13 @@ test('a replay applies the selectors, so it skips what has run and delivers noth
   assert.deepEqual(items.map((item) => item.class).toSorted(), ['duplicate', 'fails-again', 'runs']);
   assert.deepEqual([world.effects, world.queue.created.length], [[bodies[0]], 1]);
 });
+
+test('a late message runs without the number that a selector would give it', async () => {
+  const selectors = { sequence: 'body:/n', sequenceKey: 'body:/id' };
+  const stages = { select: select(selectors), expire: expire({ after: '10m' }) };
+  const world = deskWorld(stages, policyVariables({ select: selectors }));
+  const body = '{"id":"k","n":1}';
+  await world.publish('shop', body, OLD);
+  assert.deepEqual(await relaunch(world, { unordered: true }), ['unordered']);
+  assert.deepEqual(world.effects, [body]);
+});

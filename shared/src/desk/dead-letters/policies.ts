@@ -1,14 +1,19 @@
-/** Applies a consumer's selectors and expiry to a message that Desk sends again, so that the dry run stays true. */
+/** Applies a consumer's policies to a message that Desk sends again, so that the dry run stays true. */
 import { policyKeys } from '../../config/index.ts';
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
+import { resentAs } from '../../core/resent.ts';
+import { positionRangeOf } from '../../policies/debounce/arrival.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
 import { parseVersion } from '../../policies/latest/version.ts';
 import { parseSelector, readSelector } from '../../policies/selector.ts';
 import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
+import { debounceTimeAttribute, positionOf } from '../../publish/position.ts';
+import { isOvertaken, startedRef } from '../../schedules/burst.ts';
+import { entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 
 type Receiver = DescribedFunction | undefined;
@@ -46,7 +51,7 @@ export function withSelected(
 /** Returns undefined if the consumer has no such selector, or if the message has no such value. */
 export function selectedBy(
   receiver: Receiver,
-  variable: 'LATEST_KEY' | 'LATEST_VERSION',
+  variable: 'LATEST_KEY' | 'LATEST_VERSION' | 'DEBOUNCE_KEY',
   message: Message,
 ): string | undefined {
   const text = receiver?.environment[variable];
@@ -74,6 +79,15 @@ export async function checkVersion(desk: Desk, receiver: DescribedFunction, mess
   return { class: 'replaced', note: 'a newer version has started' } as const;
 }
 
+/** Returns undefined unless a consumer with debounce would drop the message, because a newer burst has started. */
+export async function checkBurst(desk: Desk, receiver: DescribedFunction, message: Message) {
+  const key = selectedBy(receiver, 'DEBOUNCE_KEY', message);
+  if (key === undefined || key === selectedBy(receiver, 'LATEST_KEY', message)) return undefined;
+  const { entry } = await desk.storesOf(receiver).ledger.read(entryId(startedRef(receiver, key)));
+  if (!isOvertaken(entry, positionRangeOf(message))) return undefined;
+  return { class: 'replaced', note: 'a newer burst of its key has started' } as const;
+}
+
 /** False if the consumer may have a debounce key, or a delay selector that is only in its code. */
 export function knowsTiming(receiver: Receiver): boolean {
   if (receiver === undefined) return false;
@@ -81,21 +95,25 @@ export function knowsTiming(receiver: Receiver): boolean {
   return receiver.delays === undefined || (delay ?? deliverAt ?? scheduleKey) !== undefined;
 }
 
-/** `guarded` does not treat a message with this reason as a return, so it applies debounce and all selectors. */
-export const asFirstArrival = (message: Message): Message => ({
-  ...message,
-  attributes: { ...message.attributes, [ATTRIBUTE.deadLetterReason]: 'SELECTOR_FAILED' },
-});
+/** The consumer applies debounce and all selectors to such a message, although it comes through the return topic. */
+export function asFirstArrival(message: Message, reason: string): Message {
+  // An older consumer recognizes a first arrival only by this reason.
+  const kept = reason === 'SELECTOR_FAILED' && { [ATTRIBUTE.deadLetterReason]: reason };
+  return resentAs({ ...message, attributes: { ...message.attributes, ...kept } }, 'arrival');
+}
 
 /**
- * Lets the age of a message count from `nowMs`, and keeps `originPublishTime`, which orders schedules. `retryAttempt`
- * prevents a drop if the message expires again. It would change the content hash of a message in a stream.
+ * Lets the age of a message count from `nowMs`. It keeps `originPublishTime`, which orders schedules, and its position
+ * for debounce. `retryAttempt` prevents a drop if the message expires again. An older consumer would include the last
+ * two in the content hash of a message in a stream.
  */
 export function withFreshAge(message: Message, nowMs: number): Message {
   const theirs = without(message.attributes, [ATTRIBUTE.deliveredAfter]);
   const { attributes } = annotate(outgoing('-', message, theirs), [
     { [ATTRIBUTE.deliveredAfter]: new Date(nowMs).toISOString() },
-    ATTRIBUTE.sequence in theirs ? {} : { [ATTRIBUTE.retryAttempt]: '0' },
+    ...(ATTRIBUTE.sequence in theirs
+      ? []
+      : [{ [ATTRIBUTE.retryAttempt]: '0' }, debounceTimeAttribute(positionOf(message).atMs)]),
   ]).message;
   return { ...message, attributes };
 }

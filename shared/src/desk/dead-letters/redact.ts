@@ -15,6 +15,8 @@ const KEPT: ReadonlySet<string> = new Set([
   ATTRIBUTE.sequence,
   ATTRIBUTE.originPublishTime,
   ATTRIBUTE.deliveredAfter,
+  ATTRIBUTE.debounceTime,
+  ATTRIBUTE.resentAs,
   ATTRIBUTE.fencingToken,
   ATTRIBUTE.retryAttempt,
 ]);

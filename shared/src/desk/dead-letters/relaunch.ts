@@ -3,11 +3,12 @@
  * becomes `relaunched` before the publish and `settled` after the result is confirmed. After a crash in between, the
  * next driver publishes it again with the same `dedupId`.
  */
-import { asksForDelay, ATTRIBUTE, without } from '../../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from '../../core/attributes.ts';
 import type { MESSAGE_CODES } from '../../core/codes.ts';
 import { fullName } from '../../environment/index.ts';
 import { refused, textOf, TransientError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
+import { resentAs } from '../../core/resent.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changed, DONE, failed, kind } from '../plans/kind.ts';
@@ -117,16 +118,17 @@ function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Optio
 function prepare(message: Message, { delay }: Options, isUnordered: boolean): Message {
   const dropped = [
     ...(delay === 'drop' ? [ATTRIBUTE.delay] : []),
-    ...(isUnordered ? [ATTRIBUTE.sequence, ATTRIBUTE.sequenceKey, ATTRIBUTE.sequenceEpoch] : []),
+    ...(isUnordered ? SEQUENCE_ATTRIBUTES : []),
   ];
   const timed = delay === 'original' ? withFixedDelay(message) : message;
-  return { ...timed, attributes: without(timed.attributes, dropped) };
+  const prepared = { ...timed, attributes: without(timed.attributes, dropped) };
+  return isUnordered ? resentAs(prepared, 'unordered') : prepared;
 }
 
 /** Pub/Sub's own dead letters have no selected values, unless the message had already returned from a delay. */
-const isUnselected = ({ reason }: DeadLetter, { attributes }: Message): boolean =>
+const isUnselected = ({ reason, hasReturned }: DeadLetter, { attributes }: Message): boolean =>
   reason === 'SELECTOR_FAILED' ||
-  (reason === 'MAX_DELIVERY_ATTEMPTS' && attributes[ATTRIBUTE.deliveredAfter] === undefined);
+  (reason === 'MAX_DELIVERY_ATTEMPTS' && !(hasReturned ?? ATTRIBUTE.deliveredAfter in attributes));
 
 async function judge(
   desk: Desk,
@@ -141,8 +143,6 @@ async function judge(
   if (topic === undefined) return { class: 'no-topic' };
   const { message, failure } = withSelected(receiver, stored, isUnselected(letter, stored));
   if (failure !== undefined) return { class: 'fails-again', note: failure };
-  if (isUnordered && receiver?.environment['SELECT_SEQUENCE'])
-    return { class: 'late', note: 'a selector would restore its number' };
   const expected = await forecast(desk, receiver, prepare(message, options, isUnordered));
   // Its stream counts it as done, although it has not run.
   if (
@@ -255,8 +255,8 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
     const prepared = prepare(selected.message, input, isUnordered);
     const route = { topic, receiver, consumer: letter.consumer, hasExpired: letter.reason === 'EXPIRED' };
     const isUnread =
-      selected.failure !== undefined || (letter.reason === 'SELECTOR_FAILED' && !knowsTiming(receiver));
-    return send(desk, route, isUnread ? asFirstArrival(prepared) : prepared);
+      selected.failure !== undefined || (isUnselected(letter, message) && !knowsTiming(receiver));
+    return send(desk, route, isUnread ? asFirstArrival(prepared, letter.reason) : prepared);
   },
 
   async confirm({ desk, plan }, item, sent) {

@@ -11,13 +11,14 @@ import { hashOf } from '../../core/hash.ts';
 import { checkOutgoing, type Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
 import { doneHash, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
-import { annotate, outgoing } from '../../publish/annotate.ts';
+import { annotate, annotateIfRoom, outgoing } from '../../publish/annotate.ts';
 import { publishable } from '../../publish/identity.ts';
 import { originMsOf, originOf } from '../../publish/origin.ts';
+import { firstIdAttribute } from '../../publish/position.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
 import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
-import { checkVersion, withFreshAge } from './policies.ts';
+import { checkBurst, checkVersion, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
 import { type Candidate, DONE, failed, type Outcome, type Sent } from '../plans/kind.ts';
@@ -29,7 +30,7 @@ export const FORECASTS = {
   'dedup-conflict': 'Will fail again: its dedupId was already processed with different data.',
   invalid: 'Will fail again: an attribute is invalid, or the message exceeds a Pub/Sub limit.',
   late: 'Is too late: its stream has passed its sequence number, or has another message there.',
-  replaced: 'Is outdated: its key has a newer schedule or version, or was cancelled.',
+  replaced: 'Is outdated: its key has a newer schedule, version or burst, or was cancelled.',
   tied: 'May be outdated: its scheduleKey has another message from the same millisecond. Check the schedule.',
   'beyond-records': "May run twice: it is older than the consumer's records.",
   unknown: 'Will be sent. No store can confirm the result, so it may run twice.',
@@ -48,6 +49,16 @@ export function asRepeatable(message: Message, dedupId: string): Message {
   return {
     ...message,
     attributes: annotate(outgoing('-', message, publishable(attributes)), ours).message.attributes,
+  };
+}
+
+/** A retained message still has its own ID, which breaks ties in debounce. */
+export function asReplayed(retained: Message, dedupId: string): Message {
+  const message = asRepeatable(retained, dedupId);
+  const firstId = ATTRIBUTE.sequence in message.attributes ? {} : firstIdAttribute(retained, dedupId);
+  return {
+    ...message,
+    attributes: annotateIfRoom(outgoing('-', message, message.attributes), [firstId]).attributes,
   };
 }
 
@@ -127,8 +138,9 @@ export async function forecast(
   if (receiver === undefined) return { class: 'unknown' };
   if (message.attributes[ATTRIBUTE.scheduleKey] !== undefined && (receiver.delays?.ledger ?? 'off') === 'off')
     return { class: 'fails-again', note: `${receiver.consumer} keeps no schedules: unset scheduleKey` };
-  const byVersion = await checkVersion(desk, receiver, message);
-  if (byVersion !== undefined) return byVersion;
+  const byPolicy =
+    (await checkVersion(desk, receiver, message)) ?? (await checkBurst(desk, receiver, message));
+  if (byPolicy !== undefined) return byPolicy;
   const trace = traceOf(receiver, message);
   if (trace === undefined) return { class: 'unknown' };
   const found = await look(desk, receiver, trace);

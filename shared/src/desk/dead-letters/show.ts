@@ -27,11 +27,16 @@ function editableText(data: Buffer): string | undefined {
   return isPlain && Buffer.from(text).equals(data) ? text : undefined;
 }
 
+/** These record where a message belongs in time, so an edit keeps them. */
+export const ORIGIN_ATTRIBUTES: readonly string[] = [
+  ATTRIBUTE.originPublishTime,
+  ATTRIBUTE.originMessageId,
+  ATTRIBUTE.debounceTime,
+];
+
 /** The attributes that a user may edit, as `NAME=VALUE`. */
 export const attributeLines = ({ attributes }: Pick<Message, 'attributes'>): readonly string[] =>
-  Object.entries(without(attributes, [ATTRIBUTE.originPublishTime])).map(
-    ([name, value]) => `${name}=${value}`,
-  );
+  Object.entries(without(attributes, ORIGIN_ATTRIBUTES)).map(([name, value]) => `${name}=${value}`);
 
 export function predictionText({ class: name, note }: Judged, lastError?: string): string {
   if (name === 'invalid' || name === 'fails-again')

@@ -16,6 +16,7 @@ import {
   type Run,
   type Version,
 } from '../entry.ts';
+import { decodeBurst, encodeBurst, isStoredBurst } from './burst-field.ts';
 import { sortKeys } from '../sort-keys.ts';
 import { describeVersion } from '../../core/unmigrated.ts';
 import type { FirestoreSdk } from '../../firestore/copy.ts';
@@ -44,7 +45,7 @@ export function fieldsOf(
   shards: number,
 ): DocumentData {
   const { ref, version, floor, state, generation, attempt, dueTimeMs, delayed, firing, atMs } = entry;
-  const { inFlight = [], tried, burstDeadlineMs } = entry;
+  const { inFlight = [], tried, burstDeadlineMs, burst } = entry;
   const endsMs = expiresAtMs(entry, times);
   return {
     v: VERSION,
@@ -59,8 +60,9 @@ export function fieldsOf(
     attempt,
     dueAt: dueTimeMs === undefined ? null : timestampAt(sdk, dueTimeMs),
     delayed: delayed === undefined ? null : encodeDelayed(delayed),
-    // Absent rather than null, so that other entries keep their format. Older releases ignore the field.
+    // Absent rather than null, so that other entries keep their format. Older releases ignore these two fields.
     ...(burstDeadlineMs !== undefined && { burstDeadline: timestampAt(sdk, burstDeadlineMs) }),
+    ...(burst !== undefined && { burst: encodeBurst(burst) }),
     token: firing?.token ?? null,
     until: firing === undefined ? null : timestampAt(sdk, firing.untilMs),
     inFlight: inFlight.map((run) => ({ ...run })),
@@ -93,6 +95,7 @@ export function entryOf(snapshot: StoredDocument): Entry | undefined {
     ...(data['dueAt'] !== null && { dueTimeMs: millisOf(data['dueAt']) }),
     ...(data['delayed'] !== null && { delayed: delayedOf(snapshot, data['delayed']) }),
     ...(data['burstDeadline'] !== undefined && { burstDeadlineMs: millisOf(data['burstDeadline']) }),
+    ...(data['burst'] !== undefined && { burst: decodeBurst(data['burst']) }),
     ...(data['token'] !== null && { firing: { token: data['token'], untilMs: millisOf(data['until']) } }),
     ...(data['inFlight'].length > 0 && { inFlight: data['inFlight'] }),
     ...(data['tried'] !== null && { tried: data['tried'] }),
@@ -120,6 +123,7 @@ function wrongField(data: DocumentData): string | undefined {
       ? data['delayed'] instanceof Uint8Array
       : data['delayed'] === null || (data['state'] === 'refused' && data['delayed'] instanceof Uint8Array),
     burstDeadline: data['burstDeadline'] === undefined || isTimestamp(data['burstDeadline']),
+    burst: data['burst'] === undefined || isStoredBurst(data['burst']),
     token: data['state'] === 'firing' ? typeof data['token'] === 'string' : data['token'] === null,
     until: data['state'] === 'firing' ? isTimestamp(data['until']) : data['until'] === null,
     inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isRun),

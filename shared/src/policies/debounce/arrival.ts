@@ -1,0 +1,52 @@
+/** Reads the facts by which debounce orders the messages of one key. */
+import { ATTRIBUTE, parseDeliveryOptions } from '../../core/attributes.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Message } from '../../core/message.ts';
+import type { KeyVersion } from '../../core/traits.ts';
+import { dueMsOf, firstPublishMsOf } from '../../publish/origin.ts';
+import { debounceMsOf, positionOf } from '../../publish/position.ts';
+import type { Arrival, PositionRange } from '../../schedules/burst.ts';
+import type { Rank } from '../../schedules/entry.ts';
+
+/** 66 bits, because an entry keeps up to a thousand of these hashes. */
+const HASH_LENGTH = 11;
+
+const shortHash = (...parts: readonly (string | Uint8Array)[]): string =>
+  hashOf(...parts).slice(0, HASH_LENGTH);
+
+/** Pass `version` if newest wins has the same key as debounce. */
+export function arrivalOf(message: Message, version: KeyVersion | undefined): Arrival {
+  const dedupId = message.attributes[ATTRIBUTE.dedupId];
+  const firstPublishMs = firstPublishMsOf(message);
+  return {
+    position: positionOf(message),
+    rank: version
+      ? { by: 'version', scale: version.kind, value: String(version.value) }
+      : streamRankOf(message),
+    copyId: dedupId === undefined ? undefined : shortHash(dedupId, message.data),
+    isResent: debounceMsOf(message) !== undefined,
+    firstPublishMs,
+    ageStartMs: dueMsOf(message) ?? firstPublishMs,
+  };
+}
+
+/** A fencing token shows that a function has put the stream in order, which publish times need not follow. */
+function streamRankOf(message: Message): Rank | undefined {
+  const { sequence } = parseDeliveryOptions(message);
+  if (sequence === undefined || message.attributes[ATTRIBUTE.fencingToken] === undefined) return undefined;
+  return {
+    by: 'sequence',
+    scale: shortHash(sequence.key, sequence.epoch ?? ''),
+    value: String(sequence.number),
+  };
+}
+
+/**
+ * Without `debounceTime`, `deliveredAfter` may be the message's own due time or that of its burst. This applies to
+ * replayed messages and to the bursts of an older release.
+ */
+export function positionRangeOf(message: Message): PositionRange {
+  const latest = positionOf(message);
+  const isExact = debounceMsOf(message) !== undefined;
+  return { earliest: isExact ? latest : { ...latest, atMs: firstPublishMsOf(message) }, latest };
+}

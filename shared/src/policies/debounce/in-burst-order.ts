@@ -1,0 +1,68 @@
+/**
+ * Runs the returning bursts of a key one at a time, and drops a burst once a newer one has started. Bursts can overtake
+ * each other in the return subscription, and a retry can come at any time.
+ */
+import { randomUUID } from 'node:crypto';
+import { type Clock, elapsedMs } from '../../core/clock.ts';
+import { inProgressElsewhere, leaseLost, textOf } from '../../core/errors.ts';
+import type { Context, Handler } from '../../core/handler.ts';
+import type { Message } from '../../core/message.ts';
+import { ack, type Outcome, retry } from '../../core/outcome.ts';
+import { holdLease } from '../../dedup/lease.ts';
+import { endBurst, renewBurst, startBurst, startedRef } from '../../schedules/burst.ts';
+import { entryId } from '../../schedules/entry.ts';
+import type { Ledger } from '../../schedules/ledger.ts';
+import { Waiters } from '../waiters.ts';
+import { positionRangeOf } from './arrival.ts';
+
+const LEASE_MS = 30_000;
+/** How long a delivery waits for the key's lease before it is retried. */
+const WAIT_BUDGET_MS = 25_000;
+
+type RunBurst = (key: string, message: Message, context: Context, next: Handler) => Promise<Outcome>;
+
+export function inBurstOrder(ledger: Ledger, clock: Clock): RunBurst {
+  const waiters = new Waiters(clock);
+  return async (key, message, context, next) => {
+    const { deadline, signal, log } = context;
+    const ref = startedRef(context, key);
+    const id = entryId(ref);
+    const lease = { token: randomUUID(), leaseMs: LEASE_MS };
+    const start = startBurst(ref, positionRangeOf(message), lease);
+    // The handler keeps at least half of the delivery's time.
+    const waitMs = Math.min(WAIT_BUDGET_MS, (deadline - clock.monotonic()) / 2);
+    const { answer, sentAt } = await waiters.poll(id, clock.monotonic() + waitMs, signal, async () => {
+      const { answer: state } = await ledger.change(id, start);
+      return { answer: state, isBusy: state === 'busy' };
+    });
+    if (answer === 'stale') return ack('stale');
+    if (answer === 'busy') return retry(inProgressElsewhere('Another burst of this key is still running.'));
+
+    const held = { request: { key: id, leaseMs: LEASE_MS } };
+    const renew = async (_held: typeof held, nonce: number) => {
+      const { answer: state } = await ledger.change(id, renewBurst(lease));
+      return state === 'lost' ? ({ kind: 'lost' } as const) : ({ kind: 'renewed', held, nonce } as const);
+    };
+    const holder = holdLease({ renew }, clock, {
+      held,
+      sentAt,
+      deliveryDeadline: deadline,
+      parent: signal,
+      log,
+    });
+    try {
+      if (elapsedMs(clock, sentAt) >= LEASE_MS)
+        return retry(leaseLost('The lease expired before the burst started.'));
+      return await next(message, { ...context, signal: holder.signal });
+    } finally {
+      await holder.stop();
+      await ledger.change(id, endBurst(lease.token)).catch((error: unknown) => {
+        log.warn('Could not release the lease of a burst. It expires by itself.', {
+          key: id,
+          error: textOf(error),
+        });
+      });
+      waiters.wake(id);
+    }
+  };
+}

@@ -1,0 +1,54 @@
+/**
+ * The position of a message among the messages of its debounce key: the time from which it counts, and its first ID.
+ * Every hop gives a message a new ID and publish time, so attributes carry both.
+ */
+import { ATTRIBUTE } from '../core/attributes.ts';
+import type { Attributes, Message } from '../core/message.ts';
+import { parseTimestamp } from '../core/timestamp.ts';
+import { dueMsOf, firstPublishMsOf } from './origin.ts';
+
+export type Position = Readonly<{ atMs: number; id: string }>;
+
+/** The `dedupId` that the toolkit generates ends with the first message ID. */
+const GENERATED_ID = /^projects\/[^/]+\/subscriptions\/[^/]+\/([^/]+)$/;
+
+const idInDedupId = (attributes: Attributes): string | undefined =>
+  GENERATED_ID.exec(attributes[ATTRIBUTE.dedupId] ?? '')?.[1];
+
+const firstIdOf = ({ id, attributes }: Message): string =>
+  attributes[ATTRIBUTE.originMessageId] ?? idInDedupId(attributes) ?? id;
+
+export const debounceMsOf = ({ attributes }: Message): number | undefined =>
+  parseTimestamp(attributes[ATTRIBUTE.debounceTime] ?? '');
+
+/**
+ * A message counts from its first publish, or from its due time if that is later. `debounceTime` preserves that time
+ * when `deliveredAfter` changes. No attribute can claim a time after the current publish.
+ */
+export function positionOf(message: Message): Position {
+  // A numbered message cannot be delayed. Its `deliveredAfter` is the fresh age of a retry from Desk.
+  const dueMs = ATTRIBUTE.sequence in message.attributes ? 0 : (dueMsOf(message) ?? 0);
+  const claimedMs = debounceMsOf(message) ?? Math.max(firstPublishMsOf(message), dueMs);
+  return { atMs: Math.min(claimedMs, message.publishTime.getTime()), id: firstIdOf(message) };
+}
+
+/** Returns the first message ID if another consumer has forwarded the message. */
+export function forwardedIdOf(message: Message, source: string): string | undefined {
+  const isOwn = message.attributes[ATTRIBUTE.dedupId]?.startsWith(`${source}/`);
+  const id = firstIdOf(message);
+  return isOwn || id === message.id ? undefined : id;
+}
+
+/**
+ * The `originMessageId` attribute for a copy of `message` that has `dedupId`. It is empty if `dedupId` contains the ID,
+ * and for a schedule, whose retry must win a tie.
+ */
+export function firstIdAttribute(message: Message, dedupId: string): Attributes {
+  if (ATTRIBUTE.scheduleKey in message.attributes) return {};
+  const id = firstIdOf(message);
+  return idInDedupId({ [ATTRIBUTE.dedupId]: dedupId }) === id ? {} : { [ATTRIBUTE.originMessageId]: id };
+}
+
+export const debounceTimeAttribute = (atMs: number): Attributes => ({
+  [ATTRIBUTE.debounceTime]: new Date(atMs).toISOString(),
+});

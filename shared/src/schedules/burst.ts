@@ -1,0 +1,161 @@
+/**
+ * The ledger's rules for debounce. A key's entry holds the newest message of its burst. A second entry records the
+ * newest burst that has started, and the lease of its handler.
+ */
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { hashOf } from '../core/hash.ts';
+import { debounceTimeAttribute } from '../publish/position.ts';
+import type { Delayed } from '../tasks/task-body.ts';
+import { begun, givenWay, redelivered, type Rule, type ScheduleRule } from './decide.ts';
+import {
+  type Burst,
+  compareVersions,
+  type Entry,
+  isPending,
+  type Rank,
+  type ScheduleRef,
+  topVersion,
+  type Version,
+} from './entry.ts';
+
+/** What the rule knows about an arriving message. */
+export type Arrival = Readonly<{
+  position: Version;
+  rank: Rank | undefined;
+  /** Identifies the message and its copies. Undefined without a `dedupId`. */
+  copyId: string | undefined;
+  /** It has been debounced before, so it is sent again on purpose. */
+  isResent: boolean;
+  firstPublishMs: number;
+  /** The time from which expiry counts its age. */
+  ageStartMs: number;
+}>;
+
+export type BurstWindow = Readonly<{ waitMs: number; maxWaitMs: number }>;
+
+/** A copy is recognized among this many messages of its key, for as long as deduplication would by default. */
+export const MAX_SEEN = 1_000;
+const SEEN_RETENTION_MS = 8 * 86_400_000;
+
+/** A newer message joins a burst that is still waiting. Once the burst is being delivered, it starts a new one. */
+export const joinBurst =
+  (arrival: Arrival, { waitMs, maxWaitMs }: BurstWindow): ScheduleRule =>
+  (asked) =>
+  (entry, nowMs) => {
+    const isSame = entry !== undefined && compareVersions(asked.version, entry.version) === 0;
+    if (isSame && entry.state !== 'refused') return redelivered(entry);
+    const before = (entry?.burst?.seen ?? []).filter(({ atMs }) => nowMs - atMs < SEEN_RETENTION_MS);
+    const isCopy = before.some(({ id }) => id === arrival.copyId);
+    const added = isCopy || arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
+    const seen = [...before, ...added].slice(-MAX_SEEN);
+    if (entry !== undefined && !isSame) {
+      if (isCopy && (isPending(entry) || !arrival.isResent)) return { answer: 'settled' };
+      // An older message is recorded too, because its copy can have a later publish time.
+      if (!isNewer(arrival, entry))
+        return {
+          answer: 'stale',
+          ...(added.length > 0 && { entry: { ...entry, burst: { ...burstOf(entry), seen } } }),
+        };
+    }
+    const position = positionAfter(arrival.position, entry && burstOf(entry).position);
+    const openDeadlineMs = entry?.state === 'scheduled' ? entry.burstDeadlineMs : undefined;
+    const burstDeadlineMs = Math.min(openDeadlineMs ?? Infinity, Math.ceil(nowMs + maxWaitMs));
+    const dueTimeMs = Math.min(Math.ceil(nowMs + waitMs), burstDeadlineMs);
+    // The wait does not age a message, but the time that it spent in a backlog does.
+    const ageStartMs = Math.min(dueTimeMs, arrival.ageStartMs + waitMs);
+    const delayed = retimed(asked.delayed, dueTimeMs, ageStartMs, position);
+    const burst = { position, seen, ...(arrival.rank && { rank: arrival.rank }) };
+    const fresh = { ...begun({ ...asked, delayed }, 'scheduled', nowMs, entry), burstDeadlineMs, burst };
+    // A burst that is being delivered is not replaced: its run still needs the payload, and releases it.
+    const replaced = entry?.state === 'firing' ? {} : givenWay(entry);
+    return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...replaced };
+  };
+
+const burstOf = ({ burst, version }: Entry): Burst => burst ?? { position: version, seen: [] };
+
+function isNewer({ position, rank, firstPublishMs }: Arrival, entry: Entry): boolean {
+  const isCancelled = entry.state === 'cancelled' || entry.floor !== undefined;
+  if (isCancelled && compareVersions(position, topVersion(entry)) < 0) return false;
+  // Between bursts, newest wins compares the versions. It has its own retention, and an operator can reset it.
+  if (rank?.by === 'version' && !isPending(entry)) return true;
+  const held = burstOf(entry);
+  // A stream forwards a number after all lower ones. So a lower number that was published later restarts the stream.
+  const isRestart = rank?.by === 'sequence' && firstPublishMs > entry.atMs;
+  if (rank && held.rank?.scale === rank.scale && held.rank.value !== rank.value && !isRestart)
+    return BigInt(rank.value) > BigInt(held.rank.value);
+  return compareVersions(position, held.position) >= 0;
+}
+
+/** A message that wins by its rank may have the earlier time. It is moved, so that a key's positions only grow. */
+const positionAfter = (own: Version, previous: Version | undefined): Version =>
+  previous === undefined || compareVersions(own, previous) >= 0 ? own : { ...own, atMs: previous.atMs + 1 };
+
+/** Changes only attributes that the message had room for, so its size stays the same. */
+function retimed(delayed: Delayed, dueTimeMs: number, ageStartMs: number, position: Version): Delayed {
+  const { attributes } = delayed.message;
+  const times = {
+    [ATTRIBUTE.deliveredAfter]: new Date(ageStartMs).toISOString(),
+    ...debounceTimeAttribute(position.atMs),
+  };
+  const present = Object.entries(times).filter(([name]) => name in attributes);
+  const message = { ...delayed.message, attributes: { ...attributes, ...Object.fromEntries(present) } };
+  return { ...delayed, dueTimeMs, scheduleTimeMs: dueTimeMs, message };
+}
+
+/** Names the entry of a key's started bursts. It is always an ended entry, so it expires and no sweep reads it. */
+export const startedRef = (
+  { consumer, source }: Pick<ScheduleRef, 'consumer' | 'source'>,
+  key: string,
+): ScheduleRef => ({
+  consumer,
+  source,
+  identity: hashOf('started burst', key),
+});
+
+/** The position of a returning message lies in this range. Both ends are equal if it has `debounceTime`. */
+export type PositionRange = Readonly<{ earliest: Version; latest: Version }>;
+
+export const isOvertaken = (started: Entry | undefined, { latest }: PositionRange): boolean =>
+  started !== undefined && compareVersions(latest, started.version) < 0;
+
+type Lease = Readonly<{ token: string; leaseMs: number }>;
+
+const leased = (entry: Entry, { token, leaseMs }: Lease, nowMs: number): Entry => ({
+  ...entry,
+  inFlight: [{ token, untilMs: nowMs + leaseMs }],
+  atMs: nowMs,
+});
+
+const holds = (entry: Entry | undefined, token: string): entry is Entry =>
+  entry?.inFlight?.[0]?.token === token;
+
+/** Takes the key's lease and records the burst as started, in one write. */
+export const startBurst =
+  (ref: ScheduleRef, range: PositionRange, lease: Lease): Rule<'started' | 'stale' | 'busy'> =>
+  (entry, nowMs) => {
+    if (isOvertaken(entry, range)) return { answer: 'stale' };
+    const [run] = entry?.inFlight ?? [];
+    if (run !== undefined && run.token !== lease.token && run.untilMs > nowMs) return { answer: 'busy' };
+    const version =
+      entry && compareVersions(entry.version, range.earliest) > 0 ? entry.version : range.earliest;
+    const started = {
+      ref,
+      version,
+      state: 'delivered',
+      generation: lease.token,
+      attempt: 0,
+      atMs: nowMs,
+    } as const;
+    return { answer: 'started', entry: leased(started, lease, nowMs) };
+  };
+
+export const renewBurst =
+  (lease: Lease): Rule<'renewed' | 'lost'> =>
+  (entry, nowMs) =>
+    holds(entry, lease.token)
+      ? { answer: 'renewed', entry: leased(entry, lease, nowMs) }
+      : { answer: 'lost' };
+
+export const endBurst =
+  (token: string): Rule<undefined> =>
+  (entry) => ({ answer: undefined, ...(holds(entry, token) && { entry: { ...entry, inFlight: [] } }) });

@@ -1,0 +1,25 @@
+/** The field `burst` of a debounced entry. `seen` is one string, because Firestore indexes each element of an array. */
+import type { Burst, Rank } from '../entry.ts';
+
+type StoredBurst = Readonly<{ atMs: number; id: string; rank: Rank | null; seen: string }>;
+
+const SEEN_ITEM = /([\w-]+):(\d+)/g;
+
+export const encodeBurst = ({ position, rank, seen }: Burst): StoredBurst => ({
+  atMs: position.atMs,
+  id: position.id,
+  rank: rank === undefined ? null : { by: rank.by, scale: rank.scale, value: rank.value },
+  seen: seen.map(({ id, atMs }) => `${id}:${Math.ceil(atMs)}`).join(' '),
+});
+
+export const decodeBurst = ({ atMs, id, rank, seen }: StoredBurst): Burst => ({
+  position: { atMs, id },
+  ...(rank !== null && { rank }),
+  seen: [...seen.matchAll(SEEN_ITEM)].map(([, hash = '', time]) => ({ id: hash, atMs: Number(time) })),
+});
+
+export function isStoredBurst(value: unknown): value is StoredBurst {
+  const { atMs, id, rank, seen } = (value ?? {}) as Partial<StoredBurst>;
+  const isRank = rank === null || (typeof rank?.scale === 'string' && /^-?\d+$/.test(rank.value));
+  return Number.isFinite(atMs) && typeof id === 'string' && typeof seen === 'string' && isRank;
+}

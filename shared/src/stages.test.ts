@@ -1,0 +1,243 @@
+/** Stages that depend on each other, through `guarded`, the republisher and a return subscription in memory. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sleep } from './core/clock.ts';
+import { contextFor } from './core/context.ts';
+import { silent } from './core/log.ts';
+import type { Message } from './core/message.ts';
+import { ack, retry } from './core/outcome.ts';
+import { deadLettering } from './dead-letter/dead-lettering.ts';
+import { delay, republish, retryLater } from './delay/index.ts';
+import { guarded } from './guarded.ts';
+import { memoryPayloads } from './payload/memory.ts';
+import { debounce, expire, latest, memoryLatest } from './policies/index.ts';
+import { forward } from './publish/forward.ts';
+import { MAX_SEEN } from './schedules/burst.ts';
+import { memoryLedger } from './schedules/memory.ts';
+import { memoryPublisher, memoryTasks, virtualClock } from './testing/index.ts';
+
+const START = Date.UTC(2030, 0, 1);
+const RETURN_TOPIC = 'projects/p/topics/return';
+const SOURCE = 'projects/p/subscriptions/in';
+const iso = (offsetMs: number) => new Date(START + offsetMs).toISOString();
+const numbered = (sequence: number) => ({ sequenceKey: 's', sequence: String(sequence), fencingToken: '1' });
+
+function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () => ack() }: any = {}) {
+  const clock = virtualClock(START);
+  const [ledger, queue, payloads] = [
+    memoryLedger({ clock }),
+    memoryTasks({ clock }),
+    memoryPayloads({ clock }),
+  ];
+  const [returns, publisher] = [memoryPublisher(), memoryPublisher()];
+  const options = { clock, topic: RETURN_TOPIC, payloads };
+  const started: string[] = [];
+  const handler = guarded(
+    (message, context) => {
+      started.push(message.data.toString().trim());
+      return handle(message, context);
+    },
+    {
+      publisher,
+      deadLetterTopic: 'dead',
+      returnSubscription: 'return',
+      debounce: debounce(queue, { ...options, ledger, key, wait: '10s', maxWait: '1m' }),
+      retryLater: retryLater(queue, options),
+      ...stages(clock),
+    },
+  );
+  const fire = republish(
+    { publisher: returns, queue, deadLetters: deadLettering(publisher, 'dead') },
+    { allowedTopics: [RETURN_TOPIC], ledger, payloads, clock, log: silent },
+  );
+  queue.dispatchTo(({ body, scheduleTimeMs }) => fire({ body, etaMs: scheduleTimeMs }));
+  let ids = 100;
+  const deliver = (parts: Pick<Message, 'attributes' | 'subscription'> & { data: Uint8Array }) =>
+    handler(
+      { ...parts, data: Buffer.from(parts.data), id: String((ids += 1)), publishTime: new Date(clock.now()) },
+      contextFor(clock, {
+        consumer: 'search',
+        source: SOURCE,
+        deadline: clock.monotonic() + 600_000,
+        log: silent,
+      }),
+    );
+  const comeBack = ({ data, attributes }: { data: Uint8Array; attributes: Message['attributes'] }) =>
+    deliver({ data, attributes, subscription: 'return' });
+  const takeReturns = async (ms = 11_000) => {
+    const before = returns.published.length;
+    await clock.advance(ms);
+    return returns.published.slice(before);
+  };
+  return {
+    clock,
+    queue,
+    started,
+    publisher,
+    comeBack,
+    takeReturns,
+    async arrive(text: string, attributes = {}) {
+      await clock.advance(1);
+      return deliver({
+        data: Buffer.from(text),
+        attributes: { key: 'k', ...attributes },
+        subscription: SOURCE,
+      });
+    },
+    async endBurst() {
+      for (const message of await takeReturns()) await clock.until(comeBack(message));
+    },
+  };
+}
+
+const withLatest = (key: string, version: string) => (clock: ReturnType<typeof virtualClock>) => ({
+  latest: latest(memoryLatest({ clock }), { key, version, clock }),
+});
+
+test('the highest version wins a burst, and a higher one that was published earlier starts the next', async () => {
+  const { arrive, endBurst, started } = setUp({ stages: withLatest('attribute:key', 'attribute:v') });
+  for (const v of ['2', '1']) await arrive(`v${v}`, { v });
+  await endBurst();
+  await arrive('v3', { v: '3', originPublishTime: iso(-60_000) });
+  await endBurst();
+  assert.deepEqual(started, ['v2', 'v3']);
+});
+
+test('a message without a version is dead-lettered and does not replace a burst', async () => {
+  const { arrive, endBurst, started } = setUp({ stages: withLatest('attribute:key', 'attribute:v') });
+  await arrive('valid', { v: '1' });
+  assert.equal((await arrive('invalid')).kind, 'deadLetter');
+  await endBurst();
+  assert.deepEqual(started, ['valid']);
+});
+
+test('a copy does not replace a burst, even if its original arrived late and never ran', async () => {
+  const { arrive, endBurst, started } = setUp();
+  await arrive('B', { dedupId: 'b' });
+  await arrive('A', { dedupId: 'a', originPublishTime: iso(-1) });
+  await arrive('A', { dedupId: 'a' });
+  await endBurst();
+  assert.deepEqual(started, ['B']);
+});
+
+test(`a copy is recognized among ${MAX_SEEN} messages of its key`, async () => {
+  const { arrive, endBurst, started } = setUp();
+  for (let n = 1; n <= MAX_SEEN; n += 1) await arrive(`${n}`, { dedupId: `${n}` });
+  await arrive('1', { dedupId: '1' });
+  await endBurst();
+  assert.deepEqual(started, [`${MAX_SEEN}`]);
+});
+
+test('a dead letter that is published to the source topic again is not taken for a copy', async () => {
+  const { arrive, takeReturns, endBurst, started } = setUp();
+  await arrive('A', { dedupId: 'a' });
+  const [burst] = await takeReturns();
+  await arrive('A', burst?.attributes);
+  await endBurst();
+  assert.deepEqual(started, ['A']);
+});
+
+test('a newer burst waits for the running one, and an older burst is dropped', async () => {
+  const events: string[] = [];
+  const world = setUp({
+    async handle({ data }: Message) {
+      events.push(`start ${data}`);
+      await sleep(world.clock, 5_000);
+      events.push(`end ${data}`);
+      return ack();
+    },
+  });
+  const bursts = [];
+  for (const text of ['1', '2', '3']) {
+    await world.arrive(text);
+    bursts.push(...(await world.takeReturns()));
+  }
+  const outcomes = await world.clock.until(Promise.all([1, 2, 0].map((n) => world.comeBack(bursts[n]!))));
+  assert.deepEqual(events, ['start 2', 'end 2', 'start 3', 'end 3']);
+  assert.deepEqual(outcomes.at(-1), ack('stale'));
+});
+
+test('a rescheduled burst does not run after a newer one', async () => {
+  const handle = async ({ data }: Message) =>
+    data.toString() === 'old' ? retry(new Error('busy'), '1m') : ack();
+  const { arrive, endBurst, takeReturns, comeBack, started } = setUp({ handle });
+  for (const text of ['old', 'new']) {
+    await arrive(text);
+    await endBurst();
+  }
+  const [retried] = await takeReturns(60_000);
+  assert.deepEqual(await comeBack(retried!), ack('stale'));
+  assert.deepEqual(started, ['old', 'new']);
+});
+
+test('a burst of an older release does not hide a message that was published before it was due', async () => {
+  const { arrive, endBurst, comeBack, clock, started } = setUp();
+  await clock.advance(10_000);
+  const attributes = { key: 'k', originPublishTime: iso(0), deliveredAfter: iso(10_000) };
+  await comeBack({ data: Buffer.from('old'), attributes });
+  await arrive('new', { originPublishTime: iso(9_000) });
+  await endBurst();
+  assert.deepEqual(started, ['old', 'new']);
+});
+
+for (const padding of [0, 200_000]) {
+  test(`the order of a stream wins over publish times, with ${padding} bytes of padding`, async () => {
+    const { arrive, takeReturns, comeBack, started } = setUp();
+    for (const sequence of [1, 2]) {
+      const attributes = { ...numbered(sequence), originPublishTime: iso(-1_000 * sequence) };
+      await arrive(String(sequence).padEnd(padding), attributes);
+      const [burst] = await takeReturns();
+      assert.equal(burst?.attributes['sequence'], undefined);
+      await comeBack(burst!);
+    }
+    assert.deepEqual(started, ['1', '2']);
+  });
+}
+
+test('a stream that starts again is not dropped as older', async () => {
+  const { arrive, endBurst, started } = setUp();
+  for (const sequence of [7, 1]) {
+    await arrive(String(sequence), numbered(sequence));
+    await endBurst();
+  }
+  assert.deepEqual(started, ['7', '1']);
+});
+
+test('the sequence attributes stay if a selector reads them', async () => {
+  const key = 'attribute:sequenceKey';
+  const { arrive, endBurst, started } = setUp({ key, stages: withLatest(key, 'attribute:sequence') });
+  for (const sequence of [2, 1]) await arrive(String(sequence), numbered(sequence));
+  await endBurst();
+  assert.deepEqual(started, ['2']);
+});
+
+test('debounce does not make an expired message young, and its wait does not age one', async () => {
+  const { arrive, endBurst, started, publisher } = setUp({
+    stages: () => ({ expire: expire({ after: '5s' }) }),
+  });
+  await arrive('old', { key: 'a', originPublishTime: iso(-60_000) });
+  await arrive('fresh', { key: 'b' });
+  await endBurst();
+  assert.deepEqual(started, ['fresh']);
+  assert.deepEqual(
+    publisher.published.map(({ attributes }) => attributes['deadLetterReason']),
+    ['EXPIRED'],
+  );
+});
+
+test('a function passes on the due time and the first ID of an overdue message', async () => {
+  const { clock, queue, publisher } = setUp();
+  const later = delay(queue, { clock, topic: RETURN_TOPIC });
+  const handler = guarded(forward('out'), { publisher, deadLetterTopic: 'dead', later });
+  const context = contextFor(clock, { consumer: 'timer', source: SOURCE, log: silent });
+  const message = (id: string, offsetMs: number, attributes = {}) => ({
+    id,
+    data: Buffer.from(id),
+    attributes: { dedupId: id, ...attributes },
+    publishTime: new Date(START + offsetMs),
+  });
+  await handler(message('8', 0), context);
+  await handler(message('7', -660_000, { delay: '10m' }), context);
+  const { deliveredAfter, originMessageId } = publisher.published[1]?.attributes ?? {};
+  assert.deepEqual([deliveredAfter, originMessageId], [iso(-60_000), '7']);
+});
