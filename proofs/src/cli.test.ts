@@ -14,7 +14,7 @@ import { readCommandLine } from '../../shared/src/fixtures/command-line.ts';
 import { runStreams } from '../../shared/src/cli/run-streams.ts';
 import { CommandLineError } from '../../shared/src/cli/usage.ts';
 import { PermanentError } from '../../shared/src/core/errors.ts';
-import { compose } from '../../shared/src/core/handler.ts';
+import { compose } from '../../shared/src/core/compose.ts';
 import { silent } from '../../shared/src/core/log.ts';
 import type { Message } from '../../shared/src/core/message.ts';
 import { deadLetter } from '../../shared/src/core/outcome.ts';

@@ -7,7 +7,8 @@
  */
 import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from './core/attributes.ts';
 import { textOf } from './core/errors.ts';
-import { compose, type Handler, type Middleware } from './core/handler.ts';
+import { compose } from './core/compose.ts';
+import type { Handler, Middleware } from './core/handler.ts';
 import type { Message } from './core/message.ts';
 import { ack } from './core/outcome.ts';
 import { isResentAs, withoutArrivalRequest } from './core/resent.ts';

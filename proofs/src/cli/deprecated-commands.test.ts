@@ -11,7 +11,7 @@ import { readCommandLine } from '../../../shared/src/fixtures/command-line.ts';
 import { runStreams } from '../../../shared/src/cli/run-streams.ts';
 import { outputOf } from '../../../shared/src/cli/usage.ts';
 import { PermanentError } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { firestoreStreams } from '../../../shared/src/order/firestore/index.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';

@@ -8,7 +8,8 @@ import { startFirestore, systemClock as serverClock } from 'pubsub-guarantees-em
 import { systemClock } from '../../../shared/src/core/clock.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { firestoreClaims } from '../../../shared/src/dedup/firestore/index.ts';
-import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Context } from '../../../shared/src/core/handler.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { latest } from '../../../shared/src/policies/latest.ts';
 import { firestoreLatest } from '../../../shared/src/policies/firestore.ts';

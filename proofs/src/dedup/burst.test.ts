@@ -4,7 +4,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { Redis } from 'ioredis';
 import { startFirestore, systemClock as systemTime } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/core/clock.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { codeOf } from '../../../shared/src/core/errors.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';

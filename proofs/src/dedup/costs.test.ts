@@ -11,7 +11,7 @@ import { type DocumentData, Firestore, Timestamp } from '@google-cloud/firestore
 import { Redis } from 'ioredis';
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/core/clock.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';

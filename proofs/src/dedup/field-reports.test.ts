@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { freePort } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/core/clock.ts';
 import { codeOf } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';
 import { claimed, request } from '../../../shared/src/contracts/dedup/store.ts';

@@ -5,7 +5,7 @@ import { Firestore, Timestamp, type Transaction } from '@google-cloud/firestore'
 import { createFaults, startFirestore, until } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/core/clock.ts';
 import { codeOf } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { memoryPublisher } from '../../../shared/src/testing/index.ts';
 import { claimStoreContract } from '../../../shared/src/contracts/dedup/store.ts';

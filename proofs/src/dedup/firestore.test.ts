@@ -5,7 +5,7 @@ import { type DocumentData, FieldValue, Firestore, Timestamp } from '@google-clo
 import { freePort, startFirestore, turnsDuring } from 'pubsub-guarantees-emulator';
 import { systemClock } from '../../../shared/src/core/clock.ts';
 import { codeOf, storeUnavailable } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { claimed, claimStoreContract, request } from '../../../shared/src/contracts/dedup/store.ts';

@@ -5,7 +5,7 @@
  */
 import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
 import { PermanentError, storeUnavailable } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack, deadLetter, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { relay } from '../../../shared/src/outbox/relay.ts';

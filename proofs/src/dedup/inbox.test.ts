@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';
 import { codeOf, PermanentError, storeUnavailable, TransientError } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack, deadLetter, type Outcome } from '../../../shared/src/core/outcome.ts';
 import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 import { memoryPublisher, virtualClock } from '../../../shared/src/testing/index.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { momentOf, sleep } from '../../../shared/src/core/clock.ts';
 import { codeOf, storeUnavailable } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';

@@ -4,7 +4,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { systemClock } from '../../../shared/src/core/clock.ts';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import type { ClaimStore } from '../../../shared/src/dedup/claim-store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';

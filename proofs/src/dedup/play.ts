@@ -7,7 +7,8 @@
  */
 import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
 import { codeOf, storeUnavailable } from '../../../shared/src/core/errors.ts';
-import { compose, type Handler, type Middleware } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler, Middleware } from '../../../shared/src/core/handler.ts';
 import type { Message } from '../../../shared/src/core/message.ts';
 import { type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/index.ts';

@@ -14,7 +14,7 @@ import {
   type PostgresTransaction,
 } from '../../../shared/src/dedup/postgres-inbox/index.ts';
 import { codeOf } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { memoryPublisher, virtualClock } from '../../../shared/src/testing/index.ts';

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { systemClock } from '../../../shared/src/core/clock.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { claimed, claimStoreContract, request } from '../../../shared/src/contracts/dedup/store.ts';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';

@@ -11,7 +11,7 @@ import { contextFor } from '../../../shared/src/core/context.ts';
 import { operationsOf } from '../../../shared/src/desk/actions/streams.ts';
 import { type Desk, functionOf } from '../../../shared/src/desk/core/desk.ts';
 import { PermanentError } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import type { JobViews } from '../../../shared/src/jobs/job-views.ts';
 import { jobs } from '../../../shared/src/jobs/jobs.ts';
 import { memoryJobs } from '../../../shared/src/jobs/memory/index.ts';

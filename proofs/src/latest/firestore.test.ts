@@ -7,7 +7,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { startStack } from 'pubsub-guarantees-emulator';
 import { aRecord, latestStoreContract } from '../../../shared/src/contracts/latest/store.ts';
 import { systemClock } from '../../../shared/src/core/clock.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { collectionsOf } from '../../../shared/src/desk/diagnosis/checks/stores.ts';

@@ -1,7 +1,8 @@
 /** Plays a schedule on virtual time. As in Pub/Sub, a message is redelivered until it is acknowledged. */
 import { sleep } from '../../../shared/src/core/clock.ts';
 import { storeUnavailable } from '../../../shared/src/core/errors.ts';
-import { compose, type Handler, type Middleware } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler, Middleware } from '../../../shared/src/core/handler.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { aContext, aMessage } from '../../../shared/src/fixtures/deliveries.ts';
 import { type LatestOptions, latest } from '../../../shared/src/policies/latest.ts';

@@ -4,7 +4,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { streamWorkers } from '../../../shared/src/order/in-order.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, CONSUMER, kindOf, messageOf } from './bench.ts';
 import { contextFor } from './schedule.ts';

@@ -3,7 +3,8 @@
  * message that is early. And a subscription that delivers what is outstanding in random order.
  */
 import { TransientError } from '../../../shared/src/core/errors.ts';
-import { compose, type Middleware } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Middleware } from '../../../shared/src/core/handler.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { CONSUMER, messageOf } from './bench.ts';

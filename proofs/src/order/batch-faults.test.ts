@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../../shared/src/core/clock.ts';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { ack, type Outcome, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { bench, CONSUMER, kindOf, LEASE_MS, messageOf, type Worker } from './bench.ts';

@@ -3,7 +3,8 @@
  */
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { codeOf } from '../../../shared/src/core/errors.ts';
-import { compose, type Context, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Context, Handler } from '../../../shared/src/core/handler.ts';
 import type { Log } from '../../../shared/src/core/log.ts';
 import type { Message } from '../../../shared/src/core/message.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';

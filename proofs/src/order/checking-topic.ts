@@ -3,7 +3,8 @@
  * ordering key, no gap, a live lease, and nothing after a request that is unanswered or has failed.
  */
 import { PermanentError, TransientError } from '../../../shared/src/core/errors.ts';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { isSkipped } from '../../../shared/src/order/stream-state.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { systemClock } from '../../../shared/src/core/clock.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { onLocalStack } from '../servers/firestore-servers.ts';

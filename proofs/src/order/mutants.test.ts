@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { ack, retry } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery } from '../../../shared/src/order/in-order.ts';
 import { refusingGate, deliverAll } from './baseline.ts';

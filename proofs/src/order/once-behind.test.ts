@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { dedup } from '../../../shared/src/dedup/dedup.ts';
 import { memoryClaims } from '../../../shared/src/dedup/memory.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import type { Mutation } from './mutation.ts';
 import type { Schedule } from './schedule.ts';
 import { checkPromises } from './promises.ts';

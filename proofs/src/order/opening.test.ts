@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Context } from '../../../shared/src/core/handler.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { onLocalStack } from '../servers/firestore-servers.ts';

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { virtualClock } from '../../../shared/src/testing/virtual-clock.ts';
 import { newProgress } from '../../../shared/src/order/batch.ts';

@@ -3,7 +3,8 @@
  */
 import { appendFileSync } from 'node:fs';
 import { Firestore } from '@google-cloud/firestore';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import type * as Stores from '../../../shared/src/order/firestore/index.ts';

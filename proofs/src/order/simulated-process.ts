@@ -3,7 +3,8 @@
  * Once it has died nothing that it waits for is ever answered.
  */
 import type { VirtualClock } from '../../../shared/src/testing/virtual-clock.ts';
-import { compose, type Context } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Context } from '../../../shared/src/core/handler.ts';
 import type { Outcome } from '../../../shared/src/core/outcome.ts';
 import type { PayloadStore } from '../../../shared/src/payload/payload-store.ts';
 import { type OrderedDelivery, orderedDelivery } from '../../../shared/src/order/in-order.ts';

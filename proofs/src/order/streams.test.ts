@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConfigError, storeUnavailable } from '../../../shared/src/core/errors.ts';
-import { compose } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
 import { ack, type Outcome } from '../../../shared/src/core/outcome.ts';
 import { orderedDelivery, streamWorkers } from '../../../shared/src/order/in-order.ts';
 import { streamPolicy } from '../../../shared/src/order/options.ts';

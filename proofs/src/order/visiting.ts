@@ -2,7 +2,8 @@
  * Sweeps and wake-ups over a memory store with a visit in a few lines, for tests of what they find and decide: it runs the held
  * messages behind `last`, as far as they follow each other.
  */
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import type { Log } from '../../../shared/src/core/log.ts';
 import { ack } from '../../../shared/src/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '../../../shared/src/testing/virtual-clock.ts';

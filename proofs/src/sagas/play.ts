@@ -11,7 +11,8 @@ import { memoryInboxDocuments, type MemoryTransaction } from '../../../shared/sr
 import type { InboxHandler } from '../../../shared/src/dedup/inbox/run.ts';
 import { codeOf, storeUnavailable, textOf } from '../../../shared/src/core/errors.ts';
 import { contextFor } from '../../../shared/src/core/context.ts';
-import { compose, type Handler } from '../../../shared/src/core/handler.ts';
+import { compose } from '../../../shared/src/core/compose.ts';
+import type { Handler } from '../../../shared/src/core/handler.ts';
 import { silent } from '../../../shared/src/core/log.ts';
 import type { Message, OutgoingMessage } from '../../../shared/src/core/message.ts';
 import { type Outcome, retry } from '../../../shared/src/core/outcome.ts';

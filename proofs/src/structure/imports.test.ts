@@ -9,8 +9,28 @@ const ROOT = join(import.meta.dirname, '../../..');
 
 /** The entries of shared/src, lowest layer first. A file may import from its own layer and from lower layers. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  basics: ['core', 'async', 'input', 'environment', 'telemetry', 'google', 'firestore', 'postgres', 'orm'],
-  mechanisms: ['attributes', 'body-schema.ts', 'dead-letter', 'payload', 'publish', 'receive', 'tasks'],
+  basics: [
+    'core',
+    'async',
+    'config',
+    'input',
+    'environment',
+    'telemetry',
+    'google',
+    'firestore',
+    'postgres',
+    'orm',
+  ],
+  mechanisms: [
+    'attributes',
+    'body-schema.ts',
+    'dead-letter',
+    'payload',
+    'publish',
+    'receive',
+    'stages.ts',
+    'tasks',
+  ],
   capabilities: ['dedup', 'delay', 'jobs', 'order', 'outbox', 'sagas', 'schedules', 'sequence'],
   policies: ['policies'],
   composition: ['guarded.ts', 'app', 'index.ts', 'desk', 'upgrade', 'cli', 'cli.ts', 'testing'],

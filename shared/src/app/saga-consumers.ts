@@ -1,7 +1,8 @@
 /** Runs orchestrators and participants as ordinary subscribers. */
 import { POLICY_NAMES } from '../config/index.ts';
 import { refused, refusedAs } from '../core/errors.ts';
-import { compose, type Handler, type Middleware } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Handler, Middleware } from '../core/handler.ts';
 import { isObject } from '../core/options.ts';
 import { ack } from '../core/outcome.ts';
 import { guarded } from '../guarded.ts';

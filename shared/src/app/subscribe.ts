@@ -2,7 +2,8 @@
 import { type BodySchema, parseBody, standardSchema, validateBody } from '../body-schema.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
-import { compose, type Context, type Handler, type SweepContext } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Context, Handler, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, durationFrom, objectOf, oneOf, whole } from '../core/options.ts';
 import { ack, deadLetter, isOutcome, type Outcome } from '../core/outcome.ts';

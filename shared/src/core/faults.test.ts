@@ -17,7 +17,7 @@ import {
 } from './errors.ts';
 import { statusOf } from './faults.ts';
 import { contextFor } from './context.ts';
-import { compose } from './handler.ts';
+import { compose } from './compose.ts';
 import { retry } from './outcome.ts';
 import { failureOf } from '../order/failure.ts';
 import { orderedDelivery } from '../order/in-order.ts';

@@ -1,15 +1,7 @@
-/**
- * The handler, context and middleware types, and `compose`.
- *
- * `compose` catches errors between all layers, so a middleware always receives an outcome. An exception can therefore
- * never bypass a middleware that holds a lease.
- */
-import { PermanentError, TransientError } from './errors.ts';
+/** The handler, context and middleware types. */
 import type { Log } from './log.ts';
 import type { Message } from './message.ts';
-import { isOutcome, type Outcome, outcomeOf } from './outcome.ts';
-import { callable, listOf } from './options.ts';
-import { inheriting } from './traits.ts';
+import type { Outcome } from './outcome.ts';
 
 /** Information about the current delivery, passed to a handler with the message. */
 export type Context = Readonly<{
@@ -56,42 +48,3 @@ export type SweepContext = Omit<Context, 'source' | 'fencingToken' | 'possibleDu
 export type Handler = (message: Message, context: Context) => Promise<Outcome>;
 /** A function that wraps a handler, such as `dedup(claims)`. Combine middleware with `guarded` or `compose`. */
 export type Middleware = (next: Handler) => Handler;
-
-/**
- * Wraps a handler in middleware, listed from outermost to innermost. Prefer `guarded` unless you need your own order.
- * Throws ConfigError if the handler or a middleware is not a function, or if a middleware does not return one.
- *
- * @example
- * compose(async (message) => ack(), [deadLettering(publisher, 'dead'), dedup(claims)]);
- */
-export function compose(handler: Handler, middleware: readonly Middleware[]): Handler {
-  callable('handler', handler);
-  listOf(callable, 'an array of middleware, outermost first')('middleware', middleware);
-  return middleware.reduceRight<Handler>((next, wrap) => caught(made(wrap(next)), next), caught(handler));
-}
-
-/** A common mistake is `compose(handler, [dedup])` in place of `[dedup(claims)]`. */
-function made(handler: Handler): Handler {
-  callable('The return value of a middleware', handler);
-  return handler;
-}
-
-const caught = (handler: Handler, ...inner: readonly Handler[]): Handler =>
-  inheriting(catching(handler), handler, ...inner);
-
-function catching(handler: Handler): Handler {
-  return async (message, context) => {
-    try {
-      const outcome: unknown = await handler(message, context);
-      return isOutcome(outcome) ? outcome : outcomeOf(noOutcome(outcome, context.isLastTry === true));
-    } catch (error) {
-      return outcomeOf(error);
-    }
-  };
-}
-
-/** A handler in JavaScript that forgets its `return` must not count as done. */
-export function noOutcome(value: unknown, isLastTry: boolean): TransientError | PermanentError {
-  const text = `The handler returned ${value === null ? 'null' : typeof value}. Expected: an outcome, for example ack().`;
-  return isLastTry ? new PermanentError('NO_OUTCOME', text) : new TransientError('NO_OUTCOME', text);
-}

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { PermanentError, type TransientError } from '../core/errors.ts';
-import { compose, type Context, type Handler } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Context, Handler } from '../core/handler.ts';
 import { silent } from '../core/log.ts';
 import { type Attributes, checkOutgoing, type Message, type OutgoingMessage } from '../core/message.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
-import { compose, type Context } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Context } from '../core/handler.ts';
 import { silent } from '../core/log.ts';
 import { ack, type Outcome } from '../core/outcome.ts';
 import type { Duration } from '../core/duration.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compose, type Context } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Context } from '../core/handler.ts';
 import { silent } from '../core/log.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { ack } from '../core/outcome.ts';

@@ -8,7 +8,8 @@
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { codeOf, isOutage, PermanentError, textOf } from '../core/errors.ts';
-import { compose, type Context, type Handler } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { cutText } from '../dead-letter/cut-text.ts';
 import { askedPauseMs, deadLetter, type Outcome } from '../core/outcome.ts';

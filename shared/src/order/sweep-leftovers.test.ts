@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { contextFor } from '../core/context.ts';
-import { compose } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
 import { ack } from '../core/outcome.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { orderedDelivery } from './in-order.ts';

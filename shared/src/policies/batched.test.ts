@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PermanentError, TransientError } from '../core/errors.ts';
-import { compose, type Handler } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Handler } from '../core/handler.ts';
 import { silent } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';

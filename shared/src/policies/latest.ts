@@ -21,7 +21,7 @@ import { parseSelector, readSelector, type Selector, selectorFailed } from './se
 import { type VersionAnswer, type VersionClaim, versionClaim } from './latest/claims.ts';
 import { type LatestStore, latestRecordId } from './latest/store.ts';
 import { parseVersion, VERSION_FORMAT } from './latest/version.ts';
-import { Waiters } from './waiters.ts';
+import { Waiters } from '../async/waiters.ts';
 
 export type LatestOptions = Readonly<{
   /** Selects the entity that a message describes, for example `body:/id`. */

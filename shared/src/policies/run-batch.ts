@@ -3,7 +3,8 @@
  * fail together again, and all become dead letters because of one.
  */
 import { isOutage, refused } from '../core/errors.ts';
-import { type Context, noOutcome, type SweepContext } from '../core/handler.ts';
+import { noOutcome } from '../core/compose.ts';
+import type { Context, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { askedPauseOf, isOutcome, type Outcome, retry } from '../core/outcome.ts';
 

@@ -5,7 +5,7 @@ import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { delay } from '../delay/delay.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { decodeDelayed } from '../tasks/task-body.ts';
-import { compose } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
 import { silent } from '../core/log.ts';
 import { forward } from '../publish/forward.ts';
 import { publishing } from '../publish/publishing.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PermanentError } from '../core/errors.ts';
 import { aContext } from '../fixtures/deliveries.ts';
-import { compose } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { commandMessage, type Sending } from './messages.ts';
 import { outsideParticipant, type OutsideStep, voided } from './outside-participant.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Clock } from '../../core/clock.ts';
 import { codeOf, PermanentError } from '../../core/errors.ts';
-import { compose } from '../../core/handler.ts';
+import { compose } from '../../core/compose.ts';
 import { ack, deadLetter, type Outcome, retry } from '../../core/outcome.ts';
 import { memoryPublisher } from '../../testing/index.ts';
 import { claimed, request } from './store.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
-import { compose } from '../../core/handler.ts';
+import { compose } from '../../core/compose.ts';
 import { defineSaga } from '../../sagas/definition.ts';
 import { isParked, problemsOf } from '../../sagas/instance.ts';
 import { orchestrator } from '../../sagas/orchestrator.ts';

@@ -7,7 +7,8 @@
  */
 import type { Clock, Moment } from '../../core/clock.ts';
 import { countsAsAttempt, leaseLost, textOf, TransientError } from '../../core/errors.ts';
-import { type Context, noOutcome } from '../../core/handler.ts';
+import { noOutcome } from '../../core/compose.ts';
+import type { Context } from '../../core/handler.ts';
 import type { Message } from '../../core/message.ts';
 import { ack, isOutcome, type Outcome, outcomeOf, retry } from '../../core/outcome.ts';
 import type { Row } from '../../outbox/rows.ts';

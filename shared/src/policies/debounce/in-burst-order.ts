@@ -12,7 +12,7 @@ import { holdLease } from '../../dedup/lease.ts';
 import { endBurst, renewBurst, startBurst, startedRef } from '../../schedules/burst.ts';
 import { entryId } from '../../schedules/entry.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
-import { Waiters } from '../waiters.ts';
+import { Waiters } from '../../async/waiters.ts';
 import { positionRangeOf } from './arrival.ts';
 
 const LEASE_MS = 30_000;

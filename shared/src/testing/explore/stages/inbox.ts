@@ -11,7 +11,8 @@ import {
   type MemoryTransaction,
 } from '../../../dedup/inbox/memory.ts';
 import type { InboxHandler } from '../../../dedup/inbox/run.ts';
-import { compose, type Handler } from '../../../core/handler.ts';
+import { compose } from '../../../core/compose.ts';
+import type { Handler } from '../../../core/handler.ts';
 import { silent } from '../../../core/log.ts';
 import type { Network } from '../../../outbox/memory/table.ts';
 import { relay } from '../../../outbox/relay.ts';

@@ -4,7 +4,7 @@
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import { storeUnavailable } from '../../../core/errors.ts';
-import { compose } from '../../../core/handler.ts';
+import { compose } from '../../../core/compose.ts';
 import { enqueueing } from '../../../jobs/enqueueing.ts';
 import type { NewJob } from '../../../jobs/job.ts';
 import type { Exchange, ExchangeAnswer, JobStore } from '../../../jobs/job-store.ts';

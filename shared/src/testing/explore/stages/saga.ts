@@ -5,7 +5,8 @@
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import type { MemoryTransaction } from '../../../dedup/inbox/memory.ts';
 import { refusedAs } from '../../../core/errors.ts';
-import { compose, type Handler } from '../../../core/handler.ts';
+import { compose } from '../../../core/compose.ts';
+import type { Handler } from '../../../core/handler.ts';
 import type { Message } from '../../../core/message.ts';
 import { checkOptions, isObject, listOf, required } from '../../../core/options.ts';
 import { publishing } from '../../../publish/publishing.ts';

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { PermanentError } from './errors.ts';
-import { compose, type Context, type Handler, type Middleware } from './handler.ts';
+import { compose } from './compose.ts';
+import type { Context, Handler, Middleware } from './handler.ts';
 import { silent } from './log.ts';
 import type { Message } from './message.ts';
 import { ack, type Outcome } from './outcome.ts';

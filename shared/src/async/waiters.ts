@@ -1,4 +1,4 @@
-import { pauseAfter } from '../async/backoff.ts';
+import { pauseAfter } from './backoff.ts';
 import { type Clock, type Moment, momentOf, sleep } from '../core/clock.ts';
 
 const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };

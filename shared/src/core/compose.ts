@@ -1,0 +1,48 @@
+/**
+ * `compose` catches errors between all layers, so a middleware always receives an outcome. An exception can therefore
+ * never bypass a middleware that holds a lease.
+ */
+import { PermanentError, TransientError } from './errors.ts';
+import type { Handler, Middleware } from './handler.ts';
+import { callable, listOf } from './options.ts';
+import { isOutcome, outcomeOf } from './outcome.ts';
+import { inheriting } from './traits.ts';
+
+/**
+ * Wraps a handler in middleware, listed from outermost to innermost. Prefer `guarded` unless you need your own order.
+ * Throws ConfigError if the handler or a middleware is not a function, or if a middleware does not return one.
+ *
+ * @example
+ * compose(async (message) => ack(), [deadLettering(publisher, 'dead'), dedup(claims)]);
+ */
+export function compose(handler: Handler, middleware: readonly Middleware[]): Handler {
+  callable('handler', handler);
+  listOf(callable, 'an array of middleware, outermost first')('middleware', middleware);
+  return middleware.reduceRight<Handler>((next, wrap) => caught(made(wrap(next)), next), caught(handler));
+}
+
+/** A common mistake is `compose(handler, [dedup])` in place of `[dedup(claims)]`. */
+function made(handler: Handler): Handler {
+  callable('The return value of a middleware', handler);
+  return handler;
+}
+
+const caught = (handler: Handler, ...inner: readonly Handler[]): Handler =>
+  inheriting(catching(handler), handler, ...inner);
+
+function catching(handler: Handler): Handler {
+  return async (message, context) => {
+    try {
+      const outcome: unknown = await handler(message, context);
+      return isOutcome(outcome) ? outcome : outcomeOf(noOutcome(outcome, context.isLastTry === true));
+    } catch (error) {
+      return outcomeOf(error);
+    }
+  };
+}
+
+/** A handler in JavaScript that forgets its `return` must not count as done. */
+export function noOutcome(value: unknown, isLastTry: boolean): TransientError | PermanentError {
+  const text = `The handler returned ${value === null ? 'null' : typeof value}. Expected: an outcome, for example ack().`;
+  return isLastTry ? new PermanentError('NO_OUTCOME', text) : new TransientError('NO_OUTCOME', text);
+}
