@@ -56,6 +56,14 @@ export const WARNINGS: readonly Rule[] = [
       'waits forever for the sequence number of a message that expires in the function. Move expire to the subscriber',
   },
   {
+    keys: ['debounce'],
+    when: ['upstream.kind=fifo', 'upstream.kind=pipeline'],
+    all: ['upstream.expire'],
+    unless: ['latest'],
+    reason:
+      'can drop a message that expires in the function, because Desk retries it without its sequence number. Move expire to the subscriber',
+  },
+  {
     keys: ['latest'],
     when: ['upstream.debounce'],
     reason:
