@@ -33,7 +33,7 @@ export type Traffic = Readonly<{
 }>;
 
 const CHANGES = 6;
-const GAPS_MS = [0, 0, 0, 50, 2_000, 8_000, 25_000];
+const GAPS_MS = [0, 0, 0, 50, 2_000, 8_000, 25_000, 60_000];
 const COPY_AFTER_MS = [0, 1_000, 5_000, 30_000];
 const DELAYS_MS = [0, 0, 5_000, 40_000, 150_000];
 const FAILURES: readonly Failure[] = ['throws', 'asks for a later retry', 'fails permanently'];

@@ -25,6 +25,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'proofs/src/jobs/{interruptions,limits,recurring,schedules}.test.ts',
     'proofs/src/{order/streams,order/killers,outbox/starving,sagas/programs}.test.ts',
     'proofs/src/dedup/{inbox,row}-schedules.test.ts',
+    'proofs/src/combinations/schedules.test.ts',
   ],
   conformance: ['proofs/src/emulator/conformance/*/suite.test.ts'],
   examples: [

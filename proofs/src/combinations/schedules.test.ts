@@ -1,0 +1,51 @@
+/**
+ * Every combination of options that the config model accepts without a warning, in a few random schedules each.
+ * `TEST_COMBINATIONS` sets the number of schedules for each case, and cli.ts lists all failing cases of a longer run.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { searchInThreads } from '../engine/search.ts';
+import { generateCases } from './cases.ts';
+
+const SEARCH = new URL('./search.ts', import.meta.url).href;
+const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 2);
+
+/** A sample that misses one of these has stopped exercising a route. */
+const EXPECTED_FACTS = [
+  'acked: duplicate',
+  'acked: expired',
+  'acked: held',
+  'acked: scheduled',
+  'acked: stale',
+  'dead letter: EXPIRED',
+  'dead letter: MAX_DELIVERY_ATTEMPTS',
+  'dead letter: REJECTED',
+  'failed: asks for a later retry',
+  'fault: change schedule: crash when after',
+  'fault: publish: reply lost',
+  'nacked: process is dead',
+  'predicted: duplicate',
+  'predicted: replaced',
+  'resent: runs',
+  'resent: unknown',
+  'resent: unordered',
+];
+
+test('only the cases that the config model rejects or warns about are skipped', () => {
+  const { accepted, warned, rejected } = generateCases();
+  const counts = { accepted: accepted.length, warned: warned.length, rejected: rejected.length };
+  assert.deepEqual(counts, { accepted: 629, warned: 106, rejected: 25 });
+  assert.deepEqual(
+    rejected.filter((error) => !error.includes('cannot be combined with')),
+    [],
+  );
+});
+
+test('every accepted pair and chain keeps its promises in random schedules', async () => {
+  const { failure, deaths: counts } = await searchInThreads(SEARCH, { seed: 0, numRuns: SCHEDULES });
+  if (failure !== undefined) assert.fail(failure);
+  assert.deepEqual(
+    EXPECTED_FACTS.filter((fact) => counts[fact] === undefined),
+    [],
+  );
+});
