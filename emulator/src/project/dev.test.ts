@@ -206,7 +206,7 @@ subscribers:
     debounce: { key: body:/user, wait: 1s, maxWait: 5s }
 `;
   const script = `
-    import { guarantees } from ${JSON.stringify(import.meta.resolve('pubsub-guarantees/app'))};
+    import { guarantees } from ${JSON.stringify(new URL('../../../shared/src/app/index.ts', import.meta.url))};
     const warn = (text, { event }) => console.log(event, text);
     const app = guarantees({ log: { info() {}, warn, error: warn } });
     for (const name of ['ordered', 'search']) app.subscribe(name, () => {});

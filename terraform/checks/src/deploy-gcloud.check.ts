@@ -109,6 +109,16 @@ test('kind, target, republisher, region, database and prefix are compared too', 
   }
 });
 
+test('a dry run prints the warnings of a file', async (t) => {
+  const [project] = await withFakeGcloud(t);
+  const config = `${PLACE}functions:
+  settle: { kind: delay, from: edits, to: settled, debounce: { key: body:/id, wait: 1s, maxWait: 5s } }
+  newest: { kind: dedup, from: settled, to: current, latest: { key: body:/id, version: body:/n } }
+`;
+  const { output } = await project.deploy(config, DRY_RUN, { CLOUDSDK_AUTH_ACCESS_TOKEN: '' });
+  assert.match(output, /warning: Behind settle, latest of newest .*Dry run/s);
+});
+
 test('only subscriptions tie a file to its project and region', async (t) => {
   const [project, list, state] = await withFakeGcloud(t);
   const config = `${PLACE}functions:\n  ledger: { kind: fifo, from: orders, to: ordered, maxInstances: 3 }\n`;
