@@ -137,6 +137,18 @@ test('a dead letter that is published to the source topic again is not taken for
   assert.deepEqual(started, ['A']);
 });
 
+test('a late copy of an older message does not start a burst when Desk retries it', async () => {
+  const { arrive, takeReturns, endBurst, started } = setUp();
+  await arrive('B', { dedupId: 'b' });
+  await arrive('A', { dedupId: 'a', originPublishTime: iso(-1) });
+  const [burst] = await takeReturns();
+  await arrive('A', { dedupId: 'a', debounceTime: iso(5_000) });
+  assert.deepEqual(await takeReturns(), []);
+  await arrive('B', burst?.attributes);
+  await endBurst();
+  assert.deepEqual(started, ['B']);
+});
+
 test('a newer burst waits for the running one, and an older burst is dropped', async () => {
   const events: string[] = [];
   const world = setUp({
@@ -240,4 +252,10 @@ test('a function passes on the due time and the first ID of an overdue message',
   await handler(message('7', -660_000, { delay: '10m' }), context);
   const { deliveredAfter, originMessageId } = publisher.published[1]?.attributes ?? {};
   assert.deepEqual([deliveredAfter, originMessageId], [iso(-60_000), '7']);
+});
+
+test('a returning message with its own delay is dead-lettered instead of starting early', async () => {
+  const { comeBack, started } = setUp();
+  const outcome = await comeBack({ data: Buffer.from('A'), attributes: { key: 'k', delay: '1h' } });
+  assert.deepEqual([outcome.kind, started], ['deadLetter', []]);
 });

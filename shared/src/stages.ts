@@ -36,7 +36,6 @@ type Parts = Readonly<Partial<Record<StageOption, Middleware>>> &
   Readonly<{ handler: Handler; publisher: Publisher; deadLetterTopic: string; returnSubscription?: string }>;
 
 type Stage = Readonly<{
-  name: string;
   runs: 'onArrival' | 'onReturn' | 'always';
   /** Returns undefined if the consumer does not have the stage. */
   build(parts: Parts): Middleware | undefined;
@@ -45,50 +44,56 @@ type Stage = Readonly<{
 const deadLetters = ({ publisher, deadLetterTopic }: Parts): Middleware =>
   deadLettering(publisher, deadLetterTopic);
 
+/** Stages that follow from the options, and have no option of their own. */
+type DerivedStage =
+  | 'route'
+  | 'selectorDeadLetters'
+  | 'deadLetters'
+  | 'burstOrder'
+  | 'claimedDeadLetters'
+  | 'publish';
+
 /** From outermost to innermost. */
-const STAGES: readonly Stage[] = [
-  { name: 'route', runs: 'always', build: markRoute },
+const STAGES: Readonly<Record<StageOption | DerivedStage, Stage>> = {
+  route: { runs: 'always', build: markRoute },
   // Selectors can replace an invalid attribute, so they run before the attributes are validated.
-  {
-    name: 'selector dead letters',
+  selectorDeadLetters: {
     runs: 'always',
     build: ({ select, publisher, deadLetterTopic }) =>
       select && publishDeadLetters(publisher, deadLetterTopic),
   },
-  { name: 'select', runs: 'always', build: ({ select }) => select },
-  { name: 'dead letters', runs: 'always', build: deadLetters },
-  { name: 'attributes', runs: 'always', build: ({ attributes }) => attributes },
+  select: { runs: 'always', build: ({ select }) => select },
+  deadLetters: { runs: 'always', build: deadLetters },
+  attributes: { runs: 'always', build: ({ attributes }) => attributes },
   // Debounce comes before `retryLater`, which would otherwise return a message that has not joined its burst.
-  { name: 'debounce', runs: 'onArrival', build: ({ debounce }) => debounce },
-  { name: 'retry later', runs: 'always', build: ({ retryLater }) => retryLater },
+  debounce: { runs: 'onArrival', build: ({ debounce }) => debounce },
+  retryLater: { runs: 'always', build: ({ retryLater }) => retryLater },
   // A returning message has no delay left, unless Desk retries it before it was due.
-  { name: 'later', runs: 'always', build: ({ later }) => later },
-  {
-    name: 'burst order',
+  later: { runs: 'always', build: ({ later }) => later },
+  burstOrder: {
     runs: 'onReturn',
     build: ({ debounce }) => debounce && (traitsOf(debounce).onReturn ?? debounce),
   },
-  { name: 'in order', runs: 'always', build: ({ inOrder }) => inOrder },
-  { name: 'latest', runs: 'always', build: ({ latest }) => latest },
-  { name: 'once', runs: 'always', build: ({ once }) => once },
+  inOrder: { runs: 'always', build: ({ inOrder }) => inOrder },
+  latest: { runs: 'always', build: ({ latest }) => latest },
+  once: { runs: 'always', build: ({ once }) => once },
   // A dead letter is published before its claim is released. In a stream, `onPoison` decides about it instead.
-  {
-    name: 'claimed dead letters',
+  claimedDeadLetters: {
     runs: 'always',
     build: (parts) => (parts.once && !parts.inOrder ? deadLetters(parts) : undefined),
   },
   // Expiry comes after `once`, so that a late copy of a completed message is still a duplicate.
-  {
-    name: 'expire',
+  expire: {
     runs: 'always',
     build: (parts) =>
       traitsOf(parts.handler).withStartCheck ? undefined : startingAfter(expiryCheck(parts)),
   },
-  { name: 'publish', runs: 'always', build: ({ publisher }) => publishing(publisher) },
-];
+  publish: { runs: 'always', build: ({ publisher }) => publishing(publisher) },
+};
 
+const STAGE_LIST = Object.values(STAGES);
 /** A stream runs a held message without a delivery, through the stages from here on. */
-const FIRST_INNER = STAGES.findIndex(({ name }) => name === 'once');
+const FIRST_INNER = STAGE_LIST.indexOf(STAGES.once);
 
 /** Returns the handler inside all of its stages, and inside only those that follow ordering. */
 export function assembleStages(parts: Parts): Readonly<{ outer: Handler; inner: Handler }> {
@@ -99,10 +104,10 @@ export function assembleStages(parts: Parts): Readonly<{ outer: Handler; inner: 
     });
   const check = expiryCheck(parts);
   const handler = (check && traitsOf(parts.handler).withStartCheck?.(check)) ?? parts.handler;
-  const inner = compose(handler, build(STAGES.slice(FIRST_INNER)));
+  const inner = compose(handler, build(STAGE_LIST.slice(FIRST_INNER)));
   const isUnordered = !parts.inOrder && (parts.debounce ?? parts.latest ?? traitsOf(handler).ignoresOrder);
   if (isUnordered) withTraits(inner, { withoutSequence: sequenceRemover(parts) });
-  return { outer: compose(inner, build(STAGES.slice(0, FIRST_INNER))), inner };
+  return { outer: compose(inner, build(STAGE_LIST.slice(0, FIRST_INNER))), inner };
 }
 
 function onRoute(runs: Stage['runs'], middleware: Middleware): Middleware {

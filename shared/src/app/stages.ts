@@ -86,7 +86,9 @@ export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middl
   const warned = new Set<Guarantee | 'orderingKey'>();
   const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });
   const advice = (guarantee: Guarantee): string =>
-    `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
+    guarantee === 'inOrder' && (subscriber.policies.debounce ?? subscriber.policies.latest)
+      ? 'To let the highest number win, give `latest` the version "attribute:sequence".'
+      : `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
   return (next) =>
     checkSpelling(async (message, context) => {
       const { attributes, id: messageId } = message;

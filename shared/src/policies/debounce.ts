@@ -30,7 +30,7 @@ import type { Ledger } from '../schedules/ledger.ts';
 import { checkRoom, MAX_TASK_BYTES, taskBytes } from '../tasks/task-options.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { observeStage } from '../telemetry/stages.ts';
-import { arrivalOf } from './debounce/arrival.ts';
+import { arrivalOf, OWN_TIMING } from './debounce/arrival.ts';
 import { inBurstOrder } from './debounce/in-burst-order.ts';
 import { type ParsedSelector, parseSelector, readSelector, type Selector } from './selector.ts';
 
@@ -47,9 +47,6 @@ export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'pay
     /** Keeps one entry per key. The republisher must use the same ledger. */
     ledger: Ledger;
   }>;
-
-/** Each of these asks for a delivery of its own, which debounce could drop or move. */
-const CONFLICTING = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.scheduleKey];
 
 /**
  * Delivers only the last message of each burst, through the republisher and the return topic. A message with its own
@@ -120,7 +117,8 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
   const onReturn: Middleware = (next) => {
     const { versionOf } = traitsOf(next);
     return async (message, context) => {
-      if (isCancel(message)) rejectOwnTiming(message);
+      // Desk can send such a message through the return topic, where it would start early.
+      rejectOwnTiming(message);
       const burstKey = keyIfPresent(key, message);
       // Newest wins orders the bursts if it has the same key.
       if (burstKey === undefined || versionOf?.(message).key === burstKey) return next(message, context);
@@ -147,7 +145,7 @@ function keyIfPresent(key: ParsedSelector, message: Message): string | undefined
 }
 
 function rejectOwnTiming({ attributes }: Message): void {
-  const name = CONFLICTING.find((attribute) => attributes[attribute] !== undefined);
+  const name = OWN_TIMING.find((attribute) => attributes[attribute] !== undefined);
   if (name === undefined) return;
   throw new PermanentError(
     'INVALID_ATTRIBUTE',

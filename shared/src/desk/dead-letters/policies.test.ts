@@ -96,3 +96,13 @@ test('a late message runs without the number that a selector would give it', asy
   assert.deepEqual(await relaunch(world, { unordered: true }), ['unordered']);
   assert.deepEqual(world.effects, [body]);
 });
+
+test('the dry run knows which messages debounce rejects', async () => {
+  const debounce = { key: 'attribute:key', wait: '1s', maxWait: '1s' } as const;
+  const world = deskWorld({}, policyVariables({ debounce }));
+  world.state.refuse = () => 'BROKEN';
+  await world.publish('shop', 'no key');
+  await world.publish('shop', 'valid', { key: 'k' });
+  const { items } = await world.ask('dead-letters relaunch', ALL);
+  assert.deepEqual(items.map((item) => item.class).toSorted(), ['fails-again', 'runs']);
+});

@@ -4,7 +4,7 @@ import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
-import { positionRangeOf } from '../../policies/debounce/arrival.ts';
+import { OWN_TIMING, positionRangeOf } from '../../policies/debounce/arrival.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
 import { parseVersion } from '../../policies/latest/version.ts';
 import { parseSelector, readSelector } from '../../policies/selector.ts';
@@ -79,10 +79,14 @@ export async function checkVersion(desk: Desk, receiver: DescribedFunction, mess
   return { class: 'replaced', note: 'a newer version has started' } as const;
 }
 
-/** Returns undefined unless a consumer with debounce would drop the message, because a newer burst has started. */
+/** Returns undefined unless a consumer with debounce would drop or dead-letter the message. */
 export async function checkBurst(desk: Desk, receiver: DescribedFunction, message: Message) {
+  if (!receiver.environment['DEBOUNCE_KEY']) return undefined;
+  const timing = OWN_TIMING.find((name) => name in message.attributes);
+  if (timing) return { class: 'fails-again', note: `debounce accepts no ${timing}: unset it` } as const;
   const key = selectedBy(receiver, 'DEBOUNCE_KEY', message);
-  if (key === undefined || key === selectedBy(receiver, 'LATEST_KEY', message)) return undefined;
+  if (key === undefined) return { class: 'fails-again', note: 'its debounce key is missing' } as const;
+  if (key === selectedBy(receiver, 'LATEST_KEY', message)) return undefined;
   const { entry } = await desk.storesOf(receiver).ledger.read(entryId(startedRef(receiver, key)));
   if (!isOvertaken(entry, positionRangeOf(message))) return undefined;
   return { class: 'replaced', note: 'a newer burst of its key has started' } as const;

@@ -8,6 +8,9 @@ import { debounceMsOf, positionOf } from '../../publish/position.ts';
 import type { Arrival, PositionRange } from '../../schedules/burst.ts';
 import type { Rank } from '../../schedules/entry.ts';
 
+/** Each of these asks for a delivery of its own, which debounce could drop or move. */
+export const OWN_TIMING: readonly string[] = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.scheduleKey];
+
 /** 66 bits, because an entry keeps up to a thousand of these hashes. */
 const HASH_LENGTH = 11;
 
