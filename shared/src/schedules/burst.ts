@@ -45,18 +45,21 @@ export const joinBurst =
     const isSame = entry !== undefined && compareVersions(asked.version, entry.version) === 0;
     if (isSame && entry.state !== 'refused') return redelivered(entry);
     const before = (entry?.burst?.seen ?? []).filter(({ atMs }) => nowMs - atMs < SEEN_RETENTION_MS);
-    const isCopy = before.some(({ id }) => id === arrival.copyId);
-    const added = isCopy || arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
-    const seen = [...before, ...added].slice(-MAX_SEEN);
+    const others = before.filter(({ id }) => id !== arrival.copyId);
+    const isCopy = others.length < before.length;
+    const own = arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
     if (entry !== undefined && !isSame) {
-      if (isCopy && (isPending(entry) || !arrival.isResent)) return { answer: 'settled' };
-      // An older message is recorded too, because its copy can have a later publish time.
-      if (!isNewer(arrival, entry))
-        return {
-          answer: 'stale',
-          ...(added.length > 0 && { entry: { ...entry, burst: { ...burstOf(entry), seen } } }),
-        };
+      // Desk also resends late copies of older messages, and their positions are too high.
+      const mayBeNewest = before.at(-1)?.id === arrival.copyId || arrival.rank?.by === 'version';
+      if (isCopy && (isPending(entry) || !arrival.isResent || !mayBeNewest)) return { answer: 'settled' };
+      if (!isNewer(arrival, entry)) {
+        if (isCopy || own.length === 0) return { answer: 'stale' };
+        // An older message is recorded too, because its copy can have a later publish time.
+        const seen = before.toSpliced(-1, 0, ...own).slice(-MAX_SEEN);
+        return { answer: 'stale', entry: { ...entry, burst: { ...burstOf(entry), seen } } };
+      }
     }
+    const seen = [...others, ...own].slice(-MAX_SEEN);
     const position = positionAfter(arrival.position, entry && burstOf(entry).position);
     const openDeadlineMs = entry?.state === 'scheduled' ? entry.burstDeadlineMs : undefined;
     const burstDeadlineMs = Math.min(openDeadlineMs ?? Infinity, Math.ceil(nowMs + maxWaitMs));

@@ -59,7 +59,7 @@ export type Burst = Readonly<{
   /** The position and the rank of the newest message. */
   position: Version;
   rank?: Rank;
-  /** A hash of each recent message that had a `dedupId`, with the time of its arrival. Oldest first. */
+  /** A hash of each recent message that had a `dedupId`, with the time of its arrival. The newest message is last. */
   seen: readonly Readonly<{ id: string; atMs: number }>[];
 }>;
 
