@@ -12,7 +12,7 @@ const USUAL_LATENCY_MS = 200;
 const LONG_LATENCIES_MS = [3_000, 15_000, 15_000, 40_000, 140_000];
 const REDELIVERY_MS = 10_000;
 
-export const idOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
+const idOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 
 export class Broker {
   readonly #world: World;

@@ -187,7 +187,9 @@ function* streamsKeepOrder(history: History): Iterable<Breach> {
         ...history.facts('completed', other),
         ...history.facts('dead letter', other).filter(({ detail }) => detail !== GIVEN_UP),
       ];
-      const hasEnded = ends.some((end) => history.isBefore(end, start)) || isDroppedAsExpired(history, other);
+      // A drop leaves no trace if its process crashes before the ack.
+      const mayBeDropped = history.consumer.expire?.onExpired === 'ack' && isOldAt(history, other, start);
+      const hasEnded = mayBeDropped || ends.some((end) => history.isBefore(end, start));
       if (other.sequence < change.sequence && !hasEnded)
         yield [change, `started before ${other.id} had ended`];
     }

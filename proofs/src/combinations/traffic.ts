@@ -4,7 +4,7 @@ import type { Random } from '../../../shared/src/testing/engine/random.ts';
 import { START_MS } from '../../../shared/src/testing/virtual-clock.ts';
 import type { Consumer } from './cases.ts';
 
-export type Failure = 'throws' | 'asks for a later retry' | 'fails permanently';
+type Failure = 'throws' | 'asks for a later retry' | 'fails permanently';
 
 /** One change of a key. Its publisher may publish it more than once. Times count from the start of the schedule. */
 export type Change = Readonly<{
