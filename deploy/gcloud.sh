@@ -29,6 +29,7 @@ joined() { # delimiter, words
   printf '%s' "$*"
 }
 
+source "$here/model.bash"
 source "$here/options.bash"
 source "$here/policies.bash"
 source "$here/commands.bash"

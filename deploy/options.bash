@@ -38,8 +38,8 @@ usage: deploy/gcloud.sh --project P --region R --function NAME:KIND:SOURCE:TARGE
 TEXT
 }
 
-project='' region='' packages=build queues=delay wake_queue=wake republisher=app-engine service=republisher
-database=pubsub-guarantees prefix=pubsub-guarantees runtime=nodejs24 build_account='' channels=''
+project='' region='' packages=build queues=${defaults[delay_queue]} wake_queue=${defaults[wake_queue]} republisher=app-engine
+service=${defaults[service]} database=${defaults[database]} prefix=${defaults[prefix]} runtime=nodejs24 build_account='' channels=''
 new_database=yes new_topics=yes monitoring=yes jobs='' enable='' dry='' redis='' destroy='' desk='' describe=''
 functions=() outboxes=() triggers=() variables=() instance_limits=()
 
@@ -90,12 +90,12 @@ done
 [ -n "$region" ] || stop '--region is not set. Expected: a region such as europe-west1.'
 [ ${#functions[@]} -gt 0 ] || stop '--function is not set. Expected: NAME:KIND:SOURCE:TARGET.'
 matches "$project" '^[a-z][a-z0-9.:-]{4,62}$' || stop "--project is $project. Expected: a project ID."
-matches "$region" '^[a-z]+-[a-z]+[0-9]+$' || stop "--region is $region. Expected: a region such as europe-west1."
+matches "$region" "${patterns[region]}" || stop "--region is $region. Expected: a region such as europe-west1."
 matches "$republisher" '^(app-engine|cloud-run)$' || stop "--republisher is $republisher. Expected: app-engine or cloud-run."
 matches "$runtime" '^nodejs(22|24)$' || stop "--runtime is $runtime. Expected: nodejs22 or nodejs24."
-matches "$database" '^(\(default\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$' || stop "--database is $database. Expected: (default), or 4 to 63 lowercase letters, digits and hyphens."
-matches "$prefix" '^[A-Za-z][A-Za-z0-9-]{0,99}$' || stop "--prefix is $prefix. Expected: letters, digits and hyphens, starting with a letter."
-matches "$service" '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--app-engine-service is $service. Expected: an App Engine service name."
+matches "$database" "${patterns[database]}" || stop "--database is $database. Expected: (default), or 4 to 63 lowercase letters, digits and hyphens."
+matches "$prefix" "${patterns[prefix]}" || stop "--prefix is $prefix. Expected: letters, digits and hyphens, starting with a letter."
+matches "$service" "${patterns[service]}" || stop "--app-engine-service is $service. Expected: an App Engine service name."
 matches "$queues" '^[A-Za-z0-9-]+(,[A-Za-z0-9-]+)*$' || stop "--queues is $queues. Expected: queue IDs separated by commas."
 matches "$wake_queue" '^[A-Za-z0-9-]{1,80}$' || stop "--wake-queue is $wake_queue. Expected: a queue ID."
 [[ ",$queues," != *",$wake_queue,"* ]] || stop "--wake-queue is $wake_queue. Expected: a queue that is not in --queues, because the wake queue drops a task after five attempts."
@@ -106,9 +106,7 @@ matches "$queues" '^[^,]{1,100}(,[^,]{1,100})*$' || stop "--queues is $queues. E
 [ -z "$redis" ] || matches "$redis" '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--redis is $redis. Expected: NETWORK:SUBNETWORK."
 
 names=() topics=() targets=() delayed='' streams=() sagas=() on_redis=''
-declare -A kinds=() outbox=() environment=() max_instances=()
-# The file with the definitions of sagas; --env NAME:SAGA_MODULE=FILE names another one.
-definitions=sagas.js
+declare -A kinds=() outbox=() max_instances=()
 unique() { # of the words given, in order
   local word seen=' '
   for word in "$@"; do
@@ -116,12 +114,12 @@ unique() { # of the words given, in order
     seen+="$word "
   done
 }
-topic_id() { matches "$1" '^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$' && ! matches "$1" '^goog'; }
+topic_id() { matches "$1" "${patterns[topic]}" && ! matches "$1" '^goog'; }
 for function in "${functions[@]}"; do
   IFS=: read -r name kind source target rest <<<"$function"
   if [ -z "${target:-}" ] || [ -n "${rest:-}" ]; then stop "--function is $function. Expected: NAME:KIND:SOURCE:TARGET."; fi
-  matches "$name" '^[a-z][a-z0-9-]{1,18}[a-z0-9]$' || stop "--function is $function. The name must have 3 to 20 lowercase letters, digits and hyphens."
-  matches "$kind" '^(dedup|delay|fifo|pipeline|saga)$' || stop "--function is $function. The kind must be dedup, delay, fifo, pipeline or saga."
+  matches "$name" "${patterns[name]}" || stop "--function is $function. The name must have 3 to 20 lowercase letters, digits and hyphens."
+  matches "$kind" "${patterns[kind]}" || stop "--function is $function. The kind must be dedup, delay, fifo, pipeline or saga."
   reached=("$target")
   [ "$kind" != saga ] || IFS=, read -ra reached <<<"$target"
   for topic in "$source" "${reached[@]}"; do
@@ -182,88 +180,11 @@ for name in "${triggers[@]}"; do
   [ -n "${outbox[$name]:-}" ] || stop "--outbox-trigger is $name. Expected: the name of a function with --outbox, or of kind saga."
 done
 for each in "${instance_limits[@]}"; do
-  if ! matches "$each" '^[a-z][a-z0-9-]*:[1-9][0-9]*$' || [ -z "${kinds[${each%:*}]:-}" ]; then
+  if ! matches "$each" '^[a-z][a-z0-9-]*:[1-9][0-9]{0,8}$' || [ -z "${kinds[${each%:*}]:-}" ]; then
     stop "--max-instances is $each. Expected: NAME:N with the name of a --function and a positive integer."
   fi
   max_instances[${each%:*}]=${each#*:}
 done
-ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL RETURN_SUBSCRIPTION RETURN_TOPIC SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
-accepts() { # variable, the kind of its function: its kinds of function, and its values
-  local forwarding='dedup|delay|fifo|pipeline' duration='^[1-9][0-9]{0,8}(s|m|h|d)$'
-  local selector='^(attribute:.+|body:(/([^~]|~[01])*)?)$' part='"(attribute:([^"\\]|\\.)+|body:(/([^~"\\]|\\.|~[01])*)?)"'
-  local key="$selector|^\\[$part(, ?$part)*\\]$"
-  case "$1" in
-    SELECT_DEDUP_ID) printf '%s' "$forwarding $key" ;;
-    SELECT_DELAY | SELECT_DELIVER_AT) printf '%s' "delay|pipeline $selector" ;;
-    SELECT_SCHEDULE_KEY) printf '%s' "delay|pipeline $key" ;;
-    SELECT_SEQUENCE) printf '%s' "fifo|pipeline $selector" ;;
-    SELECT_SEQUENCE_KEY) printf '%s' "fifo|pipeline $key" ;;
-    SELECT_ON_MISSING) printf '%s' "$forwarding ^(deadLetter|continue)$" ;;
-    EXPIRE_AFTER) printf '%s' "$forwarding $duration" ;;
-    EXPIRE_ON_EXPIRED) printf '%s' "$forwarding ^(deadLetter|ack)$" ;;
-    DEBOUNCE_KEY) printf '%s' "delay $key" ;;
-    DEBOUNCE_WAIT | DEBOUNCE_MAX_WAIT) printf '%s' "delay $duration" ;;
-    LATEST_KEY) printf '%s' "dedup $key" ;;
-    LATEST_VERSION) printf '%s' "dedup $selector" ;;
-    LATEST_RETENTION) printf '%s' "dedup $duration" ;;
-    CHECK_WINDOWS) printf '. ^(on|off|enforce)$' ;;
-    PUBLISHER_REPEATS_WITHIN | OUTBOX_RETENTION) printf '. ^[0-9]+(s|m|h|d)$' ;;
-    DELAY_SPREAD | REPUBLISHER_OUTAGE) printf 'pipeline|saga ^[0-9]+(s|m|h|d)$' ;;
-    STRICT_ATTRIBUTES) printf '. ^(on|off)$' ;;
-    LOG_LEVEL) printf '. ^(info|debug)$' ;;
-    COLD_START) printf '. ^plain$' ;; # Deprecated, and has no effect.
-    COUNTER_SCOPE | NODE_OPTIONS | OTEL_*) printf '. .' ;;
-    DEDUP_ON_CONFLICT) if [ "$2" = saga ]; then printf 'saga ^(deadLetter|ack)$'; else printf 'dedup|pipeline ^(deadLetter|ack|process)$'; fi ;;
-    DEDUP_ON_STORE_UNAVAILABLE) printf 'dedup|pipeline ^(retry|process)$' ;;
-    DELAY_LEDGER) printf 'delay|pipeline|saga ^(keys|all|off)$' ;;
-    ORDER_ON_GAP | ORDER_GAP) printf 'fifo|pipeline ^(wait|skip)$' ;;
-    ORDER_FAST_HOLD) printf 'fifo|pipeline ^(on|off)$' ;;
-    ORDER_GAP_TIMEOUT) printf 'fifo|pipeline ^[0-9]+(s|m|h|d)$' ;;
-    ORDER_MAX_ATTEMPTS) printf 'fifo|pipeline ^[1-9][0-9]*$' ;;
-    ORDER_ON_UNKNOWN_STALE) printf 'fifo|pipeline ^(deadLetter|ack)$' ;;
-    ORDER_ON_POISON) printf 'fifo|pipeline ^(block|skip)$' ;;
-    ORDER_POISON) printf 'fifo|pipeline ^(halt|skip)$' ;;
-    ORDER_SCOPE) printf 'fifo|pipeline ^(source|consumer)$' ;;
-    ORDER_START) printf 'fifo|pipeline ^([1-9][0-9]*|counter)$' ;;
-    OUTBOX_SHARDS) printf '. ^([1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])$' ;;
-    SAGA_MODULE) printf 'saga ^[A-Za-z0-9_-][A-Za-z0-9._/-]*\\.m?js$' ;;
-    REDIS_PREFIX) printf 'dedup ^[^[:space:]]{1,100}$' ;;
-  esac
-}
-for each in "${variables[@]}"; do
-  matches "$each" '^[a-z][a-z0-9-]*:[A-Z][A-Z0-9_]*=[^;[:cntrl:]]*$' || stop "--env is $each. Expected: NAME:VARIABLE=VALUE, without semicolons or control characters."
-  name=${each%%:*} setting=${each#*:}
-  [ -n "${kinds[$name]:-}" ] || stop "--env is $each, but there is no --function $name."
-  [[ "$ours" != *" ${setting%%=*} "* ]] || stop "--env is $each, but ${setting%%=*} is set by the script itself. Remove it."
-  read -r of values <<<"$(accepts "${setting%%=*}" "${kinds[$name]}")"
-  [ -n "${values:-}" ] || stop "--env is $each, but no function reads ${setting%%=*}. See docs/variables.md."
-  matches "${kinds[$name]}" "$of" || stop "--env is $each, but ${setting%%=*} applies only to ${of//|/ and }, and $name is a ${kinds[$name]} function."
-  accepted="a value that matches $values"
-  [[ "$values" != *attribute:* ]] || accepted='attribute:NAME, or body: with a JSON Pointer. An ID or a key may also be a JSON array of selectors'
-  matches "${setting#*=}" "$values" || stop "--env is $each. Expected: $accepted."
-  environment[$name]+="$setting;"
-done
-# ORDER_POISON and ORDER_GAP are deprecated names of ORDER_ON_POISON and ORDER_ON_GAP. The functions read both.
-for policy in POISON GAP; do
-  warning=''
-  for name in "${names[@]}"; do
-    matches ";${environment[$name]:-}" ".*;ORDER_$policy=([a-z]+);" || continue
-    old=${BASH_REMATCH[1]} warning="ORDER_$policy is deprecated. Use ORDER_ON_$policy."
-    if matches ";${environment[$name]}" ".*;ORDER_ON_$policy=([a-z]+);" && [ "${BASH_REMATCH[1]}" != "${old/halt/block}" ]; then
-      stop "--env: ORDER_$policy=$old and ORDER_ON_$policy=${BASH_REMATCH[1]} of $name disagree. Remove ORDER_$policy, which is deprecated."
-    fi
-  done
-  [ -z "$warning" ] || warn "$warning"
-done
-
-module_of() { # a function saga
-  local file=$definitions
-  if [[ ";${environment[$1]:-}" == *';SAGA_MODULE='* ]]; then
-    file=${environment[$1]#*SAGA_MODULE=}
-    file=${file%%;*}
-  fi
-  printf '%s' "$file"
-}
 
 # These values satisfy the rules in terraform/modules/policy.
 handler_timeout=60 function_timeout=70 ack_deadline=90 attempts=20 minimum_backoff=10 maximum_backoff=600

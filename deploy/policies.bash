@@ -1,51 +1,159 @@
 # shellcheck shell=bash
-# Checks the variables of message policies together, and finds the functions that need their return topic.
+# Checks the --env options against model.bash, and finds the functions that need their return topic.
+# shared/src/config/evaluate.ts defines what a rule means.
 
-has_variable() { matches ";${environment[$1]:-}" ";($2)="; } # function, pattern of variables
+# The variables that the script sets itself.
+ours=' COLLECTION_PREFIX CONSUMER DEAD_LETTER_TOPIC DEDUP_LEASE DEDUP_RETENTION DEDUP_STORE DELAY_PAYLOADS DELAY_QUEUE DELAY_QUEUES FIRESTORE_DATABASE FUNCTION_TARGET FUNCTION_TIMEOUT GOOGLE_CLOUD_PROJECT HANDLER_TIMEOUT LOG_EXECUTION_ID MAX_BYTES_IN_FLIGHT NODE_EXTRA_CA_CERTS ORDER_LEASE OUTBOX REDIS_URL REPUBLISHER_SERVICE REPUBLISHER_SERVICE_ACCOUNT REPUBLISHER_URL RETURN_SUBSCRIPTION RETURN_TOPIC SAGA_TOPIC SOURCE_SUBSCRIPTION SOURCE_TOPIC TARGET_TOPIC TASKS_LOCATION WAKE_QUEUE WAKE_SERVICE_ACCOUNT WAKE_URL '
 
-seconds_of() { # function, variable
-  local -A units=([s]=1 [m]=60 [h]=3600 [d]=86400)
-  matches ";${environment[$1]}" ".*;$2=([0-9]+)([smhd]);"
-  printf '%s' $((BASH_REMATCH[1] * ${units[${BASH_REMATCH[2]}]}))
+# The variables that only the script accepts. COLD_START, ORDER_GAP and ORDER_POISON are deprecated.
+script_variables() {
+  variable COLD_START env.COLD_START single '^plain$' '' '' 'Remove it'
+  variable ORDER_GAP env.ORDER_ON_GAP single '^(wait|skip)$' '' '' 'Use wait or skip'
+  variable ORDER_POISON env.ORDER_ON_POISON single '^(halt|skip)$' '' '' 'Use halt or skip'
+  variable REDIS_PREFIX env.REDIS_PREFIX single '^[^[:space:]]{1,100}$' '' '' 'Use at most 100 characters without spaces'
+  variable SAGA_MODULE module single '^[A-Za-z0-9_-][A-Za-z0-9._/-]*\.m?js$' '' '' 'Use the path of a JavaScript file in the package'
 }
 
-requires() { # function, pattern of variables, the variables that they need
-  local variable
-  has_variable "$1" "$2" || return 0
-  local given=${BASH_REMATCH[1]}
-  for variable in "${@:3}"; do
-    has_variable "$1" "$variable" || stop "--env: $given of $1 needs $variable."
+script_rules() {
+  rule error env.REDIS_PREFIX '' '' env.DEDUP_STORE=redis 'applies only to a dedup function with --redis'
+  rule error module '' '' kind=saga 'applies only to a saga function'
+}
+
+# By function: its --env options, each as "VARIABLE=VALUE;".
+declare -A environment=()
+# By "FUNCTION PATH", where PATH is a key of the config file: its value, and the variable that has set it.
+declare -A values=() set_by=()
+# The functions whose delayed messages come back through NAME-return, so that their own body does not delay them again.
+declare -A returns=()
+
+# `pubsub-guarantees deploy` has printed these warnings, with their lines in the config file.
+warn_once() { [ -n "${GUARANTEES_CONFIG_CHECKED:-}" ] || warn "$@"; }
+
+has_format() { # value, single or list, pattern, "MINIMUM MAXIMUM" of an integer
+  local rest=$1 string='"(([^"\\]|\\.)*)"'
+  if [ "$2" = list ] && matches "$1" "^\\[$string(, ?$string)*\\]$"; then
+    while matches "$rest" "$string(.*)"; do
+      rest=${BASH_REMATCH[3]}
+      matches "${BASH_REMATCH[1]}" "$3" || return 1
+    done
+  elif [ -n "$4" ] && matches "$1" '^[1-9][0-9]{0,17}$'; then
+    (($1 >= ${4% *} && $1 <= ${4#* }))
+  else
+    [ -n "$3" ] && matches "$1" "$3"
+  fi
+}
+
+# If the caller's `given` is this variable, checks and records its `value` for the function `name`.
+variable() { # name or glob, path, the three arguments of has_format, pattern of values that only cause a warning, advice
+  # shellcheck disable=SC2053
+  [[ "$given" == $1 ]] || return 0
+  if ! has_format "$value" "${@:3:3}"; then
+    if [ -z "$6" ] || ! matches "$value" "$6"; then stop "--env is $each. $7."; fi
+    warn_once "--env is $each. $7."
+  fi
+  is_known=yes
+  local path
+  for path in "$2" "${2%%.*}"; do values["$name $path"]=$value set_by["$name $path"]=$given; done
+  if ! matches "$2" '^(env|module)' && matches "${kinds[$name]}" 'delay|pipeline'; then returns[$name]=$name-return; fi
+}
+
+for each in "${variables[@]}"; do
+  matches "$each" '^([a-z][a-z0-9-]*):([A-Z][A-Z0-9_]*)=([^;[:cntrl:]]*)$' || stop "--env is $each. Expected: NAME:VARIABLE=VALUE, without semicolons or control characters."
+  name=${BASH_REMATCH[1]} given=${BASH_REMATCH[2]} value=${BASH_REMATCH[3]} is_known=''
+  [ -n "${kinds[$name]:-}" ] || stop "--env is $each, but there is no --function $name."
+  [[ "$ours" != *" $given "* ]] || stop "--env is $each, but $given is set by the script itself. Remove it."
+  model_variables
+  script_variables
+  [ -n "$is_known" ] || stop "--env is $each, but no function reads $given. See docs/variables.md."
+  environment[$name]+="$given=$value;"
+done
+
+# ORDER_POISON and ORDER_GAP are deprecated names of ORDER_ON_POISON and ORDER_ON_GAP. The functions read both.
+for policy in POISON GAP; do
+  warning=''
+  for name in "${names[@]}"; do
+    matches ";${environment[$name]:-}" ".*;ORDER_$policy=([a-z]+);" || continue
+    old=${BASH_REMATCH[1]} warning="ORDER_$policy is deprecated. Use ORDER_ON_$policy."
+    if matches ";${environment[$name]}" ".*;ORDER_ON_$policy=([a-z]+);" && [ "${BASH_REMATCH[1]}" != "${old/halt/block}" ]; then
+      stop "--env: ORDER_$policy=$old and ORDER_ON_$policy=${BASH_REMATCH[1]} of $name disagree. Remove ORDER_$policy, which is deprecated."
+    fi
+  done
+  [ -z "$warning" ] || warn "$warning"
+done
+
+# Sets the variable TARGET to a value of the caller's function `name`, or of the function `upstream` in front of it.
+read_value() { # target, path or constant duration
+  case "$2" in
+    [0-9]*) printf -v "$1" %s "$2" ;;
+    upstream.*) printf -v "$1" %s "${values["$upstream ${2#*.}"]:-}" ;;
+    *) printf -v "$1" %s "${values["$name $2"]:-}" ;;
+  esac
+}
+
+holds() { # condition
+  matches "$1" '^([^!<=>]+)(!=|<=|[=<>])?(.*)$'
+  local operator=${BASH_REMATCH[2]} operand=${BASH_REMATCH[3]} left right
+  read_value left "${BASH_REMATCH[1]}"
+  [ -n "$left" ] || return 1
+  case "$operator" in
+    '') return 0 ;;
+    =) [ "$left" = "$operand" ] ;;
+    '!=') read_value right "$operand" && [ -n "$right" ] && [ "$left" != "$right" ] ;;
+    *)
+      read_value right "$operand"
+      matches "$left $right" '^([0-9]+)([smhd]) ([0-9]+)([smhd])$' || return 1
+      local -A units=([s]=1 [m]=60 [h]=3600 [d]=86400)
+      local excess=$((10#${BASH_REMATCH[1]} * ${units[${BASH_REMATCH[2]}]} - 10#${BASH_REMATCH[3]} * ${units[${BASH_REMATCH[4]}]}))
+      case "$operator" in '<') ((excess < 0)) ;; '<=') ((excess <= 0)) ;; *) ((excess > 0)) ;; esac
+      ;;
+  esac
+}
+
+any_holds() { # conditions, separated by spaces
+  local condition
+  for condition in $1; do ! holds "$condition" || return 0; done
+  return 1
+}
+
+rule() { # error, warning or chain; keys; the conditions when, all and unless; reason
+  local key condition text
+  if [ "$1" = chain ]; then [ -n "$upstream" ] || return 0; else [ -z "$upstream" ] || return 0; fi
+  for key in $2; do
+    [ -n "${values["$name $key"]:-}" ] || continue
+    if { [ -n "$3" ] && ! any_holds "$3"; } || any_holds "$5"; then return 0; fi
+    for condition in $4; do holds "$condition" || return 0; done
+    text="${set_by["$name $key"]:-$key} of $name $6."
+    [ "$1" != error ] || stop "--env: $text"
+    warn_once "${upstream:+Behind $upstream, }$text"
   done
 }
 
-# The functions whose delayed messages come back through NAME-return, so that their own body does not delay them again.
-declare -A returns=()
+for function in "${functions[@]}"; do
+  IFS=: read -r name kind source target <<<"$function"
+  values["$name kind"]=$kind values["$name from"]=$source values["$name to"]=$target
+  [ "$kind" = saga ] || [ -z "${outbox[$name]:-}" ] || values["$name env.OUTBOX"]=on
+  [ "$kind" != dedup ] || [ -z "$redis" ] || values["$name env.DEDUP_STORE"]=redis
+done
 for name in "${names[@]}"; do
-  requires "$name" EXPIRE_ON_EXPIRED EXPIRE_AFTER
-  requires "$name" 'DEBOUNCE_[A-Z_]+' DEBOUNCE_KEY DEBOUNCE_WAIT DEBOUNCE_MAX_WAIT
-  requires "$name" 'LATEST_[A-Z_]+' LATEST_KEY LATEST_VERSION
-  if has_variable "$name" SELECT_ON_MISSING && ! has_variable "$name" 'SELECT_[^O][A-Z_]+'; then
-    stop "--env: SELECT_ON_MISSING of $name needs a selector, such as SELECT_DEDUP_ID."
-  fi
-  if has_variable "$name" DEBOUNCE_KEY; then
-    ! has_variable "$name" 'SELECT_(DELAY|DELIVER_AT|SCHEDULE_KEY)' || stop "--env: ${BASH_REMATCH[1]} of $name cannot be combined with DEBOUNCE_KEY."
-    max_wait=$(seconds_of "$name" DEBOUNCE_MAX_WAIT)
-    ((max_wait >= $(seconds_of "$name" DEBOUNCE_WAIT) && max_wait <= 604800)) || stop "--env: DEBOUNCE_MAX_WAIT of $name must be between DEBOUNCE_WAIT and 7d."
-  fi
-  if [[ ";${environment[$name]:-}" == *';DELAY_LEDGER=off;'* ]] && has_variable "$name" 'DEBOUNCE_KEY|SELECT_SCHEDULE_KEY'; then
-    stop "--env: ${BASH_REMATCH[1]} of $name needs the ledger. Remove DELAY_LEDGER=off."
-  fi
-  if has_variable "$name" SELECT_DELAY && has_variable "$name" SELECT_DELIVER_AT; then
-    stop "--env: SELECT_DELAY of $name cannot be combined with SELECT_DELIVER_AT."
-  fi
-  if [[ ";${environment[$name]:-}" == *';DEDUP_ON_STORE_UNAVAILABLE=process;'* ]] && has_variable "$name" LATEST_KEY; then
-    stop "--env: LATEST_KEY of $name needs the store. Remove DEDUP_ON_STORE_UNAVAILABLE=process."
-  fi
-  [ -z "$redis" ] || ! has_variable "$name" LATEST_KEY || stop "--env: LATEST_KEY of $name needs Firestore. Remove --redis."
-  if matches "${kinds[$name]}" 'delay|pipeline' && has_variable "$name" '(SELECT|EXPIRE|DEBOUNCE)_[A-Z_]+'; then
-    [[ " ${topics[*]} " != *" $name-return "* ]] || stop "--function: $name needs the topic $name-return for its delayed messages."
-    returns[$name]=$name-return
-  fi
+  upstream=''
+  model_rules
+  script_rules
+  for upstream in "${names[@]}"; do
+    [[ ",${values["$upstream to"]}," != *",${values["$name from"]},"* ]] || model_rules
+  done
+  [ -z "${returns[$name]:-}" ] || [[ " ${topics[*]} " != *" $name-return "* ]] || stop "--function: $name needs the topic $name-return for its delayed messages."
 done
 
 has_return_topic() { [ -n "$desk" ] || [ -n "${returns[$1]:-}" ]; }
+
+# The file with the definitions of sagas; --env NAME:SAGA_MODULE=FILE names another one.
+definitions=sagas.js
+
+module_of() { # a function saga
+  local file=$definitions
+  if [[ ";${environment[$1]:-}" == *';SAGA_MODULE='* ]]; then
+    file=${environment[$1]#*SAGA_MODULE=}
+    file=${file%%;*}
+  fi
+  printf '%s' "$file"
+}

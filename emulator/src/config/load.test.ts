@@ -182,10 +182,14 @@ test('reports conflicting timeouts and retention periods at the variable that ca
     ['delay', ['HANDLER_TIMEOUT: 5s'], /^8: one: HANDLER_TIMEOUT is "5s"/],
     ['delay', ['HANDLER_TIMEOUT: 10m'], /^8: HANDLER_TIMEOUT .* at most 570s/],
     ['dedup', ['DEDUP_LEASE: 4m'], /^8: DEDUP_LEASE .* at most 180s/],
-    ['fifo', ['ORDER_ON_GAP: skip', 'ORDER_GAP_TIMEOUT: 30s'], /^9: one: .* at most ORDER_GAP_TIMEOUT/],
+    [
+      'fifo',
+      ['ORDER_ON_GAP: skip', 'ORDER_GAP_TIMEOUT: 30s'],
+      /^9: ORDER_GAP_TIMEOUT of one must be at least/,
+    ],
     ['fifo', ['ORDER_MAX_ATTEMPTS: 20'], /^8: .* from 1 to 19/],
     ['fifo', ['OUTBOX_RETENTION: 9d'], /^8: .* without OUTBOX/],
-    ['fifo', ['OUTBOX_SHARDS: 4'], /^8: one: .* unless OUTBOX=on/],
+    ['fifo', ['OUTBOX_SHARDS: 4'], /^8: OUTBOX_SHARDS of one needs OUTBOX/],
   ];
   for (const [kind, variables, problem] of cases)
     await assertProblems(withEnv(kind, 'LOG_LEVEL: debug', ...variables), problem);

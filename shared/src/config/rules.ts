@@ -123,13 +123,11 @@ const ENV_RULES: readonly Rule[] = [
     '180s',
     'is so long that a message could use up its delivery attempts during one claim. Use at most 180s',
   ),
-  ...[
-    'PUBLISHER_REPEATS_WITHIN',
-    'DELAY_SPREAD',
-    'REPUBLISHER_OUTAGE',
-    'ORDER_LEASE',
-    'ORDER_GAP_TIMEOUT',
-  ].map((variable) => atMost(`env.${variable}`, MAX_DURATION)),
+  ...['PUBLISHER_REPEATS_WITHIN', 'DELAY_SPREAD', 'REPUBLISHER_OUTAGE'].map((variable) =>
+    atMost(`env.${variable}`, MAX_DURATION),
+  ),
+  // A deployment passes these in seconds, and a function reads at most twelve digits.
+  ...['ORDER_LEASE', 'ORDER_GAP_TIMEOUT'].map((variable) => atMost(`env.${variable}`, '11574074d')),
   { keys: ['env.OUTBOX_RETENTION'], when: ['env.OUTBOX_RETENTION<1m'], reason: 'must be at least 1m' },
   { keys: ['env.OUTBOX_RETENTION'], unless: HAS_OUTBOX, reason: 'has no effect without OUTBOX: "on"' },
   { keys: ['env.OUTBOX_SHARDS'], unless: HAS_OUTBOX, reason: 'needs OUTBOX: "on"' },

@@ -1,4 +1,5 @@
 /**
+ * `generate` writes the files that follow from the config model, and then the tables.
  * `tables` writes the tables in the modules' READMEs.
  * `plans [CASE…]` records the plans in `plans/`.
  * `upgrade COMMIT [CASE]` applies an example of that commit, and then today's modules.
@@ -7,6 +8,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { generatedFiles } from './generate/files.ts';
 import { lost, type ShownPlan } from './lost.ts';
 import { readModules } from './module.ts';
 import { digestOfSources, KEPT, planFile, record } from './plans.ts';
@@ -15,11 +17,18 @@ import { TERRAFORM_FOLDER } from './terraform.ts';
 import { upgradeExample } from './upgrade.ts';
 
 const COMMANDS: Readonly<Record<string, () => Promise<void>>> = {
+  generate,
   tables,
   plans,
   upgrade,
   lost: async () => tellLost(JSON.parse(await text(process.stdin)) as ShownPlan),
 };
+
+async function generate(): Promise<void> {
+  for (const [path, content] of Object.entries(generatedFiles()))
+    await writeFile(join(TERRAFORM_FOLDER, '..', path), content);
+  await tables();
+}
 
 async function tables(): Promise<void> {
   for (const module of (await readModules(TERRAFORM_FOLDER)).values()) {

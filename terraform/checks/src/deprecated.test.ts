@@ -98,3 +98,12 @@ test('gcloud.sh rejects a deprecated variable that disagrees with its replacemen
   assert.deepEqual([status, stdout], [1, '']);
   assert.match(stderr, /ORDER_GAP=skip and ORDER_ON_GAP=wait of ledger disagree/);
 });
+
+test('gcloud.sh only warns about values that a config file rejects but that a function starts with', () => {
+  const { status, stderr } = dryRun('ORDER_MAX_ATTEMPTS=25', 'ORDER_GAP_TIMEOUT=090s', 'OUTBOX_RETENTION=9d');
+  assert.equal(status, 0, stderr);
+  assert.match(
+    stderr,
+    /warning: .*=25.*\n.*warning: .*=090s.*\n.*warning: OUTBOX_RETENTION of ledger has no effect/,
+  );
+});

@@ -145,6 +145,7 @@ const NOT_READ: Readonly<Record<string, string>> = {
 test('every variable that is read can be set by a module, and every one that is set is read', async () => {
   const files = [
     'guarantee/main',
+    'guarantee/model',
     'guarantee/policies',
     'policy/outputs',
     'republisher/main',
@@ -153,7 +154,9 @@ test('every variable that is read can be set by a module, and every one that is 
   const texts = await Promise.all(
     files.map(async (file) => readFile(join(TERRAFORM_FOLDER, 'modules', `${file}.tf`), 'utf8')),
   );
-  const set = new Set([...texts.join('\n').matchAll(/\b([A-Z][A-Z_]{3,}) +=/g)].map(([, name = '']) => name));
+  const set = new Set(
+    [...texts.join('\n').matchAll(/\b[A-Z][A-Z_]{3,}(?= +=|", required)/g)].map(([name]) => name),
+  );
   assert.ok(asked.size > 30 && set.size > 30, `${asked.size} are read, ${set.size} are set`);
   assert.deepEqual(
     [...asked].filter((name) => !set.has(name) && !(name in NOT_SET)),

@@ -173,19 +173,22 @@ describe('what is asked for wrongly is refused with what is accepted:', () => {
     [[...COMPLETE, '--function', 'sagas:saga:saga:stock,,couriers'], /is not a valid topic ID/],
     [
       [...COMPLETE, '--function', 'sagas:saga:saga:stock', '--env', 'sagas:DEDUP_ON_CONFLICT=process'],
-      /Expected: a value that matches \^\(deadLetter\|ack\)\$/,
+      /DEDUP_ON_CONFLICT of sagas cannot be process/,
     ],
     [
       [...COMPLETE, '--env', 'reminders:SAGA_MODULE=sagas.js'],
-      /SAGA_MODULE applies only to saga, and reminders is a delay function/,
+      /SAGA_MODULE of reminders applies only to a saga function/,
     ],
     [[...COMPLETE, '--desk', '--function', 'sweep:dedup:a-topic:b-topic'], /--desk reserves the name sweep/],
-    [[...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'], /Expected: attribute:NAME, or body:/],
+    [
+      [...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'],
+      /Use one selector: attribute:NAME, or body:/,
+    ],
     [
       [...COMPLETE, '--env', 'reminders:DEBOUNCE_KEY=body:/a'],
       /DEBOUNCE_KEY of reminders needs DEBOUNCE_WAIT/,
     ],
-    [[...COMPLETE, '--env', 'ledger-fifo:LATEST_KEY=body:/a'], /LATEST_KEY applies only to dedup/],
+    [[...COMPLETE, '--env', 'ledger-fifo:LATEST_KEY=body:/a'], /LATEST_KEY of ledger-fifo .* only to dedup/],
     [[...COMPLETE, '--describe', '--destroy'], /--describe and --destroy cannot be combined/],
     [[...COMPLETE, '--nonsense'], /Unknown option --nonsense/],
     [[...COMPLETE, '--queues'], /--queues needs a value/],

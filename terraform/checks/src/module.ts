@@ -19,6 +19,7 @@ export type Module = Readonly<{
   outputs: ReadonlyMap<string, JsonObject>;
   locals: ReadonlyMap<string, Json>;
   calls: ReadonlyMap<string, JsonObject>;
+  checks: ReadonlyMap<string, JsonObject>;
 }>;
 
 /** By text: the parser is slow, and a planted defect changes one file of a module. */
@@ -64,6 +65,7 @@ export async function readModule(folder: string, name: string): Promise<Module> 
     outputs: named('output'),
     locals: new Map(locals),
     calls: named('module'),
+    checks: named('check'),
   };
 }
 

@@ -194,12 +194,13 @@ export async function terraformFor(name: string): Promise<Terraform> {
   return there;
 }
 
-/** Of the texts of all modules and examples. */
+/** Of the texts of all modules and examples, except the rules, which cannot change a planned resource. */
 export async function digestOfSources(folder: string = TERRAFORM_FOLDER): Promise<string> {
   const hash = createHash('sha256');
   for (const part of ['examples', 'modules']) {
     const files = (await readdir(join(folder, part), { recursive: true }))
       .filter((file) => /\.(tf|tftpl)$/.test(file) && !file.includes('.terraform'))
+      .filter((file) => file !== join('policy', 'rules', 'model.tf'))
       .toSorted();
     for (const file of files)
       hash

@@ -72,11 +72,19 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     /network must be set together with postgres/,
   ],
   'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must be durations/],
-  'bad-selector': [{ select: { dedup_id: ['body:/a', 'b'] } }, /select\.dedup_id must be attribute:NAME/],
+  'bad-selector': [
+    { select: { dedup_id: ['body:/a', 'b'] } },
+    /select\.dedup_id of orders-once is not valid/,
+  ],
   'latest-on-redis': [
     { network, redis: store, latest: { key: 'body:/a', version: 'body:/v' } },
-    /latest needs Firestore/,
+    /latest of orders-once needs Firestore. Remove redis or postgres/,
   ],
+  'retention-within-lease': [
+    { limits: { dedup_lease_seconds: 90 }, latest: { key: 'body:/a', version: 'body:/v', retention: '1m' } },
+    /latest\.retention of orders-once must be longer than limits\.dedup_lease_seconds/,
+  ],
+  'empty-select': [{ select: {} }, /select of orders-once has no selector/],
   'unconnected-return': [
     {
       function: 'delay',
@@ -178,6 +186,20 @@ describe('with Terraform:', { skip: there === undefined }, () => {
         .filter(({ address }) => address.includes('google_pubsub_topic_iam_member.outbox'))
         .map(({ values }) => values['topic']);
       assert.deepEqual(granted, ['orders', 'others']);
+    } finally {
+      await writeFile(file, text);
+    }
+  });
+
+  test('the guarantee module accepts limits that a config file cannot have', async () => {
+    const file = join(there!.folder, 'examples/minimal/main.tf');
+    const text = await readFile(file, 'utf8');
+    const settings = `function = "dedup"
+      limits = { dedup_lease_seconds = 10, handler_timeout_seconds = 590, function_timeout_seconds = 595, ack_deadline_seconds = 600 }
+      latest = { key = "body:/id", version = "body:/v", retention = "20s" }`;
+    try {
+      await writeFile(file, text.replace('function              = "dedup"', settings));
+      assert.match(outputOf(await runPlan(there!, 'minimal')), /"LATEST_RETENTION" += "20s"/);
     } finally {
       await writeFile(file, text);
     }

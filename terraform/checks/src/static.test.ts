@@ -16,8 +16,23 @@ import { TERRAFORM_FOLDER } from './terraform.ts';
 const committed = await readModules(TERRAFORM_FOLDER);
 
 /** `terraform validate` does not report unused variables or locals. */
-function findUnused({ name, resources, variables, outputs, locals, calls }: Module): readonly string[] {
-  const text = JSON.stringify([resources, [...variables], [...outputs], [...locals], [...calls]]);
+function findUnused({
+  name,
+  resources,
+  variables,
+  outputs,
+  locals,
+  calls,
+  checks,
+}: Module): readonly string[] {
+  const text = JSON.stringify([
+    resources,
+    [...variables],
+    [...outputs],
+    [...locals],
+    [...calls],
+    [...checks],
+  ]);
   const used = new Set(text.match(/(?:var|local)\.\w+/g));
   return [...variables.keys().map((key) => `var.${key}`), ...locals.keys().map((key) => `local.${key}`)]
     .filter((reference) => !used.has(reference))

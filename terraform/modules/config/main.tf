@@ -15,10 +15,10 @@ locals {
       steps        = try(function.steps, [])
       maxInstances = try(function.maxInstances, null)
       env          = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
-      policies     = { for key, value in function : key => value if contains(keys(local.policy_keys), key) }
+      policies     = { for key, value in function : key => value if contains(local.policy_names, key) }
       seconds = tomap({
         for key, value in try(function.env, {}) : key => tonumber(trim(value, "smhd")) * local.unit_seconds[substr(value, -1, 1)]
-        if lookup(local.rules, "functions.*.env.${key}", local.text) == local.duration
+        if can(local.rules["functions.*.env.${key}"].duration)
       })
     }
   }
@@ -31,10 +31,10 @@ locals {
       keys(try(local.file.topics, {})),
       [for function in local.functions : [function.from, function.to, function.steps]],
       [for subscriber in local.subscribers : subscriber.topic],
-    ]))) : name => { existing = try(local.file.topics[name].existing, false) }
+    ]))) : name => merge(local.defaults["topics.*."], try(local.file.topics[name], {}))
   }
   creates_app = try(local.file.republisher.createApp, false)
-  republisher = merge({ service = local.creates_app ? "default" : "republisher", createApp = false, image = null }, try(local.file.republisher, {}))
+  republisher = merge(local.defaults["republisher."], { image = null }, local.creates_app ? { service = "default" } : {}, try(local.file.republisher, {}))
 
   names = concat(keys(local.functions), keys(local.subscribers))
   # The topic that each function and subscriber reads.
@@ -43,18 +43,8 @@ locals {
     { for name, subscriber in local.subscribers : "subscribers.${name}" => subscriber.topic },
   )
   # Topics and subscriptions that the stack names after a function or subscriber.
-  derived_topics        = flatten([[for name in local.names : ["${name}-dead-letters", "${name}-return"]], "republisher-dead-letters"])
-  derived_subscriptions = concat(local.derived_topics, [for name in keys(local.functions) : "${name}-push"])
-
-  # Variables that only some kinds of function read, by pattern.
-  kinds_of_variables = {
-    "DEDUP_(LEASE|RETENTION|ON_CONFLICT)" = ["dedup", "pipeline", "saga"]
-    "DEDUP_ON_STORE_UNAVAILABLE"          = ["dedup", "pipeline"]
-    "DELAY_(LEDGER|PAYLOADS)"             = ["delay", "pipeline", "saga"]
-    "DELAY_SPREAD|REPUBLISHER_OUTAGE"     = ["pipeline", "saga"]
-    "ORDER_.*"                            = ["fifo", "pipeline"]
-    "OUTBOX"                              = ["dedup", "delay", "fifo", "pipeline"]
-  }
+  derived_topics        = flatten([[for name in local.names : ["${name}${local.suffixes.deadLetterTopic}", "${name}${local.suffixes.returnTopic}"]], "republisher${local.suffixes.deadLetterTopic}"])
+  derived_subscriptions = concat(local.derived_topics, [for name in keys(local.functions) : "${name}${local.suffixes.pushSubscription}"])
 
   # The functions that a function's output reaches within 1, 2, 4, 8 and 16 hops.
   reach1 = {
@@ -67,14 +57,6 @@ locals {
   reach16 = { for name, near in local.reach8 : name => setunion(near, [for next in near : local.reach8[next]]...) }
 
   function_problems = [for name, function in local.functions : [
-    [
-      for key in function.kind == "saga" ? ["from", "steps", "module"] : ["kind", "from", "to"] :
-      "functions.${name}.${key} is required." if !can(local.file.functions[name][key])
-    ],
-    [
-      for key in function.kind == "saga" ? ["to"] : ["steps", "module"] :
-      "functions.${name}.${key} does not apply to kind ${function.kind}. Remove it." if can(local.file.functions[name][key])
-    ],
     contains(local.reach16[name], name) ? ["functions.${name} is in a loop: its output comes back to ${function.from}. Publish to another topic."] : [],
     [
       for next, other in local.functions : "The sagas ${name} and ${next} both read ${function.from}. Give each a topic of its own."
@@ -90,32 +72,20 @@ locals {
       "subscribers.${reader} needs inOrder: true, or it loses the order that ${name} gives ${subscriber.topic}."
       if contains(["fifo", "pipeline"], function.kind) && subscriber.topic == function.to && !subscriber.inOrder && !can(subscriber.debounce) && !can(subscriber.latest)
     ],
-    [for pattern, kinds in local.kinds_of_variables : [
-      for key in keys(function.env) : "functions.${name}.env.${key} applies only to ${join(", ", kinds)}. Remove it."
-      if can(regex("^(${pattern})$", key)) && !contains(kinds, function.kind)
-    ]],
-    [
-      for key in ["OUTBOX_SHARDS", "OUTBOX_RETENTION"] : "functions.${name}.env.${key} needs OUTBOX: \"on\"."
-      if contains(keys(function.env), key) && function.kind != "saga" && lookup(function.env, "OUTBOX", "off") == "off"
-    ],
-    lookup(function.seconds, "HANDLER_TIMEOUT", 60) > 570 ? ["functions.${name}.env.HANDLER_TIMEOUT must be at most 570s, because the ack deadline is 30 s longer."] : [],
   ]]
 
   problems = length(local.key_problems) > 0 ? local.key_problems : flatten([
     [for key in ["project", "region"] : "${key} is required for a deployment." if !can(local.file[key])],
-    [
-      for name in local.names : "The name ${name} must have 3 to 20 lowercase letters, digits and hyphens, begin with a letter and not end with a hyphen."
-      if !can(regex("^[a-z][a-z0-9-]{1,18}[a-z0-9]$", name))
-    ],
-    [for name in local.names : "The name ${name} is reserved. Choose another." if can(regex("^(republisher|sweep|desk|desk-.*|goog.*)$", name))],
+    [for name in local.names : "The name ${name} is not valid. ${local.name_format.advice}." if !can(regex(local.name_format.pattern, name))],
+    [for name in local.names : "The name ${name} is reserved. Choose another." if can(regex(local.reserved_names, name)) || startswith(name, "goog")],
     [for name in concat(local.names, keys(local.topics)) : "YAML read a name as ${name}. Put on, off, yes and no in quotes." if contains(["true", "false"], name)],
     [for name in keys(local.subscribers) : "${name} is both a function and a subscriber. Rename one of them." if can(local.functions[name])],
     [for name in keys(local.subscribers) : "subscribers.${name} has the name of a subscription that the stack creates. Choose another." if contains(local.derived_subscriptions, name)],
-    [for name, subscriber in local.subscribers : "subscribers.${name}.topic is required." if subscriber.topic == ""],
-    [for name in keys(local.topics) : "The topic ${name} must be ${local.topic.expected}." if !can(regex("^${local.topic_id}$", name))],
+    [for name in keys(local.topics) : "The topic ${name} is not valid. ${local.topic_format.advice}." if !can(regex(local.topic_format.pattern, name))],
     [for name in keys(local.topics) : "The topic name ${name} is reserved. Choose another." if contains(local.derived_topics, name) || startswith(name, "goog")],
-    local.republisher.image != null && (local.republisher.createApp || local.republisher.service != "republisher") ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
+    local.republisher.image != null && (local.republisher.createApp || local.republisher.service != local.defaults["republisher."].service) ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
+    local.presence_problems,
     local.function_problems,
-    local.policy_problems,
+    local.rule_problems,
   ])
 }

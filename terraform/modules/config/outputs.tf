@@ -1,16 +1,17 @@
 output "config" {
-  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds."
+  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
   value = {
     project        = try(local.file.project, "")
     region         = try(local.file.region, "")
     serviceAccount = try(local.file.serviceAccount, null)
-    desk           = try(local.file.desk, false)
+    desk           = try(local.file.desk, local.defaults[""].desk)
     topics         = local.topics
     functions      = local.functions
     subscribers    = local.subscribers
     republisher    = local.republisher
-    database       = merge({ name = "pubsub-guarantees", existing = false, prefix = "pubsub-guarantees" }, try(local.file.database, {}))
+    database       = merge(local.defaults["database."], try(local.file.database, {}))
     alerts         = { enabled = try(local.file.alerts, true) != false, channels = try(local.file.alerts.channels, []) }
+    warnings       = { for finding in module.rules.findings : finding.name => finding.text... if finding.level == "chain" }
   }
 
   precondition {

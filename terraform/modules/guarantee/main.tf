@@ -240,7 +240,7 @@ resource "google_cloudfunctions2_function" "function" {
   lifecycle {
     precondition {
       condition     = length(local.policy_problems) == 0
-      error_message = "${var.name}: ${join(" ", local.policy_problems)}"
+      error_message = join(" ", local.policy_problems)
     }
   }
 

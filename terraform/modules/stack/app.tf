@@ -17,6 +17,9 @@ locals {
           deadLetterTopic    = subscriber.names.dead_letter_topic
           returnTopic        = subscriber.names.return_topic
           returnSubscription = subscriber.names.return_subscription
+          }, {
+          # A subscriber logs these when it starts. It cannot see the function in front of it.
+          for owner, texts in local.config.warnings : "warnings" => texts if owner == name
         })
       }
     },

@@ -25,6 +25,9 @@ import { compareLayouts } from './losses.ts';
 import { checkRegion, type ListLocations } from './regions.ts';
 import { print, runTool } from './tool.ts';
 
+/** `deploy` prints the warnings about the config file itself, so the script must not repeat them. */
+const CHECKED = { GUARANTEES_CONFIG_CHECKED: 'yes' };
+
 export const GCLOUD: Deployer = {
   hasCredentials: hasGcloudCredentials,
   login: 'Run `gcloud auth login`, or set CLOUDSDK_AUTH_ACCESS_TOKEN.',
@@ -75,7 +78,7 @@ async function propose({ config, folder, offline, writePackages }: Target): Prom
     for (const each of abandoned) await deleteFunction(project, each, inventory);
     for (const { subscription } of moved)
       await project.run('pubsub', 'subscriptions', 'delete', subscription);
-    await runTool('bash', script, { env, visible: true }).catch((cause: unknown) => {
+    await runTool('bash', script, { env: { ...env, ...CHECKED }, visible: true }).catch((cause: unknown) => {
       throw new Error('The deployment stopped. Fix the error above and deploy again to continue.', { cause });
     });
     for (const each of removed) await deleteFunction(project, each, inventory);

@@ -5,7 +5,13 @@ type Event = Readonly<{
   type?: string;
   '@timestamp'?: string;
   hook?: Readonly<{ resource?: Readonly<{ addr: string }>; action?: string }>;
-  diagnostic?: Readonly<{ severity: string; summary: string; detail?: string; address?: string }>;
+  diagnostic?: Readonly<{
+    severity: string;
+    summary: string;
+    detail?: string;
+    address?: string;
+    snippet?: Readonly<{ context?: string }>;
+  }>;
 }>;
 
 const REPORT_INTERVAL_MS = 30_000;
@@ -46,10 +52,11 @@ export class Progress {
   read(line: string): void {
     const { type, hook, diagnostic, '@timestamp': time = '' } = parseEvent(line);
     if (diagnostic !== undefined) {
-      const { severity, summary, detail, address } = diagnostic;
+      const { severity, summary, detail, address, snippet } = diagnostic;
       const text = [summary, address && `  in ${address}`, detail].filter(Boolean).join('\n');
       if (severity === 'error') this.errors.push(`Error: ${text}`);
-      else this.#print(`Warning: ${text}`);
+      // The modules' check blocks have the warnings about the config file, which `deploy` has already printed.
+      else if (snippet?.context !== 'check "pubsub_guarantees"') this.#print(`Warning: ${text}`);
     }
     const resource = this.#changes.get(hook?.resource?.addr ?? '');
     if (resource === undefined) return;

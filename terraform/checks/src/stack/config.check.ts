@@ -1,12 +1,14 @@
 /** The config module and the loader of `dev` and `deploy` accept the same keys and reject the same mistakes. */
 import assert from 'node:assert/strict';
-import { readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { checkConfig, loadConfig } from '../../../../emulator/src/config/index.ts';
+import { checkConfig, deriveTopology, loadConfig } from '../../../../emulator/src/config/index.ts';
+import { Progress } from '../../../../emulator/src/project/deploy/terraform-progress.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
+import { initRoot, ROOT } from './root.ts';
 
 const there = await terraform();
 const { skip } = needsProvider;
@@ -29,30 +31,36 @@ const MISTAKES: readonly (readonly [string, string])[] = [
   ['subscribers: { one: { topic: aaa, inorder: true } }', 'subscribers.one.inorder is not a known key'],
   [withFunction(`${DEDUP}, sweep: false`), 'functions.one.sweep is not a known key'],
   [withEnv('FIRESTORE_DATABASE: other'), 'functions.one.env.FIRESTORE_DATABASE is not a known key'],
-  [withEnv('OUTBOX: on'), 'env.OUTBOX must be one of on, off, not true. Put on, off, yes and no in quotes'],
-  [withEnv('COUNTER_SCOPE: no'), 'env.COUNTER_SCOPE must be a string, not false'],
-  [withEnv('HANDLER_TIMEOUT: 60'), 'env.HANDLER_TIMEOUT must be a duration such as 90s'],
-  [withEnv('HANDLER_TIMEOUT: 10m'), 'env.HANDLER_TIMEOUT must be at most 570s'],
-  [withEnv('MAX_BYTES_IN_FLIGHT: .inf'), 'env.MAX_BYTES_IN_FLIGHT must be a positive integer'],
-  [withEnv('ORDER_ON_GAP: skip'), 'env.ORDER_ON_GAP applies only to fifo, pipeline'],
-  [withEnv('OUTBOX_SHARDS: 4'), 'env.OUTBOX_SHARDS needs OUTBOX: "on"'],
-  [withFunction('kind: once, from: aaa, to: bbb'), 'functions.one.kind must be one of dedup, delay,'],
+  [withEnv('OUTBOX: on'), 'env.OUTBOX is true. Use one of off, on. Put on, off, yes and no in quotes'],
+  [withEnv('COUNTER_SCOPE: no'), 'env.COUNTER_SCOPE is false. Use one line of text'],
+  [withEnv('HANDLER_TIMEOUT: 60'), 'env.HANDLER_TIMEOUT is 60. Use an integer above 0 with a unit'],
+  [withEnv('HANDLER_TIMEOUT: 10m'), 'HANDLER_TIMEOUT of one is too long'],
+  [withEnv('MAX_BYTES_IN_FLIGHT: .inf'), 'env.MAX_BYTES_IN_FLIGHT is infinite. Use an integer'],
+  [withEnv('ORDER_ON_GAP: skip'), 'ORDER_ON_GAP of one does not apply to the kind dedup'],
+  [withEnv('OUTBOX_SHARDS: 4'), 'OUTBOX_SHARDS of one needs OUTBOX: "on"'],
+  [withFunction('kind: once, from: aaa, to: bbb'), 'functions.one.kind is "once". Use one of dedup, delay,'],
   [withFunction('kind: dedup, from: aaa'), 'functions.one.to is required'],
   [withFunction('from: aaa, to: bbb'), 'functions.one.kind is required'],
   [withFunction(`${SAGA}, to: ccc`), 'functions.one.to does not apply to kind saga'],
   [
     withFunction('kind: dedup, from: projects/p/topics/aaa, to: bbb'),
-    'functions.one.from must be a topic ID',
+    'functions.one.from is "projects/p/topics/aaa". Use a topic ID',
   ],
   [withFunction('kind: dedup, from: aaa, to: one-return'), 'The topic name one-return is reserved'],
-  ['functions: [one]', 'functions must be a mapping, not ["one"]'],
-  ['topics: { aaa: }', 'topics.aaa must be {} or { existing: true }, not null'],
-  ['alerts: true', 'alerts must be false, or a mapping with channels'],
-  ['serviceAccount: me@example.com', 'serviceAccount must be the email address of a service account'],
-  ['subscribers: { one: { topic: aaa, later: "true" } }', 'subscribers.one.later must be true or false'],
+  ['functions: [one]', 'functions is ["one"]. Use a mapping'],
+  ['topics: { aaa: }', 'topics.aaa is null. Use a mapping, or {}'],
+  ['alerts: true', 'alerts is true. Use false, or { channels'],
+  ['serviceAccount: me@example.com', 'serviceAccount is "me@example.com". Use the email address'],
+  [
+    'subscribers: { one: { topic: aaa, later: "true" } }',
+    'subscribers.one.later is "true". Use true or false',
+  ],
   ['subscribers: { one: { once: true } }', 'subscribers.one.topic is required'],
   ['subscribers: { off: { topic: aaa } }', 'YAML read a name as false'],
-  ['subscribers: { Billing: { topic: aaa } }', 'The name Billing must have 3 to 20 lowercase letters'],
+  [
+    'subscribers: { Billing: { topic: aaa } }',
+    'The name Billing is not valid. Use 3 to 20 lowercase letters',
+  ],
   ['subscribers: { desk: { topic: aaa } }', 'The name desk is reserved'],
   [`${withFunction(DEDUP)}\nsubscribers: { one: { topic: aaa } }`, 'one is both a function and a subscriber'],
   [
@@ -72,19 +80,25 @@ const MISTAKES: readonly (readonly [string, string])[] = [
     `functions: { one: { ${DEDUP} }, two: { kind: fifo, from: bbb, to: ccc }, six: { kind: delay, from: ccc, to: aaa } }`,
     'functions.one is in a loop',
   ],
-  [withFunction(`${DEDUP}, select: { dedupId: [body:/a, body:b] }`), 'select.dedupId must be attribute:NAME'],
-  [withFunction(`${DEDUP}, select: { delay: body:/a }`), 'select.delay applies only to delay, pipeline'],
-  [withFunction(`${DEDUP}, select: { onMissing: continue }`), 'one.select has no selector'],
+  [
+    withFunction(`${DEDUP}, select: { dedupId: [body:/a, body:b] }`),
+    'select.dedupId is ["body:/a","body:b"]. Use attribute:NAME',
+  ],
+  [
+    withFunction(`${DEDUP}, select: { delay: body:/a }`),
+    'select.delay of one does not apply to the kind dedup',
+  ],
+  [withFunction(`${DEDUP}, select: { onMissing: continue }`), 'select of one has no selector'],
   [withFunction(`${DEDUP}, latest: { key: body:/a }`), 'one.latest.version is required'],
   [
     'subscribers: { one: { topic: aaa, debounce: { key: body:/a, wait: 2m, maxWait: 90s } } }',
-    'one.debounce.maxWait must be between',
+    'debounce.maxWait of one must be between',
   ],
   [
     'subscribers: { one: { topic: aaa, inOrder: true, latest: { key: body:/a, version: body:/v } } }',
-    'one.latest cannot be combined with inOrder',
+    'latest of one cannot be combined with inOrder',
   ],
-  [withFunction(`${DEDUP}, maxInstances: 0`), 'one.maxInstances must be an integer of at least 1'],
+  [withFunction(`${DEDUP}, maxInstances: 0`), 'one.maxInstances is 0. Use an integer of at least 1'],
   [
     'republisher: { createApp: true, service: republisher, image: a/b }',
     'republisher.image selects Cloud Run',
@@ -123,41 +137,46 @@ test('the module needs a mapping with a project and a region', { skip }, async (
   assert.match(await errorsOf('just text'), /config must be a mapping/);
 });
 
-type Schema = Readonly<{
-  $ref?: string;
-  enum?: readonly string[];
-  properties?: Readonly<Record<string, Schema>>;
-  patternProperties?: Readonly<Record<string, Schema>>;
-  additionalProperties?: Schema | false;
-  definitions?: Readonly<Record<string, Schema>>;
-}>;
-
-test('the module has the keys and the choices of the JSON Schema', { skip }, async () => {
-  const path = new URL('../../../../emulator/pubsub-guarantees.schema.json', import.meta.url);
-  const root = JSON.parse(await readFile(path, 'utf8')) as Schema;
-  const keysOf = (given: Schema, prefix: string): (readonly [string, readonly string[]])[] => {
-    const schema = root.definitions?.[given.$ref?.split('/').at(-1) ?? ''] ?? given;
-    const patterns = Object.keys(schema.patternProperties ?? {}).map((key) => [
-      `${/\w+/.exec(key)?.[0]}*`,
-      {},
-    ]);
-    const children: Record<string, Schema> = {
-      ...schema.properties,
-      ...(Object.fromEntries(patterns) as Record<string, Schema>),
-      ...(schema.additionalProperties && { '*': schema.additionalProperties }),
-    };
-    return Object.entries(children).flatMap(([key, child]) => [
-      [prefix + key, child.enum?.toSorted() ?? []] as const,
-      ...keysOf(child, `${prefix}${key}.`),
-    ]);
-  };
-  await writeFile(
-    join(there!.folder, 'modules/config/keys-for-test.tf'),
-    'output "keys" { value = { for key in keys(local.rules) : key => sort(try(local.choices[key], [])) } }\n',
+test('the module only warns about values that the loader rejects but that deploy', { skip }, async () => {
+  const env = withEnv('DEDUP_LEASE: "030s", MAX_BYTES_IN_FLIGHT: "2000000"');
+  await writeFile(file, `${HEAD}${env}\nserviceAccount: shop.example.com@appspot.gserviceaccount.com`);
+  const output = outputOf(await there!.run('.', 'plan', '-no-color')).replaceAll(/\s+/g, ' ');
+  assert.match(
+    output,
+    /Warning: .*serviceAccount is .*DEDUP_LEASE is "030s".*MAX_BYTES_IN_FLIGHT is "2000000"/,
   );
-  await writeFile(join(there!.folder, 'keys.tf'), 'output "keys" { value = module.config.keys }\n');
-  await writeFile(file, HEAD);
-  outputOf(await there!.run('.', 'apply', '-no-color', '-auto-approve'));
-  const keys: unknown = JSON.parse(outputOf(await there!.run('.', 'output', '-json', 'keys')));
-  assert.deepEqual(keys, Object.fromEntries(keysOf(root, '')));
+});
+
+const WARNED = `${HEAD}alerts: false
+functions:
+  one: { kind: dedup, from: aaa, to: bbb, latest: { key: body:/id, version: body:/v } }
+  six: { kind: pipeline, from: ccc, to: ddd, select: { delay: body:/wait, sequenceKey: body:/id } }
+subscribers:
+  two: { topic: bbb, inOrder: true }
+  ten: { topic: bbb }`;
+
+test('a plan of the stack shows each warning once, and deploy does not repeat them', { skip }, async () => {
+  outputOf(await initRoot(there!));
+  await writeFile(join(there!.folder, ROOT, 'pubsub-guarantees.yaml'), WARNED);
+  const events = outputOf(await there!.run(ROOT, 'plan', '-json', '-out=plan.out'))
+    .trim()
+    .split('\n');
+  const details = events.flatMap(
+    (line) => (JSON.parse(line) as { diagnostic?: { detail: string } }).diagnostic?.detail ?? [],
+  );
+  assert.equal(details.length, 2, details.join('\n'));
+  assert.match(details.toSorted().join('\n'), /^Behind one, inOrder of two .*\nselect\.sequence_key of six /);
+
+  const progress = new Progress({ resource_changes: [] }, assert.fail);
+  for (const line of events) progress.read(line);
+
+  const { output_changes: outputs } = JSON.parse(
+    outputOf(await there!.run(ROOT, 'show', '-json', 'plan.out')),
+  ) as {
+    output_changes: { environment: { after: { PUBSUB_GUARANTEES: string } } };
+  };
+  await writeFile(file, WARNED);
+  const { app } = deriveTopology(loadConfig(file));
+  assert.equal(app.subscribers['two']?.warnings?.length, 1);
+  assert.deepEqual(JSON.parse(outputs.environment.after.PUBSUB_GUARANTEES), app);
 });

@@ -1,0 +1,113 @@
+/** Writes the config model as data for deploy/gcloud.sh, which sets a function's options as environment variables. */
+import {
+  DATABASE_KEYS,
+  ENV,
+  FILE_KEYS,
+  type Format,
+  FORMATS,
+  FUNCTION_KEYS,
+  type Key,
+  QUEUE_NAMES,
+  REPUBLISHER_KEYS,
+} from 'pubsub-guarantees/internal/config';
+import {
+  adviceOf,
+  HEADER,
+  isDuration,
+  type LeveledRule,
+  patternOf,
+  POLICY_KEYS,
+  RULES,
+  typesOf,
+} from './model.ts';
+
+/** Values that the loader rejects but that released versions of the script deploy. They cause only a warning. */
+function toleratedAs(path: string, format: Format): string {
+  if (!path.startsWith('env.')) return '';
+  if (format === FORMATS.text) return '.';
+  if (isDuration(format)) return '^0[0-9]{1,11}[smhd]$';
+  return path === 'env.ORDER_MAX_ATTEMPTS' || path === 'env.ORDER_START' ? '^[1-9][0-9]*$' : '';
+}
+
+/** For the same reason, OUTBOX_RETENTION without an outbox causes only a warning. */
+const levelOf = ({ level, keys, unless }: LeveledRule): string =>
+  keys.includes('env.OUTBOX_RETENTION') && unless.includes('env.OUTBOX=on') ? 'warning' : level;
+
+const quote = (word: string | number): string =>
+  /^[\w.-]+$/.test(String(word)) ? String(word) : `'${String(word).replaceAll("'", "'\\''")}'`;
+
+const call = (...words: readonly (string | number)[]): string => `  ${words.map(quote).join(' ')}`;
+
+/** POSIX has no `\S`. */
+const posix = (format: Format): string => patternOf(format).replaceAll('\\S', '[^[:space:]]');
+
+/** Replaces the keys of the config file in a message with the script's variables and options. */
+const reword = (text: string): string =>
+  POLICY_KEYS.reduce(
+    (result, { path, variable }) => result.replaceAll(path, variable),
+    text.replaceAll('OUTBOX: "on"', '--outbox').replaceAll('DEDUP_STORE', '--redis'),
+  );
+
+function declaration(variable: string, path: string, format: Format = {}): string {
+  const shape = typesOf(format).includes('array') ? 'list' : 'single';
+  const range = format.maximum === undefined ? '' : `${format.minimum ?? 0} ${format.maximum}`;
+  const advice = adviceOf(format).replace('a list', 'a JSON array').replace(' in quotes', '');
+  // `deploy` passes some durations in seconds, which can take more digits than the config file allows.
+  const pattern = path.startsWith('env.') ? posix(format).replace('{0,8}', '{0,11}') : posix(format);
+  return call('variable', variable, path, shape, pattern, range, toleratedAs(path, format), advice);
+}
+
+const table = (
+  name: string,
+  entries: Readonly<Record<string, string | number | boolean | undefined>>,
+): string =>
+  [
+    `declare -A ${name}=(`,
+    ...Object.entries(entries).map(([key, value]) => `  [${key}]=${quote(String(value))}`),
+    ')',
+  ].join('\n');
+
+export function scriptModel(): string {
+  const formats = {
+    region: FILE_KEYS.region.format,
+    database: DATABASE_KEYS.name.format,
+    prefix: DATABASE_KEYS.prefix.format,
+    service: REPUBLISHER_KEYS.service.format,
+    name: FORMATS.name,
+    kind: FUNCTION_KEYS.kind.format,
+    topic: FORMATS.topic,
+  };
+  const variables = [
+    ...POLICY_KEYS.map(({ variable, path, format }) => declaration(variable, path, format)),
+    ...Object.entries<Key>(ENV.keys).map(([name, { format }]) => declaration(name, `env.${name}`, format)),
+    declaration(`${/\w+/.exec(ENV.otherKeys.pattern)?.[0]}*`, 'env.other', ENV.otherKeys.format),
+  ];
+  const requirements = POLICY_KEYS.filter(({ required }) => required).map(({ policy, path, variable }) =>
+    call('rule', 'error', policy, '', '', path, `needs ${variable}`),
+  );
+  const rules = RULES.map((rule) => {
+    const lists = [rule.keys, rule.when, rule.all, rule.unless].map((list) => list.join(' '));
+    return call('rule', levelOf(rule), ...lists, reword(rule.reason));
+  });
+  return `# shellcheck shell=bash
+${HEADER}
+
+${table('patterns', Object.fromEntries(Object.entries(formats).map(([name, format = {}]) => [name, posix(format)])))}
+
+${table('defaults', {
+  database: DATABASE_KEYS.name.default,
+  prefix: DATABASE_KEYS.prefix.default,
+  service: REPUBLISHER_KEYS.service.default,
+  delay_queue: QUEUE_NAMES.delay,
+  wake_queue: QUEUE_NAMES.wake,
+})}
+
+model_variables() {
+${variables.join('\n')}
+}
+
+model_rules() {
+${[...rules, ...requirements].join('\n')}
+}
+`;
+}

@@ -1,0 +1,20 @@
+/** Writes data as HCL, in the layout of `terraform fmt`. */
+
+/** Leaves out the attributes that are undefined. */
+export function toHcl(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(toHcl).join(', ')}]`;
+  if (typeof value !== 'object' || value === null)
+    return JSON.stringify(value).replaceAll(/([$%])\{/g, '$1$1{');
+  const attributes = Object.entries(value).filter(([, member]) => member !== undefined);
+  return `{ ${attributes.map(([name, member]) => `${name} = ${toHcl(member)}`).join(', ')} }`;
+}
+
+/** Writes a list with one row on each line, as the value of a local. */
+export const rows = (list: readonly unknown[]): string =>
+  `[\n${list.map((row) => `    ${toHcl(row)},\n`).join('')}  ]`;
+
+/** Writes a `locals` block. The values are HCL expressions. */
+export const locals = (expressions: Readonly<Record<string, string>>): string =>
+  `locals {\n${Object.entries(expressions)
+    .map(([name, expression]) => `  ${name} = ${expression}\n`)
+    .join('\n')}}\n`;

@@ -1,0 +1,60 @@
+/** The views of the config model that the generators for Terraform and Bash share. */
+import {
+  fileRules,
+  type Format,
+  FORMATS,
+  isChainRule,
+  type Key,
+  POLICIES,
+  type Rule,
+  WARNINGS,
+} from 'pubsub-guarantees/internal/config';
+
+export const HEADER = '# Generated from shared/src/config by `npm run generate`. Do not edit.';
+
+/** A `chain` rule is a warning that depends on the function in front. */
+export type LeveledRule = Required<Rule> & Readonly<{ level: 'error' | 'warning' | 'chain' }>;
+
+const withLevel = (level: LeveledRule['level'], rule: Rule): LeveledRule => {
+  const { keys, when = [], all = [], unless = [], reason } = rule;
+  return { level, keys, when, all, unless, reason };
+};
+
+export const RULES: readonly LeveledRule[] = [
+  ...fileRules().map((rule) => withLevel('error', rule)),
+  ...WARNINGS.map((rule) => withLevel(isChainRule(rule) ? 'chain' : 'warning', rule)),
+];
+
+/** The policies that at least one kind of function accepts. */
+export const FUNCTION_POLICIES = Object.entries<Key>(POLICIES).filter(([, { kinds }]) => kinds?.length !== 0);
+
+/** The keys of those policies. `path` is `POLICY.NAME`. */
+export const POLICY_KEYS = FUNCTION_POLICIES.flatMap(([policy, { keys = {} }]) =>
+  Object.entries(keys).map(([name, { format = {}, required = false, variable = '' }]) => ({
+    policy,
+    name,
+    path: `${policy}.${name}`,
+    format,
+    required,
+    variable,
+  })),
+);
+
+export const isDuration = (format: Format | undefined): boolean =>
+  format === FORMATS.duration || format === FORMATS.durationOrZero;
+
+export const typesOf = (format: Format): readonly string[] => [format.type ?? 'string'].flat();
+
+/** Returns the pattern for a string, or for each string of a list. */
+export function patternOf(format: Format): string {
+  if (format.enum !== undefined) return `^(${format.enum.join('|')})$`;
+  return format.pattern ?? (format.items === undefined ? '' : patternOf(format.items));
+}
+
+export function adviceOf(format: Format): string {
+  if (format.errorMessage !== undefined) return format.errorMessage;
+  if (format.enum !== undefined) return `Use one of ${format.enum.join(', ')}`;
+  return format.type === 'boolean'
+    ? 'Use true or false'
+    : `Use a value of type ${typesOf(format).join(' or ')}`;
+}

@@ -1,0 +1,138 @@
+/** Writes the config model as data for the Terraform modules. */
+import {
+  conditionsOf,
+  ENV,
+  FILE_KEYS,
+  type Format,
+  FORMATS,
+  type Key,
+  NAME_SUFFIXES,
+  parseCondition,
+  RESERVED_NAMES,
+} from 'pubsub-guarantees/internal/config';
+import { locals, rows, toHcl } from './hcl.ts';
+import {
+  adviceOf,
+  FUNCTION_POLICIES,
+  HEADER,
+  isDuration,
+  patternOf,
+  POLICY_KEYS,
+  RULES,
+  typesOf,
+} from './model.ts';
+
+/** The data of modules/policy/rules. */
+export function rulesModule(): string {
+  const conditions = new Set(RULES.flatMap((rule) => [...rule.keys, ...conditionsOf(rule)]));
+  const parsed = [...conditions].map((source) => ({ source, ...parseCondition(source) }));
+  return `${HEADER}\n\n${locals({ conditions: rows(parsed), rules: rows(RULES) })}`;
+}
+
+/**
+ * Values that the loader rejects but that released versions of the stack module deploy, as patterns of their JSON. They
+ * cause only a warning.
+ */
+function toleratedAt(path: string, format: Format | undefined): string | undefined {
+  if (path.startsWith('functions.*.env.') && isDuration(format)) return '^"0[0-9]{1,8}[smhd]"$';
+  return {
+    'functions.*.env.MAX_BYTES_IN_FLIGHT': '^"[1-9][0-9]{0,14}"$',
+    project: '^"[a-z0-9.-]+:[a-z][a-z0-9-]{4,28}[a-z0-9]"$',
+    'republisher.image': '^"\\S+"$',
+    serviceAccount: '^"[^@\\s:/]+@[a-z0-9.-]+\\.gserviceaccount\\.com"$',
+  }[path];
+}
+
+/** Terraform converts silently between types, so a value's type is read from its JSON. */
+function jsonPatternOf(format: Format): string {
+  const patterns: Readonly<Record<string, string>> = {
+    string: '".*',
+    integer: '-?[0-9]+',
+    number: '-?[0-9.]+',
+    boolean: [true, false].filter((value) => value !== format.not?.const).join('|'),
+    object: '\\{.*',
+    array: `\\[("([^"\\\\]|\\\\.)*",?)${format.minItems === undefined ? '*' : '+'}\\]`,
+  };
+  const alternatives = typesOf(format).map((type) => patterns[type]);
+  return `^(${alternatives.join('|')})$`;
+}
+
+const MAPPING: Format = { type: 'object', errorMessage: 'Use a mapping, or {}' };
+const OTHER_VARIABLES = `${/\w+/.exec(ENV.otherKeys.pattern)?.[0]}*`;
+
+/** Lists a key and the keys inside it. `*` stands for a name that the user chooses. */
+function* keyRows(parent: string, name: string, key: Omit<Key, 'description'>): Generator<object> {
+  const { format = MAPPING, keys = {}, names, otherKeys, required } = key;
+  const path = parent + name;
+  yield {
+    parent,
+    name,
+    required,
+    kinds: parent === 'functions.*.' && required ? key.kinds : undefined,
+    default: key.default,
+    duration: isDuration(format) || undefined,
+    json: jsonPatternOf(format),
+    pattern: patternOf(format) || undefined,
+    minimum: format.minimum,
+    maximum: format.maximum,
+    tolerated: toleratedAt(path, format),
+    advice: adviceOf(format),
+  };
+  if (names !== undefined) return yield* keyRows(`${path}.`, '*', { keys });
+  for (const [child, each] of Object.entries(keys)) yield* keyRows(`${path}.`, child, each);
+  if (otherKeys !== undefined) yield* keyRows(`${path}.`, OTHER_VARIABLES, otherKeys);
+}
+
+/** The data of modules/config. */
+export function configModule(): string {
+  const formatOf = (format: Format): string =>
+    toHcl({ pattern: patternOf(format), advice: adviceOf(format) });
+  return `${HEADER}\n\n${locals({
+    key_rows: rows(Object.entries<Key>(FILE_KEYS).flatMap(([name, key]) => [...keyRows('', name, key)])),
+    other_variables: toHcl({ name: OTHER_VARIABLES, pattern: ENV.otherKeys.pattern }),
+    policy_names: toHcl(FUNCTION_POLICIES.map(([name]) => name)),
+    name_format: formatOf(FORMATS.name),
+    topic_format: formatOf(FORMATS.topic),
+    reserved_names: toHcl(RESERVED_NAMES),
+    suffixes: toHcl(NAME_SUFFIXES),
+  })}`;
+}
+
+const snakeCase = (name: string): string => name.replaceAll(/[A-Z]/g, '_$&').toLowerCase();
+
+function variableOf(policy: string, { description, kinds }: Key): string {
+  const keys = POLICY_KEYS.filter((key) => key.policy === policy);
+  const width = Math.max(...keys.map(({ name }) => snakeCase(name).length));
+  const attributes = keys.map(({ name, format, required }) => {
+    const type = typesOf(format).includes('array') ? 'any' : 'string';
+    return `    ${snakeCase(name).padEnd(width)} = ${required ? type : `optional(${type})`}\n`;
+  });
+  const usage = `It has the keys of \`${policy}\` in docs/policies.md, in snake case.`;
+  const text = `${kinds === undefined ? '' : `For ${kinds.join(', ')} functions. `}${description} ${usage}`;
+  return `variable "${snakeCase(policy)}" {
+  description = ${toHcl(text)}
+  type = object({
+${attributes.join('')}  })
+  default = null
+}
+`;
+}
+
+/** The policy variables of modules/guarantee, and their formats. */
+export function guaranteeModule(): string {
+  const inputs = FUNCTION_POLICIES.map(([policy]) => `${policy} = var.${snakeCase(policy)}`);
+  const keys = POLICY_KEYS.map(({ policy, name, variable, required, format }) => ({
+    policy,
+    name,
+    attribute: snakeCase(name),
+    variable,
+    required,
+    pattern: patternOf(format),
+    advice: adviceOf(format),
+  }));
+  return [
+    `${HEADER}\n`,
+    ...FUNCTION_POLICIES.map(([policy, key]) => variableOf(policy, key)),
+    locals({ policy_inputs: `{ ${inputs.join(', ')} }`, policy_keys: rows(keys) }),
+  ].join('\n');
+}
