@@ -50,8 +50,8 @@ export const joinBurst =
     const own = arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
     if (entry !== undefined && !isSame) {
       // Desk also resends late copies of older messages, and their positions are too high.
-      const mayBeNewest = before.at(-1)?.id === arrival.copyId || arrival.rank?.by === 'version';
-      if (isCopy && (isPending(entry) || !arrival.isResent || !mayBeNewest)) return { answer: 'settled' };
+      const isOlder = arrival.rank?.by !== 'version' && isSuperseded(entry, arrival);
+      if (isCopy && (isPending(entry) || !arrival.isResent || isOlder)) return { answer: 'settled' };
       if (!isNewer(arrival, entry)) {
         if (isCopy || own.length === 0) return { answer: 'stale' };
         // An older message is recorded too, because its copy can have a later publish time.
@@ -73,6 +73,10 @@ export const joinBurst =
     const replaced = entry?.state === 'firing' ? {} : givenWay(entry);
     return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...replaced };
   };
+
+/** Whether the message has arrived before, and another message of its key is newer. */
+export const isSuperseded = (entry: Entry | undefined, { copyId }: Arrival): boolean =>
+  entry?.burst?.seen.slice(0, -1).some(({ id }) => id === copyId) ?? false;
 
 const burstOf = ({ burst, version }: Entry): Burst => burst ?? { position: version, seen: [] };
 

@@ -1,13 +1,17 @@
 /** Relaunches to a consumer that has selectors or expiry. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
+import { type DeskWorld, deskWorld, topicOf } from '../../fixtures/desk-world.ts';
+import { ack } from '../../core/outcome.ts';
+import { debounce } from '../../policies/debounce.ts';
 import { expire } from '../../policies/expire.ts';
 import { select } from '../../policies/select.ts';
 import { policyVariables } from '../../config/index.ts';
 
 const ALL = { from: '2000-01-01 00:00:00 UTC' };
 const OLD = { originPublishTime: '2029-12-31T00:00:00.000Z' };
+const BURSTS = { key: 'attribute:key', wait: '1s', maxWait: '1s' } as const;
+const GIVEN_UP = { CloudPubSubDeadLetterSourceSubscription: 'shop' };
 const relaunch = async ({ run }: DeskWorld, input = {}) =>
   (await run('dead-letters relaunch', { ...ALL, ...input })).items.map((item) => item.class);
 
@@ -98,11 +102,41 @@ test('a late message runs without the number that a selector would give it', asy
 });
 
 test('the dry run knows which messages debounce rejects', async () => {
-  const debounce = { key: 'attribute:key', wait: '1s', maxWait: '1s' } as const;
-  const world = deskWorld({}, policyVariables({ debounce }));
+  const world = deskWorld({}, policyVariables({ debounce: BURSTS }));
   world.state.refuse = () => 'BROKEN';
   await world.publish('shop', 'no key');
   await world.publish('shop', 'valid', { key: 'k' });
   const { items } = await world.ask('dead-letters relaunch', ALL);
   assert.deepEqual(items.map((item) => item.class).toSorted(), ['fails-again', 'runs']);
+});
+
+test('the dry run knows that a late copy of a replaced message will not run', async () => {
+  const world = deskWorld({}, policyVariables({ debounce: BURSTS }));
+  const { clock, ledger, queue } = world;
+  const stage = debounce(queue, { ...BURSTS, topic: topicOf('shop-return'), ledger, clock });
+  world.subscribers.set(topicOf('shop'), ['shop', stage(async () => ack())]);
+  for (const dedupId of ['older', 'newer']) await world.publish('shop', dedupId, { key: 'k', dedupId });
+  await world.publish('dead', 'older', { ...GIVEN_UP, key: 'k', dedupId: 'older' });
+  assert.equal((await world.ask('dead-letters relaunch', ALL)).items[0]?.class, 'replaced');
+});
+
+test("every retry of Pub/Sub's own dead letter has the same first ID for debounce", async () => {
+  const world = deskWorld({}, policyVariables({ debounce: BURSTS }));
+  world.state.refuse = () => 'BROKEN';
+  await world.publish('dead', 'final', { ...GIVEN_UP, key: 'k', dedupId: 'final' });
+  await relaunch(world);
+  await relaunch(world);
+  assert.deepEqual(
+    world.returned().map(({ attributes }) => attributes['originMessageId']),
+    ['1', '1'],
+  );
+});
+
+test('a message that failed before it was due keeps its due time for debounce', async () => {
+  const world = deskWorld({}, policyVariables({ expire: { after: '10m' } }));
+  const deliverAt = '2030-01-01T00:01:00.000Z';
+  await world.publish('dead', 'reminder', { ...GIVEN_UP, deliverAt });
+  await world.clock.advance(120_000);
+  await relaunch(world);
+  assert.equal(world.returned()[0]?.attributes['debounceTime'], deliverAt);
 });

@@ -1,10 +1,10 @@
 /** Applies a consumer's policies to a message that Desk sends again, so that the dry run stays true. */
 import { policyKeys } from '../../config/index.ts';
-import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
-import { OWN_TIMING, positionRangeOf } from '../../policies/debounce/arrival.ts';
+import { arrivalOf, OWN_TIMING, positionRangeOf } from '../../policies/debounce/arrival.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
 import { parseVersion } from '../../policies/latest/version.ts';
 import { parseSelector, readSelector } from '../../policies/selector.ts';
@@ -12,7 +12,7 @@ import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
 import { debounceTimeAttribute, positionOf } from '../../publish/position.ts';
-import { isOvertaken, startedRef } from '../../schedules/burst.ts';
+import { isOvertaken, isSuperseded, startedRef } from '../../schedules/burst.ts';
 import { entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 
@@ -87,9 +87,15 @@ export async function checkBurst(desk: Desk, receiver: DescribedFunction, messag
   const key = selectedBy(receiver, 'DEBOUNCE_KEY', message);
   if (key === undefined) return { class: 'fails-again', note: 'its debounce key is missing' } as const;
   if (key === selectedBy(receiver, 'LATEST_KEY', message)) return undefined;
-  const { entry } = await desk.storesOf(receiver).ledger.read(entryId(startedRef(receiver, key)));
-  if (!isOvertaken(entry, positionRangeOf(message))) return undefined;
-  return { class: 'replaced', note: 'a newer burst of its key has started' } as const;
+  const { ledger } = desk.storesOf(receiver);
+  const { consumer, source } = receiver;
+  const started = await ledger.read(entryId(startedRef(receiver, key)));
+  if (isOvertaken(started.entry, positionRangeOf(message)))
+    return { class: 'replaced', note: 'a newer burst of its key has started' } as const;
+  // A late copy has a later position than its original.
+  const { entry } = await ledger.read(entryId({ consumer, source, key }));
+  if (!isSuperseded(entry, arrivalOf(message, undefined))) return undefined;
+  return { class: 'replaced', note: 'a newer message of its key has arrived' } as const;
 }
 
 /** False if the consumer may have a debounce key, or a delay selector that is only in its code. */
@@ -113,11 +119,13 @@ export function asFirstArrival(message: Message, reason: string): Message {
  */
 export function withFreshAge(message: Message, nowMs: number): Message {
   const theirs = without(message.attributes, [ATTRIBUTE.deliveredAfter]);
+  // A message that failed before it was due still counts from its due time.
+  const positionMs = Math.max(positionOf(message).atMs, parseDeliveryOptions(message).deliverAtMs ?? 0);
   const { attributes } = annotate(outgoing('-', message, theirs), [
     { [ATTRIBUTE.deliveredAfter]: new Date(nowMs).toISOString() },
     ...(ATTRIBUTE.sequence in theirs
       ? []
-      : [{ [ATTRIBUTE.retryAttempt]: '0' }, debounceTimeAttribute(positionOf(message).atMs)]),
+      : [{ [ATTRIBUTE.retryAttempt]: '0' }, debounceTimeAttribute(positionMs)]),
   ]).message;
   return { ...message, attributes };
 }

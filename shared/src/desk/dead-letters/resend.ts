@@ -275,7 +275,10 @@ export async function send(
   const attempts = knownAttempts ?? (await findDeadLetter(desk.records, deadLetter))?.value.attempts ?? 0;
   const mayExpire = hasExpired === true || Boolean(receiver?.environment['EXPIRE_AFTER']);
   const { attributes } = mayExpire ? withFreshAge(message, desk.clock.now()) : message;
-  await desk.publisher.publish(outgoing(topic, message, attributes));
+  // Pub/Sub's own dead letter has no first ID. If each retry had another ID, the first would overtake the second.
+  const isDebounced = Boolean(receiver?.environment['DEBOUNCE_KEY']);
+  const firstId = isDebounced ? firstIdAttribute(message, attributes[ATTRIBUTE.dedupId] ?? '') : {};
+  await desk.publisher.publish(annotateIfRoom(outgoing(topic, message, attributes), [firstId]));
   const trace = receiver && traceOf(receiver, message);
   // A message that waits in a task is claimed when it is due, and a plan does not wait for that.
   const { deliverAtMs = 0 } = parseDeliveryOptions({ ...message, publishTime: new Date(desk.clock.now()) });
