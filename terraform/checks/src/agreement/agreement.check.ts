@@ -1,0 +1,88 @@
+/**
+ * The loader, Terraform, the deploy script and the running code agree on generated config files. The test takes a fixed
+ * sample of the files, or all of them with TEST_AGREEMENT=full.
+ */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { environmentOf, seedFrom, startStack } from 'pubsub-guarantees-emulator';
+import { needsProvider } from '../google/server.ts';
+import { terraform } from '../terraform.ts';
+import { generateFiles } from './files.ts';
+import { inLoader, inRunningCode, inScript } from './in-programs.ts';
+import { inTerraform } from './in-terraform.ts';
+import { disagreements, type Verdict, type Verdicts } from './verdict.ts';
+
+const SAMPLE_SIZE = 80;
+/** Terraform's time for one file grows with the number of files in a run. */
+const BATCH_SIZE = 80;
+
+const there = await terraform();
+after(async () => there?.close());
+
+/** Ordering by a hash keeps most of the sample when the model changes. */
+function sampleOf(files: readonly string[]): readonly string[] {
+  const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex');
+  return files.toSorted((left, right) => hashOf(left).localeCompare(hashOf(right))).slice(0, SAMPLE_SIZE);
+}
+
+async function verdictsOf(files: readonly string[]): Promise<Verdicts[]> {
+  const { folder, apis } = there!;
+  const planned: Verdict[] = [];
+  for (let start = 0; start < files.length; start += BATCH_SIZE)
+    planned.push(...(await inTerraform(there!, files.slice(start, start + BATCH_SIZE))));
+  const verdicts: Verdicts[] = [];
+  for (const [index, text] of files.entries()) {
+    verdicts.push({
+      loader: await inLoader(text, join(folder, 'pubsub-guarantees.yaml')),
+      terraform: planned[index]!,
+      script: await inScript(text, { ...apis.environment, PATH: process.env['PATH'] }),
+      code: await inRunningCode(text),
+    });
+  }
+  return verdicts;
+}
+
+const report = (files: readonly string[], verdicts: readonly Verdicts[]): string[] =>
+  verdicts.flatMap((each, index) =>
+    disagreements(files[index]!, each).map((line) => `${files[index]}\n  ${line}`),
+  );
+
+test('all routes accept, reject and warn about the same files', needsProvider, async (t) => {
+  const subscriptions = Object.fromEntries(
+    ['one', 'two'].flatMap((name) => [name, `${name}-return`]).map((name) => [name, {}]),
+  );
+  const seed = seedFrom({ project: 'my-shop', topics: { messages: { subscriptions } } });
+  const stack = await startStack({ portBase: 0, project: 'my-shop', seed });
+  t.after(async () => stack.close());
+  const { LOCAL_STACK_CONTROL: _control, ...addresses } = environmentOf(stack.addresses);
+  Object.assign(process.env, addresses);
+  await writeFile(join(there!.folder, 'sagas.ts'), '');
+
+  const files = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
+  const verdicts = await verdictsOf(files);
+  const counts = {
+    accepted: verdicts.filter(({ loader }) => loader.errors.length === 0).length,
+    warned: verdicts.filter(({ loader }) => loader.warnings.length > 0).length,
+    rejected: verdicts.filter(({ loader }) => loader.errors.length > 0).length,
+    throughScript: verdicts.filter(({ script }) => script !== undefined).length,
+  };
+  t.diagnostic(`${files.length} files: ${JSON.stringify(counts)}`);
+  const found = report(files, verdicts);
+  assert.equal(found.length, 0, `${found.length} disagreements:\n${found.join('\n')}`);
+  assert.ok(Math.min(...Object.values(counts)) > 0, JSON.stringify(counts));
+
+  await t.test('a rule that Terraform lacks is a disagreement', async () => {
+    const model = join(there!.folder, 'modules/policy/rules/model.tf');
+    await writeFile(model, (await readFile(model, 'utf8')).replace(/^.*"select.deliverAt"\], when.*\n/m, ''));
+    const both = generateFiles()
+      .filter((text) => /"kind":"delay".*"delay":.*"deliverAt":/.test(text))
+      .slice(0, 1);
+    assert.match(
+      report(both, await verdictsOf(both)).join(),
+      /terraform accepts it, .*select\.deliverAt of one/,
+    );
+  });
+});

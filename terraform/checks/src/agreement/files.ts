@@ -1,0 +1,214 @@
+/** Generates config files from the keys and the rules of the config model, so that a new key or rule joins the test. */
+import {
+  conditionsOf,
+  evaluate,
+  fileRules,
+  flatten,
+  FORMATS,
+  FUNCTION_KEYS,
+  FUNCTION_KINDS,
+  type FunctionKind,
+  type Key,
+  millisecondsOf,
+  parseCondition,
+  type Rule,
+  SUBSCRIBER_KEYS,
+  WARNINGS,
+} from 'pubsub-guarantees/internal/config';
+import { isDuration } from '../generate/model.ts';
+
+type Kind = FunctionKind | 'subscriber';
+/** Values by paths such as `debounce.wait`. */
+type Settings = Readonly<Record<string, unknown>>;
+type Consumer = Readonly<{ kind: Kind; settings: Settings }>;
+
+const KINDS: readonly Kind[] = ['subscriber', ...FUNCTION_KINDS];
+/** The consumers behind a function. The script cannot deploy a subscriber, so it is tested with a pipeline. */
+const CHAIN_ENDS: readonly Kind[] = ['subscriber', 'pipeline'];
+const ERRORS = fileRules();
+const RULES = [...ERRORS, ...WARNINGS];
+const KEYS = { subscriber: new Map(flatten(SUBSCRIBER_KEYS)), function: new Map(flatten(FUNCTION_KEYS)) };
+
+const keysOf = (kind: Kind): ReadonlyMap<string, Key> => KEYS[kind === 'subscriber' ? kind : 'function'];
+const parentOf = (path: string): string => path.replace(/\.?\w+$/, '');
+
+/** The keys that hold a value, except the topics and the other required keys of every consumer. */
+const pathsOf = (kind: Kind): string[] =>
+  [...keysOf(kind)]
+    .filter(([path, { keys, required }]) => keys === undefined && (path.includes('.') || !required))
+    .map(([path]) => path);
+
+const accepts = (kind: Kind, path: string): boolean =>
+  keysOf(kind).has(path) &&
+  (kind === 'subscriber' ||
+    [path, parentOf(path)].every((each) => keysOf(kind).get(each)?.kinds?.includes(kind) ?? true));
+
+/** A valid value that switches the key on. */
+function sampleOf({ format = {}, default: standard }: Key): unknown {
+  if (format.enum !== undefined) return format.enum.find((value) => value !== standard);
+  if (format.type === 'boolean') return true;
+  if (format === FORMATS.duration) return standard ?? '1m';
+  return standard ?? format.minimum ?? 'body:/id';
+}
+
+/** Valid and invalid values of a key, including the limits that the rules mention. */
+function valuesOf(path: string, { format = {} }: Key): unknown[] {
+  const limits = RULES.flatMap(conditionsOf)
+    .map(parseCondition)
+    .flatMap((each) => (each.path === path && each.milliseconds !== undefined ? [each.milliseconds] : []));
+  return [
+    ' invalid',
+    ...(format.enum ?? []),
+    ...(isDuration(format) ? ['0s', '1s', '999999999d', ...limits.flatMap(around)] : []),
+    ...(format.minimum === undefined ? [] : [format.minimum - 1, format.minimum]),
+    ...(format.maximum === undefined ? [] : [format.maximum, format.maximum + 1]),
+    ...(format.items === undefined ? [] : [['attribute:shop', 'body:/a~1b'], ['body:/id', 'body:id'], []]),
+  ];
+}
+
+/** A duration has at most nine digits, so a long one is written in days. */
+function around(milliseconds: number): string[] {
+  const unit = milliseconds < millisecondsOf('365d') ? 's' : 'd';
+  return [-1, 0, 1].map((step) => `${milliseconds / millisecondsOf(`1${unit}`) + step}${unit}`);
+}
+
+/** Sets a key, and the required keys beside it. A key that has other keys gets its first one. */
+function set({ kind, settings }: Consumer, path: string, value?: unknown): Consumer {
+  const keys = [...keysOf(kind)];
+  const [leaf, key] = keys.find(([each]) => parentOf(each) === path) ?? [path, keysOf(kind).get(path)];
+  if (key === undefined) return { kind, settings };
+  const required = keys.filter(
+    ([each, one]) => one.required && leaf.includes('.') && parentOf(each) === parentOf(leaf),
+  );
+  const samples = Object.fromEntries(
+    [...required, [leaf, key] as const].map(([each, one]) => [each, sampleOf(one)]),
+  );
+  return { kind, settings: { ...samples, ...settings, ...(value !== undefined && { [leaf]: value }) } };
+}
+
+function nested(settings: Settings): Record<string, unknown> {
+  const entry: Record<string, unknown> = {};
+  for (const [path, value] of Object.entries(settings)) {
+    const [parent = '', child] = path.split('.');
+    entry[parent] = child === undefined ? value : { ...(entry[parent] as object), [child]: value };
+  }
+  return entry;
+}
+
+/** Adds the options that the others need, such as `once` for `select.dedupId`. */
+function completed(consumer: Consumer): Consumer {
+  const needs = ERRORS.filter(
+    (rule) => evaluate([rule], { ...nested(consumer.settings), kind: consumer.kind }).length > 0,
+  ).flatMap(({ unless = [] }) => unless.find((path) => accepts(consumer.kind, path)) ?? []);
+  const result = needs.reduce((each, path) => set(each, path), consumer);
+  return Object.keys(result.settings).length > Object.keys(consumer.settings).length
+    ? completed(result)
+    : result;
+}
+
+const plain = (kind: Kind): Consumer => ({ kind, settings: {} });
+
+/** Writes a file in which each consumer reads the output of the one before it. */
+function toFile(chain: readonly Consumer[]): string {
+  const sections = { functions: {}, subscribers: {} };
+  for (const [index, { kind, settings }] of chain.entries()) {
+    const [from, to] = [`topic-${index}`, `topic-${index + 1}`];
+    const output = kind === 'saga' ? { steps: [to], module: 'sagas.ts' } : { to };
+    const route = kind === 'subscriber' ? { topic: from } : { kind, from, ...output };
+    const section = kind === 'subscriber' ? sections.subscribers : sections.functions;
+    Object.assign(section, { [index === 0 ? 'one' : 'two']: { ...route, ...nested(settings) } });
+  }
+  return JSON.stringify({ project: 'my-shop', region: 'europe-west1', alerts: false, ...sections });
+}
+
+/** Each key on each kind, and each of its values on a subscriber and on one kind of function. */
+function* singles(): Generator<Consumer[]> {
+  for (const kind of KINDS) {
+    for (const path of pathsOf(kind)) {
+      yield [set(plain(kind), path)];
+      if (kind !== 'subscriber' && kind !== FUNCTION_KINDS.find((each) => accepts(each, path))) continue;
+      for (const value of valuesOf(path, keysOf(kind).get(path) as Key))
+        yield [completed(set(plain(kind), path, value))];
+    }
+  }
+}
+
+/** The guarantees and policies that a kind accepts. A required key comes with its policy. */
+const optionsOf = (kind: Kind): string[] =>
+  pathsOf(kind).filter((path) => accepts(kind, path) && parentOf(path) !== 'env' && path !== 'maxInstances');
+
+function* pairs(): Generator<Consumer[]> {
+  for (const kind of KINDS) {
+    for (const first of optionsOf(kind)) {
+      for (const second of optionsOf(kind).filter((path) => path > first))
+        yield [completed(set(set(plain(kind), first), second))];
+    }
+  }
+}
+
+/** Each policy of each function in front of each guarantee and policy of a subscriber. */
+function* chains(): Generator<Consumer[]> {
+  const options = Object.keys(SUBSCRIBER_KEYS).filter((path) => path !== 'topic');
+  for (const kind of FUNCTION_KINDS) {
+    for (const first of ['', ...options.filter((path) => accepts(kind, path))]) {
+      const upstream = first === '' ? plain(kind) : completed(set(plain(kind), first));
+      for (const second of options) yield [upstream, completed(set(plain('subscriber'), second))];
+    }
+  }
+}
+
+type Chain = Readonly<{ upstream: Consumer; own: Consumer }>;
+
+/** Returns the chain with a condition made true, or with its values around the limit that it compares. */
+function satisfying(chain: Chain, condition: string): Chain[] {
+  const assign = (each: Chain, path: string, value?: unknown): Chain => {
+    const [side, key] = path.startsWith('upstream.')
+      ? (['upstream', path.slice(9)] as const)
+      : (['own', path] as const);
+    if (key === 'kind') return { ...each, [side]: { ...each[side], kind: value as Kind } };
+    return { ...each, [side]: set(each[side], key, value) };
+  };
+  const { path, operator, text, other, milliseconds } = parseCondition(condition);
+  if (operator === 'set' || operator === '=') return [assign(chain, path, text)];
+  if (operator === '!=') return [assign(assign(chain, other ?? ''), path, 'body:/other')];
+  const base = other === undefined ? chain : assign(chain, other, '90s');
+  return around(milliseconds ?? 90_000).map((value) => assign(base, path, value));
+}
+
+const isAccepted = ({ kind, settings }: Consumer): boolean =>
+  Object.keys(settings).every((path) => accepts(kind, path));
+
+/** For each kind that has the rule's keys: each way to break the rule, and each way to lift it. */
+function* casesOf({ keys, when, all = [], unless = [] }: Rule): Generator<Consumer[]> {
+  const apply = (each: readonly Chain[], condition: string): Chain[] =>
+    each.flatMap((one) => satisfying(one, condition));
+  const isChain = [...(when ?? []), ...all].some((condition) => condition.includes('upstream.'));
+  for (const kind of isChain ? CHAIN_ENDS : KINDS) {
+    for (const key of keys.filter((path) => accepts(kind, path))) {
+      for (const cause of when ?? [key]) {
+        const conditions = [...new Set([cause, ...all])];
+        const starts = FUNCTION_KINDS.map((front) => ({
+          upstream: plain(front),
+          own: set(plain(kind), key),
+        }));
+        const broken = starts
+          .map((start) => conditions.reduce(apply, [start]))
+          .find((each) => each.every(({ upstream }) => isAccepted(upstream)));
+        for (const { upstream, own } of [
+          ...(broken ?? []),
+          ...unless.flatMap((one) => apply(broken ?? [], one)),
+        ]) {
+          if (own.kind !== kind || !isAccepted(own)) continue;
+          yield [...(isChain ? [upstream] : []), completed(own)];
+        }
+      }
+    }
+  }
+}
+
+/** Returns the texts of the files, without duplicates. They are JSON, which is also YAML. */
+export const generateFiles = (): string[] => [
+  ...new Set(
+    [...singles(), ...pairs(), ...chains(), ...RULES.flatMap((rule) => [...casesOf(rule)])].map(toFile),
+  ),
+];

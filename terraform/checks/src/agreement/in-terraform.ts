@@ -1,0 +1,130 @@
+/**
+ * Evaluates the stack's checks for many config files in one Terraform run, without a provider.
+ *
+ * A failed validation stops a plan and does not name its module instance. So the modules are copied without their
+ * resources, and every validation, precondition and `check` block becomes an entry of the output `verdict`. The
+ * expressions are unchanged, and so are the arguments that the stack passes to the guarantee module.
+ */
+import { cp, mkdir, readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { blocksOf, type JsonObject, type Module, readModule, textOf } from '../module.ts';
+import { outputOf } from '../plans.ts';
+import type { Terraform } from '../terraform.ts';
+import type { Verdict } from './verdict.ts';
+
+const QUEUES = 'projects/my-shop/locations/europe-west1/queues';
+
+/** The outputs of the stack's other modules, which only create resources. */
+const NEIGHBORS = {
+  project: [{ build_account: null, bucket: { name: 'sources' } }],
+  store: { firestore: {} },
+  queues: [{ ids: { delay: `${QUEUES}/delay` } }],
+  wake_queue: [{ id: `${QUEUES}/wake` }],
+  republisher: [
+    {
+      target: { app_engine_service: 'republisher' },
+      returns: { member: 'republisher', topics: '${formatlist("%s-return", local.returning_functions)}' },
+    },
+  ],
+};
+const NEIGHBOR = new RegExp(`module\\.(?=(${Object.keys(NEIGHBORS).join('|')})\\b)`, 'g');
+
+/** Returns one verdict for each YAML text. */
+export async function inTerraform(there: Terraform, texts: readonly string[]): Promise<readonly Verdict[]> {
+  const root = join(there.folder, 'agreement');
+  await copyChecks(join(there.folder, 'modules'), root, 'stack');
+  await writeFile(join(root, 'texts.json'), JSON.stringify(texts));
+  const files = {
+    source: './stack',
+    for_each: '${{ for index, text in jsondecode(file("texts.json")) : index => text }}',
+    config: '${yamldecode(each.value)}',
+    project_number: '123',
+    packages: join(there.folder, '../build'),
+  };
+  const verdicts = { value: '${{ for index, file in module.files : index => file.verdict }}' };
+  await writeFile(join(root, 'main.tf.json'), JSON.stringify({ module: { files }, output: { verdicts } }));
+  outputOf(await there.run('agreement', 'get', '-no-color'));
+  outputOf(await there.run('agreement', 'plan', '-no-color', '-out=plan.out'));
+  const { planned_values: planned } = JSON.parse(
+    outputOf(await there.run('agreement', 'show', '-json', 'plan.out')),
+  ) as { planned_values: { outputs: { verdicts: { value: Record<string, Verdict> } } } };
+  return Object.values(planned.outputs.verdicts.value);
+}
+
+/** Copies a module, and the modules that it calls. */
+async function copyChecks(from: string, to: string, name: string): Promise<void> {
+  const module = await readModule(join(from, name), name);
+  const calls = [...module.calls].filter(([call]) => name !== 'stack' || /^(config|functions)$/.test(call));
+  for (const [, { source }] of calls) await copyChecks(from, to, join(name, textOf(source)));
+  await mkdir(join(to, name), { recursive: true });
+  for (const file of await readdir(module.folder)) {
+    if (file.endsWith('.json')) await cp(join(module.folder, file), join(to, name, file));
+  }
+  const blocks = {
+    variable: mapValues(module.variables, ({ validation: _validation, type, ...rest }) => ({
+      ...rest,
+      type: unwrap(type),
+    })),
+    ...(calls.length > 0 && { module: mapValues(calls, withoutDependencies) }),
+    output: {
+      ...(module.resources.length === 0 && mapValues(module.outputs, ({ value = null }) => ({ value }))),
+      verdict: { value: verdictOf(module, calls) },
+    },
+  };
+  const text = JSON.stringify(blocks).replaceAll(NEIGHBOR, 'local.neighbors.');
+  const locals = usedLocals(text, new Map([...module.locals, ['neighbors', NEIGHBORS]]));
+  await writeFile(join(to, name, 'main.tf.json'), JSON.stringify({ ...JSON.parse(text), locals }));
+}
+
+/** A real plan evaluates the functions only if the config module has accepted the file. */
+function withoutDependencies({ depends_on: _dependencies, ...call }: JsonObject): JsonObject {
+  if (call['for_each'] === undefined) return call;
+  const accepted = 'length(module.config.verdict.errors) == 0';
+  return {
+    ...call,
+    for_each: `\${{ for key, value in ${unwrap(call['for_each'])} : key => value if ${accepted} }}`,
+  };
+}
+
+function verdictOf(module: Module, calls: readonly (readonly [string, JsonObject])[]): JsonObject {
+  const lifecycles = module.resources.flatMap(({ body }) => blocksOf(body, 'lifecycle'));
+  const conditions = {
+    errors: [
+      ...[...module.variables.values()].flatMap((variable) => blocksOf(variable, 'validation')),
+      ...[...module.outputs.values(), ...lifecycles].flatMap((block) => blocksOf(block, 'precondition')),
+    ],
+    warnings: [...module.checks.values()].flatMap((check) => blocksOf(check, 'assert')),
+  };
+  return mapValues(Object.entries(conditions), (blocks, kind) => {
+    const own = blocks.map(
+      ({ condition, error_message: message }) =>
+        `(${unwrap(condition)}) ? "" : ${asExpression(textOf(message))}`,
+    );
+    const called = calls.map(([call, { for_each: each }]) =>
+      each === undefined ? `module.${call}.verdict.${kind}` : `values(module.${call})[*].verdict.${kind}`,
+    );
+    return `\${compact(flatten([${[...own, ...called].join(', ')}]))}`;
+  });
+}
+
+/** Returns the locals that a text refers to, directly or through other locals. */
+function usedLocals(text: string, locals: Module['locals']): JsonObject {
+  const namesIn = (source: string): string[] => source.match(/(?<=\blocal\.)\w+/g) ?? [];
+  // A Set's iterator also visits the entries that the loop adds.
+  const used = new Set(namesIn(text));
+  for (const name of used) for (const next of namesIn(JSON.stringify(locals.get(name)))) used.add(next);
+  return Object.fromEntries([...locals].filter(([name]) => used.has(name)));
+}
+
+/** The parser wraps an expression in `${…}`. */
+const unwrap = (value: JsonObject[string] | undefined): string =>
+  textOf(value).replace(/^\$\{(.*)\}$/s, '$1');
+
+/** The parser unescapes the literal parts of a template, but not its expressions. */
+const asExpression = (template: string): string =>
+  template.includes('${') ? `<<TEXT\n${template}\nTEXT\n` : JSON.stringify(template);
+
+const mapValues = <Value>(
+  entries: Iterable<readonly [string, Value]>,
+  map: (value: Value, key: string) => JsonObject[string],
+): JsonObject => Object.fromEntries([...entries].map(([key, value]) => [key, map(value, key)]));
