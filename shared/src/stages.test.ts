@@ -76,7 +76,7 @@ function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () =
     publisher,
     comeBack,
     takeReturns,
-    async arrive(text: string, attributes = {}) {
+    arrive: async (text: string, attributes = {}) => {
       await clock.advance(1);
       return deliver({
         data: Buffer.from(text),
@@ -84,7 +84,7 @@ function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () =
         subscription: SOURCE,
       });
     },
-    async endBurst() {
+    endBurst: async () => {
       for (const message of await takeReturns()) await clock.until(comeBack(message));
     },
   };
