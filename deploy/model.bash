@@ -108,7 +108,7 @@ model_rules() {
   rule error latest.retention 'latest.retention>36500d' '' '' 'must be at most 36500d'
   rule error expire.after 'expire.after>104249991d' '' '' 'must be at most 104249991d'
   rule error env.DEDUP_RETENTION 'env.DEDUP_RETENTION>36500d' '' '' 'must be at most 36500d'
-  rule error env.OUTBOX_RETENTION 'env.OUTBOX_RETENTION>36500d' '' '' 'must be at most 36500d'
+  rule error env.OUTBOX_RETENTION 'kind=saga env.OUTBOX=on' 'env.OUTBOX_RETENTION>36500d' '' 'must be at most 36500d'
   rule error env.HANDLER_TIMEOUT 'env.HANDLER_TIMEOUT>570s' '' '' 'is too long for Pub/Sub'\''s longest ack deadline. Use at most 570s'
   rule error env.DEDUP_LEASE 'env.DEDUP_LEASE>180s' '' '' 'is so long that a message could use up its delivery attempts during one claim. Use at most 180s'
   rule error env.PUBLISHER_REPEATS_WITHIN 'env.PUBLISHER_REPEATS_WITHIN>104249991d' '' '' 'must be at most 104249991d'

@@ -114,7 +114,12 @@ const SKIPPED = 'with ORDER_ON_GAP skip, or a message could be skipped while it 
 /** The limits of `env:` in a config file. A function that is deployed in another way can exceed some of them. */
 const ENV_RULES: readonly Rule[] = [
   atMost('env.DEDUP_RETENTION', MAX_RETENTION),
-  atMost('env.OUTBOX_RETENTION', MAX_RETENTION),
+  {
+    keys: ['env.OUTBOX_RETENTION'],
+    when: HAS_OUTBOX,
+    all: [`env.OUTBOX_RETENTION>${MAX_RETENTION}`],
+    reason: `must be at most ${MAX_RETENTION}`,
+  },
   // The ack deadline is 30 seconds longer, and at most 600 seconds.
   atMost('env.HANDLER_TIMEOUT', '570s', "is too long for Pub/Sub's longest ack deadline. Use at most 570s"),
   // A lease must end within 18 retries of 10 seconds.
