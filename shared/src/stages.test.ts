@@ -153,9 +153,9 @@ test('a newer burst waits for the running one, and an older burst is dropped', a
   const events: string[] = [];
   const world = setUp({
     async handle({ data }: Message) {
-      events.push(`start ${data}`);
+      events.push(`start ${data.toString()}`);
       await sleep(world.clock, 5_000);
-      events.push(`end ${data}`);
+      events.push(`end ${data.toString()}`);
       return ack();
     },
   });
