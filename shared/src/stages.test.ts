@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from './core/clock.ts';
 import { contextFor } from './core/context.ts';
+import type { Handler } from './core/handler.ts';
 import { silent } from './core/log.ts';
 import type { Message } from './core/message.ts';
 import { ack, retry } from './core/outcome.ts';
@@ -14,7 +15,7 @@ import { debounce, expire, latest, memoryLatest } from './policies/index.ts';
 import { forward } from './publish/forward.ts';
 import { MAX_SEEN } from './schedules/burst.ts';
 import { memoryLedger } from './schedules/memory.ts';
-import { memoryPublisher, memoryTasks, virtualClock } from './testing/index.ts';
+import { memoryPublisher, memoryTasks, type VirtualClock, virtualClock } from './testing/index.ts';
 
 const START = Date.UTC(2030, 0, 1);
 const RETURN_TOPIC = 'projects/p/topics/return';
@@ -22,7 +23,9 @@ const SOURCE = 'projects/p/subscriptions/in';
 const iso = (offsetMs: number) => new Date(START + offsetMs).toISOString();
 const numbered = (sequence: number) => ({ sequenceKey: 's', sequence: String(sequence), fencingToken: '1' });
 
-function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () => ack() }: any = {}) {
+type SetUp = { key?: string; stages?: (clock: VirtualClock) => object; handle?: Handler };
+
+function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () => ack() }: SetUp = {}) {
   const clock = virtualClock(START);
   const [ledger, queue, payloads] = [
     memoryLedger({ clock }),
@@ -72,6 +75,7 @@ function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () =
   return {
     clock,
     queue,
+    ledger,
     started,
     publisher,
     comeBack,
@@ -90,7 +94,7 @@ function setUp({ key = 'attribute:key', stages = () => ({}), handle = async () =
   };
 }
 
-const withLatest = (key: string, version: string) => (clock: ReturnType<typeof virtualClock>) => ({
+const withLatest = (key: string, version: string) => (clock: VirtualClock) => ({
   latest: latest(memoryLatest({ clock }), { key, version, clock }),
 });
 
@@ -258,4 +262,14 @@ test('a returning message with its own delay is dead-lettered instead of startin
   const { comeBack, started } = setUp();
   const outcome = await comeBack({ data: Buffer.from('A'), attributes: { key: 'k', delay: '1h' } });
   assert.deepEqual([outcome.kind, started], ['deadLetter', []]);
+});
+
+test('a retried schedule without a delay counts from its first publish', async () => {
+  const { clock, queue, publisher, ledger, takeReturns } = setUp();
+  const later = delay(queue, { clock, topic: RETURN_TOPIC, ledger });
+  const handler = guarded(forward('out'), { publisher, deadLetterTopic: 'dead', later });
+  const attributes = { scheduleKey: 'k', originPublishTime: iso(-60_000) };
+  const message = { id: '1', data: Buffer.from('A'), attributes, publishTime: new Date(START) };
+  await handler(message, contextFor(clock, { consumer: 'timer', source: SOURCE, log: silent }));
+  assert.equal((await takeReturns())[0]?.attributes['deliveredAfter'], iso(-60_000));
 });

@@ -1,7 +1,7 @@
 /**
  * Builds a task's content from a received message. Apart from the trace context, it is the same for every redelivery.
  */
-import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
 import type { Message } from '../core/message.ts';
@@ -63,7 +63,10 @@ export function composeDelayed(
   message: Message,
   { key, topic, dueTimeMs, dedupId, entry, debounceMs }: DelayedParts,
 ): Readonly<{ delayed: Delayed; plain: Message; dropped: readonly string[] }> {
-  const { message: required, dropped } = annotated(message, dedupId, dueTimeMs);
+  // A schedule without a delay was due at its first publish, even if it has been forwarded or retried since.
+  const isDelayed = asksForDelay(message.attributes) || ATTRIBUTE.deliverAt in message.attributes;
+  const fromMs = isDelayed ? dueTimeMs : (dueMsOf(message) ?? firstPublishMsOf(message));
+  const { message: required, dropped } = annotated(message, dedupId, Math.min(fromMs, dueTimeMs));
   const { attributes } = annotateIfRoom(required, [
     debounceMs === undefined ? {} : debounceTimeAttribute(debounceMs),
     firstIdAttribute(message, dedupId),
