@@ -130,7 +130,7 @@ rule() { # error, warning or chain; keys; the conditions when, all and unless; r
 
 for function in "${functions[@]}"; do
   IFS=: read -r name kind source target <<<"$function"
-  values["$name kind"]=$kind values["$name from"]=$source values["$name to"]=$target
+  values["$name kind"]=$kind values["$name from"]=$source values["$name to"]=$target values["$name route"]=script
   [ "$kind" = saga ] || [ -z "${outbox[$name]:-}" ] || values["$name env.OUTBOX"]=on
   [ "$kind" != dedup ] || [ -z "$redis" ] || values["$name env.DEDUP_STORE"]=redis
 done

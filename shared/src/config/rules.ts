@@ -131,8 +131,12 @@ const ENV_RULES: readonly Rule[] = [
   ...['PUBLISHER_REPEATS_WITHIN', 'DELAY_SPREAD', 'REPUBLISHER_OUTAGE'].map((variable) =>
     atMost(`env.${variable}`, MAX_DURATION),
   ),
-  // A deployment passes these in seconds, and a function reads at most twelve digits.
-  ...['ORDER_LEASE', 'ORDER_GAP_TIMEOUT'].map((variable) => atMost(`env.${variable}`, '11574074d')),
+  // A deployment passes these in seconds, and a function reads at most twelve digits. The script's
+  // `--env` passes the value as it is written.
+  ...['ORDER_LEASE', 'ORDER_GAP_TIMEOUT'].map((variable) => ({
+    ...atMost(`env.${variable}`, '11574074d'),
+    unless: ['route=script'],
+  })),
   { keys: ['env.OUTBOX_RETENTION'], when: ['env.OUTBOX_RETENTION<1m'], reason: 'must be at least 1m' },
   { keys: ['env.OUTBOX_RETENTION'], unless: HAS_OUTBOX, reason: 'has no effect without OUTBOX: "on"' },
   { keys: ['env.OUTBOX_SHARDS'], unless: HAS_OUTBOX, reason: 'needs OUTBOX: "on"' },
