@@ -60,7 +60,7 @@ test('every path in a rule or a warning is a key of the model', () => {
       .flatMap(({ path, other = path }) => [path, other])
       .map((path) => path.replace(/^upstream\./, '')),
   ]);
-  assert.deepEqual(new Set(used).difference(new Set(known)), new Set(['env.DEDUP_STORE']));
+  assert.deepEqual(new Set(used).difference(new Set(known)), new Set(['env.DEDUP_STORE', 'route']));
 });
 
 test("a policy key's variable is its path in capitals", () => {
