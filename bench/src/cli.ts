@@ -16,20 +16,17 @@ import { jobsBench, pgBossBench } from './jobs/jobs.ts';
 import { jobsSoak } from './jobs/soak.ts';
 import { later } from './later/later.ts';
 import { memory } from './memory/memory.ts';
-import { mistakes } from './mistakes/mistakes.ts';
 import { onceFirestore } from './once-firestore/once-firestore.ts';
 import { oncePostgres } from './once-postgres/once-postgres.ts';
 import { onceRedis } from './once-redis/once-redis.ts';
 import { orderCost } from './order-cost/order-cost.ts';
 import { outboxTail } from './outbox-tail/outbox-tail.ts';
 import { ready } from './ready/ready.ts';
-import { realTime } from './real-time/real-time.ts';
 import { sagasBench } from './sagas/sagas.ts';
 import { sequencerBench } from './sequencer/sequencer.ts';
 import { serversAtScale } from './servers-at-scale/servers-at-scale.ts';
 import { sideBySide } from './side-by-side/side-by-side.ts';
 import { soak } from './soak/soak.ts';
-import { underLoad } from './under-load/under-load.ts';
 import { upgradeBench } from './upgrade/upgrade.ts';
 
 type Benchmark = Readonly<{
@@ -104,7 +101,6 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     what: 'large messages at once, against the memory that functions and the republisher are deployed with',
     run: memory,
   },
-  mistakes: { what: 'mistakes of a first hour: the line that each gets, and after how long', run: mistakes },
   'once-firestore': {
     what: 'once over Firestore: calls, time and bursts of duplicates, against a get-then-set transaction',
     run: onceFirestore,
@@ -132,10 +128,6 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run: ready,
     hasSizes: true,
   },
-  'real-time': {
-    what: 'real time of what takes days or a rate by the clock of the local stack, each under 300 ms',
-    run: realTime,
-  },
   sagas: {
     what: 'sagas of four steps: how many a second, how long each takes, against the same steps by hand; operations a step',
     run: sagasBench,
@@ -156,10 +148,6 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'side-by-side': {
     what: 'ready, memory, latency, throughput and contention, against the official emulators',
     run: sideBySide,
-  },
-  'under-load': {
-    what: 'pipeline for five minutes at the rate of fifo, beside ten busy loops',
-    run: underLoad,
   },
   upgrade: {
     what: 'time and peak memory of the upgrade command for 5,000 and for 50,000 old documents',
