@@ -4,7 +4,7 @@ import { checkTimeouts, type SubscriptionWindows } from 'pubsub-guarantees/dedup
 import type { Environment } from 'pubsub-guarantees/internal/environment';
 import { readConfig } from './config.ts';
 import { checkSelectors } from './selector-check.ts';
-import { windowsOf } from './windows.ts';
+import { windowsOf } from './timeout-warnings.ts';
 
 /** `variables` are those that can cause the problem, the most likely one first. */
 type Problem = Readonly<{ variables: readonly string[]; text: string }>;

@@ -2,7 +2,7 @@
  * The required relations between a function's time limits. A function that violates one would fail every message, so it
  * does not start.
  *
- * The subscription's settings are unknown at startup. windows.ts checks them later.
+ * The subscription's settings are unknown at startup. timeout-warnings.ts checks them later.
  */
 import { type ConfigError, type Duration, toMilliseconds } from 'pubsub-guarantees/internal';
 import { bad } from 'pubsub-guarantees/internal/environment';

@@ -19,7 +19,7 @@ import { ruleSubject } from './policy-config.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import { listenerFor } from './requests.ts';
 import { runSweeps, withDeprecatedFields, withinLimit } from './sweeping.ts';
-import { checkWindowsAtStart, enforceWindows } from './windows.ts';
+import { checkWindowsAtStart, enforceWindows } from './timeout-warnings.ts';
 
 /** Rejects with ConfigError if `environment` is invalid for the function `target`. */
 export async function serve(

@@ -91,7 +91,9 @@ test('the page names every variable that has a startup limit', () => {
 });
 
 test('the page lists exactly the codes of conflicting timeouts', () => {
-  const codes = new Set(matches(sourceOf('shared/src/**/windows.ts'), /code: '([A-Z_]+)'/g));
+  const codes = new Set(
+    matches(sourceOf('shared/src/**/timeout-{conflicts,check}.ts'), /code: '([A-Z_]+)'/g),
+  );
   assert.ok(codes.size > 8);
   assert.deepEqual(new Set(rowsOf('Code').keys()), codes);
 });

@@ -7,9 +7,9 @@
  */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildArtifacts, type Packaged } from '../../emulator/src/project/package/artifacts.ts';
-import type { Files } from '../../emulator/src/project/package/files.ts';
-import { writeFiles } from '../../emulator/src/project/package/output-folder.ts';
+import { buildArtifacts, type Packaged } from '../../emulator/src/commands/package/artifacts.ts';
+import type { Files } from '../../emulator/src/commands/package/files.ts';
+import { writeFiles } from '../../emulator/src/commands/package/output-folder.ts';
 import { bundle } from './bundle.ts';
 import { type Deployable, DEPLOYABLES, DESK } from './deployables.ts';
 import { type Lock, lockedVersion, prunedLock } from './pruned-lock.ts';

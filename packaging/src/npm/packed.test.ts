@@ -39,7 +39,7 @@ const STARTED_BY_PATH: Readonly<Record<string, readonly string[]>> = {
     'dist/cli.js',
     'dist/postgres/guard.js',
     'dist/stack/child-preload.js',
-    'dist/project/index.js',
+    'dist/commands/index.js',
     SCHEMA,
     ...Object.keys(PROGRAM_SOURCES).map((name) => `dist/bundled/programs/${name}.js`),
   ],

@@ -3,7 +3,7 @@ import { Firestore } from '@google-cloud/firestore';
 import type { PubSub } from '@google-cloud/pubsub';
 import type { CloudTasksClient } from '@google-cloud/tasks';
 import { environmentOf } from '../../../emulator/src/index.ts';
-import { type DevStack, startDevStack } from '../../../emulator/src/project/dev-stack.ts';
+import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
 import { type Description, parseDescription } from '../../../shared/src/desk/core/description.ts';
 import { googleCloud } from '../../../shared/src/desk/diagnosis/rest-cloud.ts';
 import { openDesk } from '../../../shared/src/desk/firestore.ts';

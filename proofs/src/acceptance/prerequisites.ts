@@ -1,8 +1,8 @@
 /** The checks that run before anything is created. A deleted project counts against the user's quota for 30 days. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { checkConfig } from '../../../emulator/src/config/index.ts';
-import { checkRegion } from '../../../emulator/src/project/deploy/regions.ts';
+import { checkConfig } from '../../../emulator/src/config-file/index.ts';
+import { checkRegion } from '../../../emulator/src/commands/deploy/regions.ts';
 import type { Deployment } from './deployment.ts';
 import { ApiError, type Google } from './google.ts';
 

@@ -1,5 +1,5 @@
 /** Pub/Sub in virtual time, with a topology's subscriptions. It reorders, repeats and gives up deliveries. */
-import type { Subscription, Topology } from '../../../emulator/src/config/index.ts';
+import type { Subscription, Topology } from '../../../emulator/src/config-file/index.ts';
 import { checkOutgoing, type Message, type OutgoingMessage } from '../../../shared/src/core/message.ts';
 import type { World } from './world.ts';
 

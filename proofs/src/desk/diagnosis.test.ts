@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { CHECKS, diagnose, hasPassed } from '../../../shared/src/desk/diagnosis/doctor.ts';
 import type { Deployment } from '../../../shared/src/desk/core/deployment.ts';
 import { readTraffic } from '../../../shared/src/desk/core/traffic.ts';
-import { proveWindows } from '../../../shared/src/desk/diagnosis/windows.ts';
+import { proveWindows } from '../../../shared/src/desk/diagnosis/timeout-check.ts';
 import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import { deskWorld } from '../../../shared/src/fixtures/desk-world.ts';
 import { notMigrated, withMigrationCheck } from '../../../shared/src/core/unmigrated.ts';

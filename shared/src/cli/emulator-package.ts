@@ -9,7 +9,7 @@ import { CommandError } from './usage.ts';
 
 const EMULATOR = 'pubsub-guarantees-emulator';
 const LIBRARY_FOLDER = join(import.meta.dirname, '../..');
-const ENTRY = import.meta.filename.endsWith('.ts') ? 'src/project/index.ts' : 'dist/project/index.js';
+const ENTRY = import.meta.filename.endsWith('.ts') ? 'src/commands/index.ts' : 'dist/commands/index.js';
 
 type Manifest = Readonly<{ name?: string; version?: string }>;
 

@@ -69,7 +69,7 @@ test('init points editors to the schema of a tarball, git or workspace install',
 
 const LIBRARY = { 'node_modules/pubsub-guarantees/package.json': '{"version":"1.2.0"}' };
 const INSTALLED = 'node_modules/pubsub-guarantees-emulator';
-const emulatorAt = (folder: string, version: string, file = 'src/project/index.ts') => ({
+const emulatorAt = (folder: string, version: string, file = 'src/commands/index.ts') => ({
   [`${folder}/package.json`]: JSON.stringify({ name: 'pubsub-guarantees-emulator', version }),
   [`${folder}/${file}`]: '',
 });

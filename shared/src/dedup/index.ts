@@ -8,5 +8,5 @@ export { inbox, type InboxOptions } from './inbox/inbox.ts';
 export type { InboxContext, InboxHandler } from './inbox/run.ts';
 export type { Completion, InboxStore } from './inbox/store.ts';
 export type { DedupOptions } from './settings.ts';
-export { checkTimeouts, checkWindows, type ConfigurationProblem, type Windows } from './windows.ts';
-export type { SubscriptionWindows } from '../core/subscription-windows.ts';
+export { checkTimeouts, checkWindows, type ConfigurationProblem, type Windows } from './timeout-conflicts.ts';
+export type { SubscriptionWindows } from '../core/subscription-timeouts.ts';

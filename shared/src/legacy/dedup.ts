@@ -6,7 +6,7 @@ import type { InboxStore } from '../dedup/inbox/store.ts';
 import * as current from '../dedup/inbox/inbox.ts';
 import type { ClaimStore } from '../dedup/claim-store.ts';
 import type * as settings from '../dedup/settings.ts';
-import * as windows from '../dedup/windows.ts';
+import * as windows from '../dedup/timeout-conflicts.ts';
 import type { Handler, Middleware } from '../core/handler.ts';
 import { renameOptions, withRenamedOptions } from './rename.ts';
 

@@ -60,11 +60,11 @@ export {
 export type {
   /** @deprecated Use `ConfigurationProblem` from `pubsub-guarantees/dedup`. */
   ConfigurationProblem as Misfit,
-} from '../dedup/windows.ts';
+} from '../dedup/timeout-conflicts.ts';
 export type {
   /** @deprecated Import it from `pubsub-guarantees/dedup`. */
   SubscriptionWindows,
-} from '../core/subscription-windows.ts';
+} from '../core/subscription-timeouts.ts';
 export {
   /** @deprecated Import it from `pubsub-guarantees/delay`. */
   type DelayOptions,

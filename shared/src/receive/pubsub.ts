@@ -51,7 +51,7 @@ import { retryWaits } from './retry-waits.ts';
 import { settle } from './settle.ts';
 import { slotQueue } from './slot-queue.ts';
 
-export { subscriptionWindows } from './pubsub-windows.ts';
+export { subscriptionWindows } from './pubsub-timeouts.ts';
 
 export type ReceiveOptions = Readonly<{
   /** The name of your subscriber. Each consumer has its own stored records. */

@@ -24,7 +24,9 @@ const { readConfig: readFunction } = (await imported('functions/src/config.ts'))
 const { readConfig: readRepublisher } = (await imported('appengine/src/config.ts')) as {
   readConfig: ReadConfig;
 };
-const { checkTimeouts } = (await imported('shared/src/dedup/windows.ts')) as { checkTimeouts: CheckTimeouts };
+const { checkTimeouts } = (await imported('shared/src/dedup/timeout-conflicts.ts')) as {
+  checkTimeouts: CheckTimeouts;
+};
 
 const resources = (await Promise.all(KEPT.map(async (name) => (await readPlan(name)).resources))).flat();
 const ofType = (type: string): readonly Planned[] =>

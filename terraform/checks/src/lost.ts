@@ -5,7 +5,7 @@ export type ShownPlan = Readonly<{ resource_changes?: readonly Change[] }>;
 
 // By path, because the emulator package does not export it.
 const { findLosses } = (await import(
-  new URL('../../../emulator/src/project/deploy/plan.ts', import.meta.url).href
+  new URL('../../../emulator/src/commands/deploy/plan.ts', import.meta.url).href
 )) as Readonly<{ findLosses: (plan: ShownPlan) => readonly Readonly<{ problem: string }>[] }>;
 
 /** A line for each change that could lose messages. */

@@ -1,10 +1,10 @@
 /** Finds which config files a checkout accepts, and what they mean to it. */
-import { globSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parse } from 'yaml';
-import type * as ConfigModule from '../../../../emulator/src/config/index.ts';
+import type * as ConfigModule from '../../../../emulator/src/config-file/index.ts';
 import { EMULATOR, packageFolder } from '../api/checkout.ts';
 
 export type Schema = Readonly<{
@@ -39,7 +39,10 @@ export function schemaErrors(root: string, file: string): unknown[] {
 
 /** Returns the settings with their defaults, and the resources and variables that follow. Rejects as `dev` does. */
 export async function meaningOf(root: string, file: string): Promise<unknown> {
-  const entry = pathToFileURL(join(packageFolder(root, EMULATOR), 'src/config/index.ts'));
+  const source = join(packageFolder(root, EMULATOR), 'src');
+  // The folder is named `config` in the checkout of cd87276a.
+  const folder = existsSync(join(source, 'config-file')) ? 'config-file' : 'config';
+  const entry = pathToFileURL(join(source, folder, 'index.ts'));
   const { checkConfig, deriveTopology, loadConfig } = (await import(entry.href)) as typeof ConfigModule;
   const config = loadConfig(file);
   await checkConfig(config);

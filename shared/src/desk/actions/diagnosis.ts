@@ -1,12 +1,12 @@
 /** The Timeouts, Checks and Traffic pages: their parameters and views. */
-import type { Quantity } from '../../dedup/windows.ts';
+import type { Quantity } from '../../dedup/timeout-conflicts.ts';
 import { action } from '../core/action.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Block, link, links, type View } from '../core/view.ts';
 import { functionsOf } from '../core/deployment.ts';
 import { diagnose, type Finding, hasPassed, STATUSES } from '../diagnosis/doctor.ts';
 import { readTraffic, rounded, type Traffic } from '../core/traffic.ts';
-import { type Proof, proveWindows } from '../diagnosis/windows.ts';
+import { type Proof, proveWindows } from '../diagnosis/timeout-check.ts';
 
 const consumer = parameter.text('only this function or subscriber');
 

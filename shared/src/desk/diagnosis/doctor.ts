@@ -13,7 +13,7 @@ import { STORES } from './checks/stores.ts';
 import { askingOnce } from '../core/cloud.ts';
 import { type Deployment, functionsOf, isNotReadable, remedyFor } from '../core/deployment.ts';
 import { link } from '../core/view.ts';
-import { proveWindows } from './windows.ts';
+import { proveWindows } from './timeout-check.ts';
 
 /** `consumers`: a finding about a shared queue or store is reported once, for all of its consumers. */
 export type Finding = Judgement & Readonly<{ check: string; consumers: readonly string[] }>;

@@ -12,7 +12,7 @@ export const fullOnly = { skip: process.env['TEST_DEPLOY'] !== 'full' && 'runs w
 /** The doctor runs only with default credentials. Nothing reads this file, because the tests also set a token. */
 export const WITH_DOCTOR = { GOOGLE_APPLICATION_CREDENTIALS: 'unused.json' };
 
-const DEPLOY = new URL('../../../../emulator/src/project/deploy/index.ts', import.meta.url).href;
+const DEPLOY = new URL('../../../../emulator/src/commands/deploy/index.ts', import.meta.url).href;
 
 /** The command line would pass the real doctor, which calls Google. This one prints the project that it was given. */
 const PROGRAM = `

@@ -4,7 +4,7 @@
  * recognized by name, and those that identify the deployment are deleted last.
  */
 import { basename } from 'node:path';
-import { deriveTopology } from '../../config/index.ts';
+import { deriveTopology } from '../../config-file/index.ts';
 import type { Removal, Target } from './deployer.ts';
 import { KEPT } from './destroy.ts';
 import { gcloudArguments } from './gcloud-arguments.ts';

@@ -4,7 +4,7 @@
  */
 import { pauseAfter } from '../async/backoff.ts';
 import { type Duration, formatDuration, toMilliseconds } from '../core/duration.ts';
-import type { SubscriptionWindows } from '../core/subscription-windows.ts';
+import type { SubscriptionWindows } from '../core/subscription-timeouts.ts';
 import { type DedupOptions, dedupWindows, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
 import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../core/options.ts';
 

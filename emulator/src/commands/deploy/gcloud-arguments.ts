@@ -1,5 +1,10 @@
 /** Maps a config file to the options of deploy/gcloud.sh. */
-import { type Config, type DerivedFunction, deriveTopology, policySettings } from '../../config/index.ts';
+import {
+  type Config,
+  type DerivedFunction,
+  deriveTopology,
+  policySettings,
+} from '../../config-file/index.ts';
 
 /** The script sets these variables to fixed values. */
 const FIXED: Readonly<Record<string, string>> = {

@@ -4,8 +4,13 @@
  * leases are not checked, because only the logs and optional metrics record them.
  */
 import { SUBSCRIPTION_RETENTION_MS } from '../../dedup/settings.ts';
-import { type Comparison, compareLengths, compareWindows, type Quantity } from '../../dedup/windows.ts';
-import type { SubscriptionWindows } from '../../core/subscription-windows.ts';
+import {
+  type Comparison,
+  compareLengths,
+  compareWindows,
+  type Quantity,
+} from '../../dedup/timeout-conflicts.ts';
+import type { SubscriptionWindows } from '../../core/subscription-timeouts.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { declaredWindows, duration, optional } from '../../environment/index.ts';
 import { textOf } from '../../core/errors.ts';

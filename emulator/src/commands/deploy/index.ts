@@ -1,7 +1,13 @@
 /** `pubsub-guarantees deploy`: check, package, plan, stop on a possible loss, ask, apply and run the doctor. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, parse } from 'node:path';
-import { checkConfig, type Config, configWarnings, deriveTopology, loadConfig } from '../../config/index.ts';
+import {
+  checkConfig,
+  type Config,
+  configWarnings,
+  deriveTopology,
+  loadConfig,
+} from '../../config-file/index.ts';
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { ConfigError } from '../core/errors.ts';
-import { checkTimeouts, type Windows } from './windows.ts';
+import { checkTimeouts, type Windows } from './timeout-conflicts.ts';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;

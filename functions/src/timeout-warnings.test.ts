@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { ack, type Context, type Handler, type LogFields, type Message, silent } from 'pubsub-guarantees';
 import type { SubscriptionWindows } from 'pubsub-guarantees/dedup';
 import { readConfig } from './config.ts';
-import { checkWindowsAtStart, enforceWindows } from './windows.ts';
+import { checkWindowsAtStart, enforceWindows } from './timeout-warnings.ts';
 
 const BASE = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead-letters' };
 

@@ -2,7 +2,7 @@
 import type { PubSub } from '@google-cloud/pubsub';
 import { withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
-import type { SubscriptionWindows } from '../core/subscription-windows.ts';
+import type { SubscriptionWindows } from '../core/subscription-timeouts.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { guardedPubsub } from '../google/client.ts';
 import { checkOptions, clock as aClock, durationFrom, port, text } from '../core/options.ts';
