@@ -46,7 +46,7 @@ for (const [path, { source }] of entries) {
   }
 }
 
-/** Errors are classes; `exploreOnStack` needs a local stack, and is tested in proofs. */
+/** Errors are classes; `exploreOnStack` needs a local stack, and is tested in tests/. */
 const ELSEWHERE = ['ConfigError', 'ExploreError', 'PermanentError', 'TransientError', 'exploreOnStack'];
 const nameOf = (path: string): string => path.split(' ')[1] ?? '';
 const tested = [...functions].filter(([path]) => !ELSEWHERE.includes(nameOf(path)));

@@ -34,7 +34,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'emulator/firebase/index',
     'CHANGELOG',
   ],
-  Design: ['docs/architecture', 'docs/decisions/index', 'docs/decisions/*', 'proofs/RULES', 'CONTRIBUTING'],
+  Design: ['docs/architecture', 'docs/decisions/index', 'docs/decisions/*', 'tests/RULES', 'CONTRIBUTING'],
   More: ['docs/*'],
 };
 

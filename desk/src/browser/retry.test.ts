@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { guarantees, PermanentError } from 'pubsub-guarantees/app';
 import { until } from 'pubsub-guarantees-emulator';
-import { startDev } from '../../../proofs/src/app/dev-stack.ts';
+import { startDev } from '../../../tests/src/app/dev-stack.ts';
 import { DISPLAYS, problemsOf, useDisplay } from './accessibility.ts';
 import { chromiumPath, openChromium } from './chromium.ts';
 import sagas from './scene-sagas.ts';

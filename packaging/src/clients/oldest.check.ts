@@ -14,7 +14,7 @@ import { MIDDLE, OLDEST, toSpecs } from './versions.ts';
 
 const FIRESTORE = '@google-cloud/firestore';
 const suites = (...names: readonly string[]): readonly string[] =>
-  names.map((name) => `proofs/src/${name}.test.ts`);
+  names.map((name) => `tests/src/${name}.test.ts`);
 
 const STORES = suites(
   ...['dedup', 'order', 'outbox', 'payload', 'sagas', 'schedules', 'sequence'].map(
@@ -41,7 +41,7 @@ const CASES: Readonly<Record<string, Case>> = {
     files: [...GOOGLE, ...suites('dedup/redis', 'dedup/redis-connection', 'jobs/mongodb')],
   },
   middle: { versions: MIDDLE, files: GOOGLE },
-  'two-copies': { versions: { [FIRESTORE]: OLDEST[FIRESTORE]! }, files: STORES, workspace: 'proofs' },
+  'two-copies': { versions: { [FIRESTORE]: OLDEST[FIRESTORE]! }, files: STORES, workspace: 'tests' },
 };
 
 const listPackages = (modules: string): readonly string[] =>
@@ -85,7 +85,7 @@ for (const name of givenCases.length > 0 ? givenCases : ['oldest']) {
       link(join(clients, 'node_modules', client), join(tree, workspace ?? '', 'node_modules', client));
 
     const record = join(clients, 'loaded.txt');
-    const runner = ['--conditions=source', 'proofs/src/runner/cli.ts', '--slowest'];
+    const runner = ['--conditions=source', 'tests/src/runner/cli.ts', '--slowest'];
     const tests = spawn(process.execPath, [...runner, ...(givenFiles.length > 0 ? givenFiles : files)], {
       cwd: tree,
       stdio: 'inherit',

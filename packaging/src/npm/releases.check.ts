@@ -1,5 +1,5 @@
 /**
- * Programs written against a release keep working. `proofs/releases/RELEASE/programs` holds the examples of each
+ * Programs written against a release keep working. `tests/releases/RELEASE/programs` holds the examples of each
  * release with their tests. Apart from `CORRECTIONS`, they are unchanged. They are type-checked and run against
  * today's tarballs. Programs that need `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
  *
@@ -25,7 +25,7 @@ import { packTarballs } from './pack.ts';
 import { readDevRuns, runUnderDev } from './releases-dev.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const RELEASES = join(ROOT, 'proofs/releases');
+const RELEASES = join(ROOT, 'tests/releases');
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 
 const NODE_OPTIONS: Readonly<Record<string, string>> = {

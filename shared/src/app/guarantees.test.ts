@@ -1,4 +1,4 @@
-/** The mistakes that `guarantees()` rejects before it connects to anything. proofs/src/app tests the rest. */
+/** The mistakes that `guarantees()` rejects before it connects to anything. tests/src/app tests the rest. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';

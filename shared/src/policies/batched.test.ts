@@ -1,4 +1,4 @@
-/** Batches on virtual time. proofs/src/app/policies.test.ts covers the pull receiver's concurrency and its close. */
+/** Batches on virtual time. tests/src/app/policies.test.ts covers the pull receiver's concurrency and its close. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PermanentError, TransientError } from '../core/errors.ts';

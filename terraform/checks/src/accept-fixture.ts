@@ -12,7 +12,7 @@ import type { Options, Resources } from './google/cloud.ts';
 import { PROJECT, PROJECT_NUMBER } from './google/projects.ts';
 import { type GoogleApis, googleApis } from './google/server.ts';
 
-const CLI = join(import.meta.dirname, '../../../proofs/src/acceptance/cli.ts');
+const CLI = join(import.meta.dirname, '../../../tests/src/acceptance/cli.ts');
 const ACCOUNT = '012345-6789AB-CDEF01';
 
 type Setup = Readonly<{

@@ -6,7 +6,7 @@ import { startAcceptance } from './accept-fixture.ts';
 import { fullOnly } from './deploy-command/user-project.ts';
 import { needsProvider } from './google/server.ts';
 
-const ASSUMPTIONS = new URL('../../../proofs/src/acceptance/assumptions/index.ts', import.meta.url).href;
+const ASSUMPTIONS = new URL('../../../tests/src/acceptance/assumptions/index.ts', import.meta.url).href;
 
 const PLANTED = `
 import { ASSUMPTIONS } from ${JSON.stringify(ASSUMPTIONS)};

@@ -40,7 +40,7 @@ async function imported<Name extends string>(path: string, ...names: Name[]): Pr
 }
 
 const { startFirestore } = await imported('emulator/src/index.ts', 'startFirestore');
-const { clientOf } = await imported('proofs/src/servers/firestore-servers.ts', 'clientOf');
+const { clientOf } = await imported('tests/src/servers/firestore-servers.ts', 'clientOf');
 const { systemClock } = await imported('shared/src/core/clock.ts', 'systemClock');
 const { request: claimRequest } = await imported('shared/src/contracts/dedup/store.ts', 'request');
 const dedup = await imported('shared/src/dedup/firestore/index.ts', 'firestoreClaims');
@@ -66,7 +66,7 @@ const sagas = await imported(
 );
 const { findUnmigrated } = await imported('shared/src/core/unmigrated.ts', 'findUnmigrated');
 const { upgrade } = await imported('shared/src/upgrade/upgrade.ts', 'upgrade');
-const old = await imported('proofs/src/upgrade/old-documents.ts', 'everyKind', 'store');
+const old = await imported('tests/src/upgrade/old-documents.ts', 'everyKind', 'store');
 const { recordsContract } = await imported('shared/src/contracts/desk/store.ts', 'recordsContract');
 const { firestoreRecords } = await imported('shared/src/desk/firestore-records.ts', 'firestoreRecords');
 

@@ -42,7 +42,7 @@ type World = Readonly<{
   add: (text: string, slot?: object) => Promise<unknown>;
   relayOf: (options: object) => Readonly<{ sweep(context: object): Promise<unknown> }>;
 }>;
-const { world } = await imported<{ world: () => World }>('proofs/src/outbox/world.ts');
+const { world } = await imported<{ world: () => World }>('tests/src/outbox/world.ts');
 const { encodeMessage } = await imported('shared/src/core/stored-message.ts');
 type VirtualClock = Readonly<{ now(): number; advance(milliseconds: number): Promise<void> }>;
 type Handle = (message: object, context: unknown) => Promise<unknown>;

@@ -1,4 +1,4 @@
-/** What a replay makes of messages that are hard to tell apart. `proofs/src/desk` replays from a topic's real retention. */
+/** What a replay makes of messages that are hard to tell apart. `tests/src/desk` replays from a topic's real retention. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Message } from '../../core/message.ts';

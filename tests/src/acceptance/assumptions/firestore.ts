@@ -1,0 +1,94 @@
+/** Assumptions about Firestore, checked in the deployed database. */
+import assert from 'node:assert/strict';
+import { FieldValue } from '@google-cloud/firestore';
+import { COLLECTIONS } from '#shared/firestore/indexes.ts';
+import { batchWriteCases } from '../../emulator/conformance/firestore/cases/batch-writes.ts';
+import { writeCases } from '../../emulator/conformance/firestore/cases/writes.ts';
+import { accepted, atOnce, refused } from '../../emulator/conformance/firestore/expect.ts';
+import type { FirestoreWorld } from '../../emulator/conformance/firestore/world.ts';
+import type { Clients } from '../clients.ts';
+import { type Assumption, findCase } from './assumption.ts';
+import { sendStream } from './streams.ts';
+
+const service = 'Firestore';
+const WRITERS = 20;
+const WRITES_EACH = 15;
+const STREAM_LENGTH = 300;
+
+/** For cases that use only the client and the collection `c`. */
+function conformance(...titles: readonly string[]): Assumption['run'] {
+  const cases = titles.map((title) => findCase([...writeCases, ...batchWriteCases], title));
+  return async ({ firestore }) => {
+    for (const each of cases) {
+      await firestore.recursiveDelete(firestore.collection('c'));
+      await each.run({ db: firestore } as FirestoreWorld);
+    }
+  };
+}
+
+/** Every query of the library uses one of these single-field indexes, which the Terraform checks ensure. */
+async function queryEveryIndex({ firestore, config }: Clients): Promise<string> {
+  const collectionOf = (suffix: string) => firestore.collection(`${config.database.prefix}-${suffix}`);
+  let count = 0;
+  for (const [suffix, { indexed }] of Object.entries(COLLECTIONS)) {
+    for (const [field, orders] of Object.entries<readonly string[]>(indexed)) {
+      // This field is a map, and the relay queries one shard's entry.
+      const path = field === 'pendingAt' ? 'pendingAt.s000' : field;
+      for (const order of orders) {
+        const query = collectionOf(suffix).orderBy(path, order === 'ASCENDING' ? 'asc' : 'desc');
+        await accepted(query.limit(1).get(), `the query on ${suffix}.${path}`);
+        count += 1;
+      }
+    }
+  }
+  // Without the exemptions, every field has an index, and the queries above would prove nothing.
+  await refused(
+    collectionOf('claims').orderBy('exempt').get(),
+    'FAILED_PRECONDITION',
+    'a query on an exempt field',
+  );
+  return `${count} indexes were queried.`;
+}
+
+/** Concurrent writers keep the document busy, so that this machine's distance from the region matters little. */
+async function measureBusyStream(clients: Clients): Promise<string> {
+  const document = clients.firestore.doc('acceptance/busy');
+  const times: number[] = [];
+  await atOnce(WRITERS, async () => {
+    for (let write = 0; write < WRITES_EACH; write += 1) {
+      // Contention can abort a write, which only lowers the rate.
+      const result = await document
+        .set({ count: FieldValue.increment(1) }, { merge: true })
+        .catch(() => undefined);
+      if (result !== undefined) times.push(result.writeTime.toMillis());
+    }
+  });
+  assert.ok(times.length > WRITERS, `only ${times.length} writes were committed`);
+  const commitRate = (times.length - 1) / ((Math.max(...times) - Math.min(...times)) / 1_000);
+  const messageRate = STREAM_LENGTH / (await sendStream(clients, 'busy', STREAM_LENGTH));
+  return `One document took ${commitRate.toFixed(1)} commits/s (${times.length} of ${WRITERS * WRITES_EACH} writes). One stream of ${STREAM_LENGTH} messages passed through fifo at ${messageRate.toFixed(1)} messages/s.`;
+}
+
+export const FIRESTORE: readonly Assumption[] = [
+  {
+    service,
+    title: 'A second create conflicts',
+    run: conformance('create of a document that exists answers ALREADY_EXISTS'),
+  },
+  {
+    service,
+    title: 'An update-time precondition holds',
+    run: conformance(
+      'update with the update time of the present version is done',
+      'update with the update time of another version answers FAILED_PRECONDITION',
+      'delete with the update time of another version answers FAILED_PRECONDITION',
+    ),
+  },
+  {
+    service,
+    title: 'A failed write does not fail its batch',
+    run: conformance('The client’s BulkWriter writes 500 documents and reports the one that exists'),
+  },
+  { service, title: 'Every planned query runs', run: queryEveryIndex },
+  { service, title: 'A busy stream makes progress', run: measureBusyStream },
+];

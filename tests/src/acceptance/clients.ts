@@ -1,0 +1,73 @@
+/** Connects Google's clients to the deployment. In a local run, it starts the local stack for the same config file. */
+import { Firestore } from '@google-cloud/firestore';
+import type { PubSub } from '@google-cloud/pubsub';
+import type { CloudTasksClient } from '@google-cloud/tasks';
+import { environmentOf } from '../../../emulator/src/index.ts';
+import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
+import { type Description, parseDescription } from '#shared/desk/core/description.ts';
+import { googleCloud } from '#shared/desk/diagnosis/rest-cloud.ts';
+import { openDesk } from '#shared/desk/firestore.ts';
+import type { Desk } from '#shared/desk/core/desk.ts';
+import { indexDefinitions } from '#shared/firestore/indexes.ts';
+import { pubsubClient } from '#shared/publish/pubsub.ts';
+import { cloudTasksClient } from '#shared/tasks/cloud-tasks.ts';
+import type { Deployment } from './deployment.ts';
+import type { Google } from './google.ts';
+
+export type Clients = Readonly<{
+  config: Deployment['config'];
+  google: Google;
+  pubsub: PubSub;
+  firestore: Firestore;
+  tasks: CloudTasksClient;
+  /** Reads the resources that `deploy` created. */
+  desk: Desk;
+  /** Describes the functions that handle the messages. */
+  running: Description;
+  stack: DevStack | undefined;
+}>;
+
+/** The clients stay open until the process exits. The caller closes the stack. */
+export async function connect(
+  config: Deployment['config'],
+  description: Description,
+  google: Google,
+): Promise<Clients> {
+  const { project: projectId, database } = config;
+  // Otherwise the clients charge the quota project of the user's login.
+  process.env['GOOGLE_CLOUD_QUOTA_PROJECT'] = projectId;
+  process.env['GOOGLE_CLOUD_PROJECT'] = projectId;
+  const stack = google.standIn && (await startLocalStack(config));
+  const local = stack?.addresses;
+  const host = local?.firestore ?? 'firestore.googleapis.com';
+  const firestore = new Firestore({
+    projectId,
+    databaseId: database.name,
+    ...(local && { host, ssl: false }),
+  });
+  const pubsub = pubsubClient({ projectId, emulatorHost: local?.pubsub });
+  const tasks = cloudTasksClient({ projectId, emulatorHost: local?.tasks });
+  for (const address of [
+    host,
+    pubsub.options.servicePath ?? 'pubsub.googleapis.com',
+    local?.tasks ?? tasks.apiEndpoint,
+  ]) {
+    google.hosts.add(address.replace(/:\d+$/, ''));
+  }
+  const desk = {
+    ...openDesk(description, { environment: local ? environmentOf(local) : {} }),
+    cloud: googleCloud(async (url, request) => google.send(url, { ...request, quotaProject: projectId })),
+  };
+  const running = local
+    ? parseDescription(await (await fetch(`${local.control}/guarantees.json`)).text())
+    : description;
+  return { config, google, pubsub, firestore, tasks, desk, running, stack };
+}
+
+async function startLocalStack(config: Deployment['config']): Promise<DevStack> {
+  // The stand-in's proxy would reject the connections to the stack.
+  process.env['no_grpc_proxy'] = '127.0.0.1';
+  const indexes = { mode: 'enforce', definitions: indexDefinitions(config.database.prefix) };
+  const options = { indexes, log: () => {} };
+  return startDevStack(config, options);
+}

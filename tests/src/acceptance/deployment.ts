@@ -1,0 +1,130 @@
+/** Writes the run's config file, and runs the real `deploy` command on it. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import { type Config, CONFIG_FILE, loadConfig } from '../../../emulator/src/config-file/index.ts';
+import { type Description, parseDescription } from '#shared/desk/core/description.ts';
+import { MINUTE_MS } from './poll.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const COMMAND = join(ROOT, 'shared/bin/pubsub-guarantees.js');
+const SAGAS = join(ROOT, 'examples/src/sagas/definitions.ts');
+const MAX_DEPLOY_MS = 120 * MINUTE_MS;
+/** Terraform's time to save its state after Ctrl-C. */
+const STOP_MS = 15_000;
+
+/** They would make Terraform use another identity than this process, a token that expires, or another project. */
+const OVERRIDES =
+  /^(GOOGLE_(OAUTH_ACCESS_TOKEN|CREDENTIALS|IMPERSONATE_SERVICE_ACCOUNT|\w*PROJECT)|GCLOUD_PROJECT|\w+_KEYFILE_JSON|USER_PROJECT_OVERRIDE|TF_CLI_ARGS\w*)$/;
+
+type Place = Readonly<{ project: string; region: string; folder: string }>;
+
+/** The first four functions have the topics of the demo. Few instances keep a new project within its quota. */
+const configText = ({ project, region, folder }: Place, logLevel: string): string => `project: ${project}
+region: ${region}
+functions:
+  dedup: { kind: dedup, from: dedup-in, to: dedup-out, maxInstances: 3 }
+  delay: { kind: delay, from: delay-in, to: delay-out, maxInstances: 3 }
+  fifo: { kind: fifo, from: fifo-in, to: fifo-out, maxInstances: 3 }
+  pipeline: { kind: pipeline, from: pipeline-in, to: pipeline-out, maxInstances: 3, env: { LOG_LEVEL: ${logLevel} } }
+  saga: { kind: saga, from: saga, steps: [food-payments], maxInstances: 3, module: ${JSON.stringify(relative(folder, SAGAS))} }
+subscribers:
+  billing: { topic: orders, once: true, later: true, inOrder: true }
+republisher: { createApp: true, service: republisher }
+desk: true
+`;
+
+export class Deployment {
+  readonly config: Config & Omit<Place, 'folder'>;
+  readonly #place: Place;
+  readonly #environment: NodeJS.ProcessEnv;
+  readonly #signal: AbortSignal;
+  #child: ChildProcess | undefined;
+
+  /** Throws if the region is invalid. A local run keeps its made-up token. */
+  constructor(place: Place, isLocal: boolean, signal: AbortSignal) {
+    this.#place = place;
+    this.#signal = signal;
+    const variables = Object.entries(process.env).filter(([name]) => isLocal || !OVERRIDES.test(name));
+    this.#environment = Object.fromEntries(variables);
+    mkdirSync(place.folder, { recursive: true });
+    this.config = { ...loadConfig(this.#writeConfig('info')), project: place.project, region: place.region };
+  }
+
+  /** Resolves if the plan was applied, even if the command's doctor then failed. */
+  async apply(): Promise<Readonly<{ description: Description; doctorError?: Error }>> {
+    const file = join(this.#place.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/guarantees.json');
+    rmSync(file, { force: true });
+    const { code, output } = await this.#deploy('--yes');
+    if (!existsSync(file)) throw failure('deploy failed', output);
+    const description = parseDescription(readFileSync(file, 'utf8'));
+    return {
+      description,
+      ...(code !== 0 && { doctorError: failure('The doctor of deploy did not pass', output) }),
+    };
+  }
+
+  /** Changes a variable of `pipeline`, which replaces its instances. */
+  async redeployPipeline(): Promise<void> {
+    this.#writeConfig('debug');
+    await this.apply();
+  }
+
+  async expectNoChanges(): Promise<void> {
+    const { code, output } = await this.#deploy('--dry-run');
+    if (code !== 0 || !/^\s*No changes\.$/m.test(output)) throw failure('The plan is not empty', output);
+  }
+
+  /** Ends a running `deploy` with Terraform and its provider. */
+  async stop(): Promise<void> {
+    const child = this.#child;
+    if (child === undefined) return;
+    signalGroup(child, 'SIGINT');
+    await once(child, 'close', { signal: AbortSignal.timeout(STOP_MS) }).catch(() => {});
+    signalGroup(child, 'SIGKILL');
+  }
+
+  #writeConfig(logLevel: string): string {
+    const file = join(this.#place.folder, CONFIG_FILE);
+    writeFileSync(file, configText(this.#place, logLevel));
+    return file;
+  }
+
+  async #deploy(flag: string): Promise<Readonly<{ code: number | null; output: string }>> {
+    this.#signal.throwIfAborted();
+    // In its own process group, it gets exactly one signal, and `stop` reaches all its descendants.
+    const child = spawn(process.execPath, ['--conditions=source', COMMAND, 'deploy', flag], {
+      cwd: this.#place.folder,
+      env: this.#environment,
+      stdio: ['ignore', 'pipe', 'pipe'],
+      detached: true,
+    });
+    this.#child = child;
+    let output = '';
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.setEncoding('utf8').on('data', (text: string) => {
+        output += text;
+        process.stdout.write(text);
+      });
+    }
+    const timer = setTimeout(() => void this.stop(), MAX_DEPLOY_MS);
+    await once(child, 'close').finally(() => clearTimeout(timer));
+    this.#child = undefined;
+    output = stripVTControlCharacters(output);
+    writeFileSync(join(this.#place.folder, 'deploy.log'), output, { flag: 'a' });
+    return { code: child.exitCode, output };
+  }
+}
+
+const failure = (problem: string, output: string): Error =>
+  new Error(`${problem}. The end of deploy.log:\n${output.trimEnd().split('\n').slice(-40).join('\n')}`);
+
+function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, signal);
+  } catch {
+    // The group has already ended.
+  }
+}

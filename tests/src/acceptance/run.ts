@@ -1,0 +1,183 @@
+/** The steps of a run. Whatever happens in them, the project is deleted afterwards. */
+import { once } from 'node:events';
+import { tallyOf } from '#shared/desk/actions/diagnosis.ts';
+import { diagnose, type Diagnosis, hasPassed } from '#shared/desk/diagnosis/doctor.ts';
+import { perform } from '#shared/desk/perform.ts';
+import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
+import { createTestQueue } from './assumptions/cloud-tasks.ts';
+import { type Clients, connect } from './clients.ts';
+import type { Deployment } from './deployment.ts';
+import type { Google } from './google.ts';
+import { MINUTE_MS, poll } from './poll.ts';
+import type { Result, Results } from './report.ts';
+import type { ScratchProject } from './scratch-project.ts';
+import { runTraffic } from './traffic.ts';
+
+export type Run = Readonly<{
+  google: Google;
+  project: ScratchProject;
+  deployment: Deployment;
+  billingAccount: string;
+  keep: boolean;
+  signal: AbortSignal;
+  print: (line: string) => void;
+}>;
+
+const STEPS = {
+  create: 'Create the project',
+  deploy: 'Deploy',
+  doctor: 'Wait for the doctor',
+  traffic: "Publish the demo's events and redeploy a function",
+  assumptions: 'Check the assumptions',
+  plan: 'Expect no change from another deployment',
+  remove: 'Delete the project',
+} as const;
+
+const notRun = (title: string): Result => ({ title, status: 'not run', details: '' });
+
+export async function runAcceptance(run: Run): Promise<Results> {
+  const { google, project, deployment, signal, print } = run;
+  const results: Results = {
+    steps: Object.values(STEPS).map(notRun),
+    assumptions: ASSUMPTIONS.map(titleOf).map(notRun),
+  };
+  const interrupted = once(signal, 'abort').then(() => Promise.reject(signal.reason as Error));
+  interrupted.catch(() => {});
+
+  /** Records the step, and resolves to whether it passed. Only the deletion runs after an interruption. */
+  const step = async (name: keyof typeof STEPS, work: () => Promise<string>): Promise<boolean> => {
+    if (signal.aborted && name !== 'remove') return false;
+    const [title, start] = [STEPS[name], performance.now()];
+    print(`\n== ${title}`);
+    const outcome = await (name === 'remove' ? work() : Promise.race([interrupted, work()])).then(
+      (details) => ({ status: 'passed' as const, details }),
+      (error: Error) => ({ status: 'FAILED' as const, details: error.message }),
+    );
+    print(`${outcome.status}: ${outcome.details}`);
+    results.steps[Object.keys(STEPS).indexOf(name)] = {
+      title,
+      ...outcome,
+      seconds: (performance.now() - start) / 1_000,
+    };
+    return outcome.status === 'passed';
+  };
+
+  let clients: Clients | undefined;
+  const isCreated = await step('create', async () => {
+    await project.create(run.billingAccount, signal);
+    return `Created ${project.id} and linked the billing account.`;
+  });
+  if (isCreated) {
+    await step('deploy', async () => {
+      // A first deployment must succeed. If a second attempt does, the later steps can still run.
+      let firstError: unknown;
+      const { description, doctorError } = await deployment.apply().catch(async (error: unknown) => {
+        firstError = error;
+        return deployment.apply();
+      });
+      clients = await connect(deployment.config, description, google);
+      await createTestQueue(clients);
+      if (firstError ?? doctorError) throw firstError ?? doctorError;
+      return 'The first deploy succeeded.';
+    });
+  }
+  if (clients !== undefined) {
+    // These steps are independent. A run is expensive, so one failure does not hide the other results.
+    const connected = clients;
+    await step('doctor', async () => waitForDoctor(connected, run));
+    await step('traffic', async () => checkTraffic(connected, run, results));
+    await step('assumptions', async () => checkAssumptions(connected, run, results));
+    await step('plan', async () => deployment.expectNoChanges().then(() => 'No changes.'));
+  }
+  await step('remove', async () => {
+    await Promise.allSettled([deployment.stop(), clients?.stack?.close()]);
+    return removeProject(run);
+  });
+  return results;
+}
+
+async function waitForDoctor({ desk }: Clients, { signal, print }: Run): Promise<string> {
+  let findings: Diagnosis['findings'] = [];
+  const list = (): string =>
+    [
+      tallyOf(findings),
+      ...findings
+        .filter(({ status }) => status !== 'ok')
+        .map(({ status, check, text }) => `${status} ${check}: ${text}`),
+    ].join('\n');
+  const isHealthy = async (): Promise<boolean> => {
+    const diagnosis = await diagnose(desk);
+    ({ findings } = diagnosis);
+    if (!hasPassed(diagnosis)) print(`  Not yet: ${tallyOf(findings)}. ${findings[0]?.text}`);
+    return hasPassed(diagnosis);
+  };
+  await poll(() => `the doctor to pass: ${list()}`, isHealthy, {
+    limitMs: 20 * MINUTE_MS,
+    intervalMs: 20_000,
+    signal,
+  });
+  return `Every function handled a probe. Checks: ${list()}\n${await probeFunctions(desk)}`;
+}
+
+/** The demo's events reach neither the saga function nor Desk's worker. No program runs for the subscriber. */
+async function probeFunctions(desk: Clients['desk']): Promise<string> {
+  const actor = { name: 'acceptance run', how: 'command line', role: 'operator' } as const;
+  const functions = desk.description.functions.filter(({ kind }) => kind !== 'subscriber');
+  const probes = functions.map(async ({ consumer }) => {
+    const { result, exitCode } = await perform(desk, actor, 'doctor probe', { consumer, waitSeconds: 300 });
+    const text = (result as Pick<Diagnosis, 'findings'>).findings[0]?.text;
+    if (exitCode !== 0) throw new Error(text);
+    return text;
+  });
+  return (await Promise.all(probes)).join('\n');
+}
+
+async function checkTraffic(
+  clients: Clients,
+  { deployment, signal }: Run,
+  results: Results,
+): Promise<string> {
+  const redeploy = async (): Promise<void> => {
+    await deployment.redeployPipeline();
+    // The stand-in runs no code, so the local stack replaces the process.
+    await clients.stack?.functions.kill('pipeline');
+    await clients.stack?.functions.start('pipeline');
+  };
+  results.traffic = await runTraffic(clients, redeploy, signal);
+  const { violations, deadLetters, total } = results.traffic.report;
+  // All of the demo's events are valid, so a dead letter is a fault too.
+  const problems = [...violations.map(({ kind, text }) => `${kind}: ${text}`), ...deadLetters];
+  if (problems.length > 0) throw new Error([`Violations: ${problems.length}`, ...problems].join('\n'));
+  return `Each of ${total.distinct} messages was handled once. None was early, out of order or lost.`;
+}
+
+async function checkAssumptions(
+  clients: Clients,
+  { signal, print }: Run,
+  { assumptions }: Results,
+): Promise<string> {
+  for (const [index, assumption] of ASSUMPTIONS.entries()) {
+    const result = await checkAssumption(assumption, clients);
+    signal.throwIfAborted();
+    assumptions[index] = result;
+    print(`  ${result.status}: ${result.title}. ${result.details}`);
+  }
+  const count = (wanted: Result['status']): number =>
+    assumptions.filter(({ status }) => status === wanted).length;
+  const tally = `${count('passed')} passed, ${count('FAILED')} failed, ${count('not checked')} not checked.`;
+  if (count('FAILED') > 0) throw new Error(tally);
+  return tally;
+}
+
+async function removeProject({ project, keep }: Run): Promise<string> {
+  const command = `gcloud projects delete ${project.id}`;
+  if (keep && project.mayExist) return `Kept because of --keep. It is billed until you run: ${command}`;
+  try {
+    return (await project.delete()) ? `Deleted ${project.id}.` : 'This run created no project.';
+  } catch (cause) {
+    throw new Error(
+      `The project may still exist and be billed. Run: ${command}\n${(cause as Error).message}`,
+      { cause },
+    );
+  }
+}

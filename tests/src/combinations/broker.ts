@@ -1,0 +1,103 @@
+/** Pub/Sub in virtual time, with a topology's subscriptions. It reorders, repeats and gives up deliveries. */
+import type { Subscription, Topology } from '../../../emulator/src/config-file/index.ts';
+import { checkOutgoing, type Message, type OutgoingMessage } from '#shared/core/message.ts';
+import type { World } from './world.ts';
+
+/** Resolves with `nack` if the process dies. */
+type Receive = (message: Message) => Promise<'ack' | 'nack'>;
+
+const FIRST_MESSAGE_ID = 1_000;
+const USUAL_LATENCY_MS = 200;
+/** Longer than a debounce's wait, than a lease, and than the age at which a message expires. */
+const LONG_LATENCIES_MS = [3_000, 15_000, 15_000, 40_000, 140_000];
+const REDELIVERY_MS = 10_000;
+
+const idOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
+
+export class Broker {
+  readonly #world: World;
+  readonly #topology: Topology;
+  readonly #mayGiveUp: boolean;
+  readonly #receivers = new Map<string, Receive>();
+  readonly #watchers: ((topic: string, message: Message, publisher: string) => void)[] = [];
+  #nextId = FIRST_MESSAGE_ID;
+  #backlog = 0;
+
+  /** With `mayGiveUp`, a nack is sometimes the last attempt of the dead-letter policy, as after a long outage. */
+  constructor(world: World, topology: Topology, mayGiveUp: boolean) {
+    this.#world = world;
+    this.#topology = topology;
+    this.#mayGiveUp = mayGiveUp;
+  }
+
+  /** The number of unacknowledged messages. */
+  get backlog(): number {
+    return this.#backlog;
+  }
+
+  subscribe(subscription: string, receive: Receive): void {
+    this.#receivers.set(idOf(subscription), receive);
+  }
+
+  /** Calls `watcher` for every accepted message. */
+  watch(watcher: (topic: string, message: Message, publisher: string) => void): void {
+    this.#watchers.push(watcher);
+  }
+
+  publish(outgoing: OutgoingMessage, publisher: string): string {
+    checkOutgoing(outgoing);
+    const { topic: name, data, ...rest } = outgoing;
+    const topic = idOf(name);
+    const subscriptions = this.#topology.subscriptions.filter((each) => each.topic === topic);
+    if (!this.#topology.topics.some((each) => each.name === topic))
+      throw new Error(`There is no topic ${name}.`);
+    const id = String(this.#nextId++);
+    const message = { ...rest, id, data: Buffer.from(data), publishTime: new Date(this.#world.clock.now()) };
+    for (const watcher of this.#watchers) watcher(topic, message, publisher);
+    for (const subscription of subscriptions) {
+      this.#backlog += 1;
+      this.#deliverAfter(0, subscription, message, 1);
+    }
+    return id;
+  }
+
+  #deliverAfter(backoffMs: number, subscription: Subscription, message: Message, attempt: number): void {
+    const { clock, random, goesWrong } = this.#world;
+    const latencyMs = goesWrong(0.2) ? random.pick(LONG_LATENCIES_MS) : 1 + random.upTo(USUAL_LATENCY_MS);
+    clock.after(backoffMs + latencyMs, () => void this.#deliver(subscription, message, attempt));
+  }
+
+  async #deliver(subscription: Subscription, message: Message, attempt: number): Promise<void> {
+    const { name, deadLetter } = subscription;
+    const { goesWrong } = this.#world;
+    const answer = await this.#receivers.get(name)?.({
+      ...message,
+      subscription: `projects/${this.#topology.project}/subscriptions/${name}`,
+      ...(deadLetter && { deliveryAttempt: attempt }),
+    });
+    const isLastAttempt = () =>
+      attempt === deadLetter?.maxDeliveryAttempts || (this.#mayGiveUp && goesWrong(0.15));
+    if (answer === 'ack' && !goesWrong(0.08)) this.#backlog -= 1;
+    else if (answer !== 'ack' && deadLetter && isLastAttempt()) this.#giveUp(name, deadLetter.topic, message);
+    else this.#deliverAfter(REDELIVERY_MS, subscription, message, attempt + 1);
+  }
+
+  #giveUp(
+    subscription: string,
+    topic: string,
+    { data, attributes, orderingKey, publishTime }: Message,
+  ): void {
+    const source = {
+      CloudPubSubDeadLetterSourceSubscription: subscription,
+      CloudPubSubDeadLetterSourceTopicPublishTime: publishTime.toISOString(),
+    };
+    const letter = {
+      topic,
+      data,
+      attributes: { ...attributes, ...source },
+      ...(orderingKey && { orderingKey }),
+    };
+    this.publish(letter, 'Pub/Sub');
+    this.#backlog -= 1;
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * Generates the cases from the config model: every pair of options on one consumer, and every chain of a function and
+ * a subscriber with one option each. An option brings the keys that it requires.
+ */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-file/index.ts';
+import {
+  chainWarnings,
+  CLAIMING,
+  COMBINATION_RULES,
+  DELAYING,
+  evaluate,
+  flatten,
+  FORWARDING,
+  ORDERING,
+  ownWarnings,
+  parseCondition,
+  POLICIES,
+  SUBSCRIBER_OPTIONS,
+  type SubscriberOptions,
+} from '#shared/config/index.ts';
+
+/** A function or a subscriber. A function's kind sets `once`, `inOrder` and `later`. Resource names are IDs. */
+export type Consumer = SubscriberOptions &
+  Readonly<{
+    name: string;
+    from: string;
+    /** Only a function has a target topic. */
+    to?: string;
+    deadLetterTopic: string;
+    subscriptions: readonly string[];
+  }>;
+
+/** `consumers` is in the order in which a message passes them. */
+export type Case = Readonly<{
+  name: string;
+  file: object;
+  topology: Topology;
+  consumers: readonly Consumer[];
+}>;
+
+/** A value for each key of the model that is not a flag. Selectors point into the body that traffic.ts writes. */
+const SAMPLES: Readonly<Record<string, string>> = {
+  'select.dedupId': 'body:/dedupId',
+  'select.delay': 'body:/delay',
+  'select.deliverAt': 'body:/deliverAt',
+  'select.scheduleKey': 'body:/scheduleKey',
+  'select.sequence': 'body:/sequence',
+  'select.sequenceKey': 'body:/sequenceKey',
+  'select.onMissing': 'continue',
+  'expire.after': '2m',
+  'expire.onExpired': 'ack',
+  'debounce.key': 'body:/key',
+  'debounce.wait': '10s',
+  'debounce.maxWait': '30s',
+  'latest.key': 'body:/key',
+  'latest.version': 'body:/version',
+  'latest.retention': '1d',
+};
+
+const KEYS = new Map(flatten(SUBSCRIBER_OPTIONS));
+const parentOf = (path: string): string => path.split('.')[0] ?? path;
+const requiredKeysOf = (path: string): readonly string[] =>
+  [...KEYS].flatMap(([each, { required }]) => (required && parentOf(each) === path ? [each] : []));
+
+/** An option is a key that is not required. A map counts only if it has required keys, which it then stands for. */
+const OPTIONS = [...KEYS].flatMap(([path, { keys, required }]) =>
+  required || (keys && requiredKeysOf(path).length === 0) ? [] : [path],
+);
+
+function optionsOf(kind: string): readonly string[] {
+  if (kind === 'subscriber') return OPTIONS;
+  const applies = (path: string): boolean => KEYS.get(path)?.kinds?.some((each) => each === kind) ?? true;
+  return OPTIONS.filter((path) => parentOf(path) in POLICIES && applies(parentOf(path)) && applies(path));
+}
+
+function sampleOf(path: string): string | true {
+  const sample = typeof KEYS.get(path)?.default === 'boolean' || SAMPLES[path];
+  if (sample === undefined) throw new Error(`Add a value for ${path} to SAMPLES in ${import.meta.filename}.`);
+  return sample;
+}
+
+function entryOf(options: readonly string[]): SubscriberOptions {
+  const entry: Record<string, unknown> = {};
+  for (const path of options.flatMap((option) => [...requiredKeysOf(parentOf(option)), option])) {
+    const [name = '', key] = path.split('.');
+    if (key !== undefined) entry[name] = { ...(entry[name] as object), [key]: sampleOf(path) };
+    else if (KEYS.get(name)?.keys === undefined) entry[name] = sampleOf(path);
+  }
+  return entry;
+}
+
+type Choice = Readonly<{ kind: string; options: readonly string[] }>;
+
+/** Adds the first exception of each broken rule, such as `once` for `select.dedupId`, and the map of each inner key. */
+function choose(kind: string, wanted: readonly string[]): Choice {
+  const options = OPTIONS.filter((option) => wanted.some((path) => [path, parentOf(path)].includes(option)));
+  const consumer = { kind, ...entryOf(options) };
+  const missing = COMBINATION_RULES.filter((rule) => evaluate([rule], consumer).length > 0)
+    .flatMap(({ unless = [] }) => unless.slice(0, 1).map((condition) => parseCondition(condition).path))
+    .filter((path) => !wanted.includes(path));
+  return missing.length === 0 ? { kind, options } : choose(kind, [...options, ...missing]);
+}
+
+/** Returns every subset of up to `size` items. */
+const subsets = (items: readonly string[], size: number): readonly (readonly string[])[] => [
+  [],
+  ...items.flatMap((item, index) =>
+    size === 0 ? [] : subsets(items.slice(index + 1), size - 1).map((rest) => [item, ...rest]),
+  ),
+];
+
+/** The loader requires a subscriber behind an ordering function to keep the order, or to be independent of it. */
+function behind(kind: string, options: readonly string[]): Choice {
+  const isOrdered = ORDERING.some((each) => each === kind);
+  const needsOrder =
+    isOrdered && !options.some((option) => ['debounce', 'latest'].includes(parentOf(option)));
+  return choose('subscriber', needsOrder ? [...options, 'inOrder'] : options);
+}
+
+function* choices(): Generator<readonly Choice[]> {
+  for (const kind of ['subscriber', ...FORWARDING])
+    for (const options of subsets(optionsOf(kind), 2)) yield [choose(kind, options)];
+  // Whole stages are also combined in threes, for example `once`, `debounce` and `latest`.
+  const stages = OPTIONS.filter((option) => option === parentOf(option));
+  for (const options of subsets(stages, 3)) yield [choose('subscriber', options)];
+  for (const kind of FORWARDING) {
+    for (const first of subsets(optionsOf(kind), 1))
+      for (const second of subsets(OPTIONS, 1)) yield [choose(kind, first), behind(kind, second)];
+  }
+}
+
+const nameOf = (chain: readonly Choice[]): string =>
+  chain.map(({ kind, options }) => `${kind}(${options.join(' ')})`).join(' > ');
+
+function fileOf(chain: readonly Choice[]): object {
+  const sections = chain.map(({ kind, options }, index) =>
+    kind === 'subscriber'
+      ? { subscribers: { reader: { topic: index === 0 ? 'source' : 'target', ...entryOf(options) } } }
+      : { functions: { relay: { kind, from: 'source', to: 'target', ...entryOf(options) } } },
+  );
+  return Object.assign({ desk: true }, ...sections);
+}
+
+function consumersOf({ functions, subscribers }: Topology, [first]: readonly Choice[]): readonly Consumer[] {
+  return [
+    ...functions.map(({ name, kind, from, subscription, returnTopic = '', deadLetterTopic }) => ({
+      ...entryOf(first?.options ?? []),
+      once: CLAIMING.includes(kind),
+      inOrder: ORDERING.includes(kind),
+      later: DELAYING.includes(kind),
+      name,
+      from,
+      to: 'target',
+      deadLetterTopic,
+      subscriptions: [subscription, returnTopic],
+    })),
+    ...Object.entries(subscribers).map(([name, entry]) => ({
+      ...entry,
+      name,
+      from: entry.topic,
+      subscriptions: [entry.subscription, entry.returnSubscription],
+    })),
+  ];
+}
+
+function hasWarnings(chain: readonly Choice[]): boolean {
+  const [first, second] = chain.map(({ kind, options }) => ({ kind, ...entryOf(options) }));
+  const own = [first, second].flatMap((consumer) => (consumer ? ownWarnings('', consumer) : []));
+  return [...own, ...(first && second ? chainWarnings('', second, { first }) : [])].length > 0;
+}
+
+export type Cases = Readonly<{
+  accepted: readonly Case[];
+  warned: readonly Case[];
+  rejected: readonly string[];
+}>;
+
+/** Loads the config file of each case whose name `isWanted`. `rejected` has the loader's errors. */
+export function generateCases(isWanted: (name: string) => boolean = () => true): Cases {
+  const cases = { accepted: [] as Case[], warned: [] as Case[], rejected: [] as string[] };
+  const folder = mkdtempSync(join(tmpdir(), 'combinations-'));
+  const path = join(folder, 'pubsub-guarantees.json');
+  try {
+    for (const [name, chain] of new Map(Array.from(choices(), (each) => [nameOf(each), each]))) {
+      if (!isWanted(name)) continue;
+      const file = fileOf(chain);
+      writeFileSync(path, JSON.stringify(file));
+      let topology: Topology;
+      try {
+        topology = deriveTopology(loadConfig(path));
+      } catch (error) {
+        cases.rejected.push(`${name}: ${String(error)}`);
+        continue;
+      }
+      const chosen = { name, file, topology, consumers: consumersOf(topology, chain) };
+      cases[hasWarnings(chain) ? 'warned' : 'accepted'].push(chosen);
+    }
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+  return cases;
+}

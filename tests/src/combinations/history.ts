@@ -1,0 +1,118 @@
+/** One consumer's part of a schedule, and the times and orders that the manual defines for its messages. */
+import { millisecondsOf } from '#shared/config/index.ts';
+import type { Consumer } from './cases.ts';
+import type { Change, Traffic } from './traffic.ts';
+import type { Fact } from './world.ts';
+
+export type Observed = Readonly<{
+  consumers: readonly Consumer[];
+  traffic: Traffic;
+  facts: readonly Fact[];
+  /** When the faults and all of their consequences had ended. */
+  quietMs: number;
+  hasEnded: boolean;
+}>;
+
+/** Whether `change` is certainly older than `other`, which has the same key. */
+export type Order = (change: Change, other: Change) => boolean;
+
+/** Above every message ID of a schedule, so that a time and an ID make one number. */
+const IDS_PER_MS = 100_000;
+
+const selectsDueTime = ({ select }: Consumer): boolean => (select?.delay ?? select?.deliverAt) !== undefined;
+
+export const byVersion: Order = (change, other) => change.version < other.version;
+
+export class History {
+  readonly consumer: Consumer;
+  readonly observed: Observed;
+  /** The changes that reached the consumer's topic. */
+  readonly inputs: readonly Change[];
+  /** This consumer and the one in front of it. */
+  readonly #path: readonly Consumer[];
+
+  constructor(observed: Observed, consumer: Consumer) {
+    this.consumer = consumer;
+    this.observed = observed;
+    this.#path = observed.consumers.slice(0, observed.consumers.indexOf(consumer) + 1);
+    this.inputs = observed.traffic.changes.filter((change) => this.facts('published', change).length > 0);
+  }
+
+  facts(kind: Fact['kind'], change?: Change, { name }: Consumer = this.consumer): readonly Fact[] {
+    return this.observed.facts.filter(
+      (fact) => fact.kind === kind && fact.consumer === name && (!change || fact.change === change.id),
+    );
+  }
+
+  /** The other inputs with the same key. */
+  siblings(change: Change): readonly Change[] {
+    return this.inputs.filter((other) => other.key === change.key && other !== change);
+  }
+
+  isBefore(fact: Fact, other: Fact): boolean {
+    return this.observed.facts.indexOf(fact) < this.observed.facts.indexOf(other);
+  }
+
+  /** The due time of the first copy, or its publish time if no consumer so far applies the delay. */
+  dueMs({ publishMs, delayMs }: Change): number {
+    return Math.min(...publishMs) + (this.#appliesDelay() ? delayMs : 0);
+  }
+
+  /** The earliest time from which any copy's age counts. */
+  firstAgeStartMs(change: Change): number {
+    const { isTimingAttribute } = this.observed.traffic;
+    return isTimingAttribute ? Math.min(...change.publishMs) + change.delayMs : this.dueMs(change);
+  }
+
+  /** The latest time from which the age of a copy can count at `atMs`. Desk's retry gives a fresh age, and the wait of a burst does not count. */
+  lastAgeStartMs(change: Change, atMs: number): number {
+    const isRelative = this.observed.traffic.timing === 'delay' && change.delayMs > 0;
+    const delayMs = this.firstAgeStartMs(change) - Math.min(...change.publishMs);
+    const starts = [
+      ...this.#copies(change),
+      ...this.#path.flatMap((each) => this.facts('resent', change, each)),
+      // A `delay` counts from the publish on the topic of the consumer that applies it.
+      ...(isRelative && this.consumer.later ? this.facts('published', change) : []),
+    ];
+    const waitsMs = this.#path.reduce((sum, { debounce }) => sum + millisecondsOf(debounce?.wait ?? '0s'), 0);
+    return Math.max(...starts.map((fact) => (fact.atMs <= atMs ? fact.atMs : -Infinity))) + delayMs + waitsMs;
+  }
+
+  /** The order of schedules: the first publish time, then the first message ID. */
+  readonly byPublish: Order = (change, other) => this.#compare(change, other, false);
+
+  /** The order of a burst: like `byPublish`, but a delayed message counts from its due time. */
+  readonly byDueTime: Order = (change, other) => this.#compare(change, other, this.#appliesDelay());
+
+  #compare(change: Change, other: Change, isByDueTime: boolean): boolean {
+    return Math.max(...this.#ranks(change, isByDueTime)) < Math.min(...this.#ranks(other, isByDueTime));
+  }
+
+  /** A copy that overtakes its original cannot be told from it, so a change can have the rank of any such copy. */
+  #ranks(change: Change, isByDueTime: boolean): readonly number[] {
+    const [head] = this.#path;
+    const [known] = this.facts('acked', change);
+    const deliveries = this.facts('delivered', change, head);
+    const mayCount = ({ detail: id }: Fact): boolean =>
+      !known || deliveries.some((delivery) => delivery.detail === id && this.isBefore(delivery, known));
+    const copies = this.#copies(change);
+    // Pub/Sub's own dead letter does not name the first message ID.
+    const hasLostId = this.facts('dead letter', change, head).some(({ detail }) => detail === GIVEN_UP);
+    return (hasLostId ? copies : copies.filter(mayCount)).flatMap(({ atMs, detail: id }) => {
+      const dueMs = this.observed.traffic.timing === 'delay' ? atMs + change.delayMs : this.dueMs(change);
+      const rank = (isByDueTime ? Math.max(atMs, dueMs) : atMs) * IDS_PER_MS;
+      return hasLostId ? [rank, rank + IDS_PER_MS - 1] : [rank + Number(id)];
+    });
+  }
+
+  #copies(change: Change): readonly Fact[] {
+    return this.facts('published', change, this.#path[0]);
+  }
+
+  #appliesDelay(): boolean {
+    const { isTimingAttribute } = this.observed.traffic;
+    return this.#path.some((each) => selectsDueTime(each) || (isTimingAttribute && each.later));
+  }
+}
+
+export const GIVEN_UP = 'MAX_DELIVERY_ATTEMPTS';

@@ -1,0 +1,245 @@
+/**
+ * The promises of docs/policies.md, docs/deduplication.md, docs/ordering.md and docs/desk.md, checked for each consumer
+ * of a case. A function's handler is its publish to the target topic.
+ */
+import { millisecondsOf } from '#shared/config/index.ts';
+import { byVersion, GIVEN_UP, History, type Observed, type Order } from './history.ts';
+import { type Change, seesNumbers } from './traffic.ts';
+import type { Fact } from './world.ts';
+
+/** The code of the handler's permanent failure. */
+export const HANDLER_ERROR = 'REJECTED';
+
+/** The longest latency of one request. A function's publish reaches its topic that much after it started. */
+const REQUEST_MS = 3_000;
+/** A fault this close to a run may have kept its success from being recorded. */
+const RECORDING_MS = 10_000;
+
+type Breach = readonly [change: Change, text: string];
+type Check = (history: History) => Iterable<Breach>;
+
+const CHECKS = {
+  'every message is handled, dead-lettered or dropped as promised': nothingIsLost,
+  "Desk's retry delivers every dead letter that is still needed": deadLettersAreDelivered,
+  "Desk's dry run is true": predictionsHold,
+  'a valid message is dead-lettered only if it failed or expired': deadLettersHaveCauses,
+  'no stage throws an unexpected error': errorsAreExpected,
+  'no older message starts after a newer one': olderNeverFollows,
+  'a stream starts in sequence': streamsKeepOrder,
+  'nothing starts early': nothingStartsEarly,
+  'nothing starts after its expiry': nothingStartsExpired,
+  'a completed message repeats only after a fault': repeatsHaveCauses,
+} as const satisfies Record<string, Check>;
+
+export type Invariant = keyof typeof CHECKS | 'all work ends';
+export type Violation = Readonly<{ invariant: Invariant; text: string; key?: string }>;
+
+export function findViolations(observed: Observed): readonly Violation[] {
+  const violations: Violation[] = [];
+  for (const consumer of observed.consumers) {
+    const history = new History(observed, consumer);
+    for (const [invariant, check] of Object.entries(CHECKS) as [Invariant, Check][]) {
+      for (const [{ id, key }, text] of check(history))
+        violations.push({ invariant, key, text: `${id} at ${consumer.name} ${text}` });
+    }
+  }
+  if (!observed.hasEnded) violations.push({ invariant: 'all work ends', text: 'messages keep returning' });
+  return violations;
+}
+
+/** If a case has versions, its user expects the newest version to win, also in a burst. A stream's order is kept too. */
+function burstOrder(history: History): Order {
+  const { consumers, traffic } = history.observed;
+  const isStream = traffic.isNumbered && consumers[0]?.inOrder === true;
+  return isStream || consumers.some(({ latest }) => latest) ? byVersion : history.byDueTime;
+}
+
+/** The orders by which the consumer may drop a message for a newer one. */
+function dropOrders(history: History): readonly Order[] {
+  const { consumer, observed } = history;
+  return [
+    ...(consumer.debounce ? [burstOrder(history)] : []),
+    ...(consumer.latest ? [byVersion] : []),
+    ...(observed.traffic.scheduledAt.includes(consumer.name) ? [history.byPublish] : []),
+  ];
+}
+
+function isOldAt(history: History, change: Change, { atMs }: Fact): boolean {
+  const { expire } = history.consumer;
+  return expire !== undefined && atMs >= history.firstAgeStartMs(change) + millisecondsOf(expire.after);
+}
+
+const isDroppedAsExpired = (history: History, change: Change): boolean =>
+  history.consumer.expire?.onExpired === 'ack' &&
+  history.facts('acked', change).some((fact) => fact.detail === 'expired' && isOldAt(history, change, fact));
+
+/**
+ * Returns the inputs that neither completed nor have an excuse. A message may give way to a newer one only if that one
+ * is accounted for, so the final message or newest version of a key has no such excuse.
+ */
+function unaccounted(history: History, hasExcuse: (change: Change) => boolean): readonly Change[] {
+  const orders = dropOrders(history);
+  const open = new Set(
+    history.inputs.filter(
+      (change) =>
+        history.facts('completed', change).length === 0 &&
+        !isDroppedAsExpired(history, change) &&
+        !hasExcuse(change),
+    ),
+  );
+  const isReplaced = (change: Change): boolean =>
+    history
+      .siblings(change)
+      .some((other) => !open.has(other) && orders.some((isOlder) => !isOlder(other, change)));
+  for (let size = Infinity; open.size < size; ) {
+    size = open.size;
+    for (const change of open) if (isReplaced(change)) open.delete(change);
+  }
+  return [...open];
+}
+
+const lost = (history: History): readonly Change[] =>
+  unaccounted(history, (change) => history.facts('dead letter', change).length > 0);
+
+function nothingIsLost(history: History): readonly Breach[] {
+  return lost(history).map((change) => [change, 'never completed, and is not a dead letter']);
+}
+
+/** Desk leaves a tie between two schedules to the operator. */
+function deadLettersAreDelivered(history: History): readonly Breach[] {
+  const lastClass = (change: Change) => history.facts('predicted', change).at(-1)?.detail;
+  return unaccounted(history, (change) => lastClass(change) === 'tied')
+    .filter((change) => history.facts('dead letter', change).length > 0)
+    .map((change) => [change, `never completed. The last dry run said ${lastClass(change)}`]);
+}
+
+/** Without other traffic for its key, a message that Desk promises to deliver starts or returns as a dead letter. */
+function* predictionsHold(history: History): Iterable<Breach> {
+  const { facts, quietMs } = history.observed;
+  const { once, inOrder } = history.consumer;
+  for (const change of history.inputs) {
+    const siblings = history.observed.traffic.changes.filter(
+      (other) => other.key === change.key && other !== change,
+    );
+    for (const resent of history.facts('resent', change)) {
+      if (resent.atMs < quietMs || resent.detail === 'unknown') continue;
+      const since = facts.filter(({ atMs }) => atMs >= resent.atMs);
+      if (since.some((fact) => fact.kind === 'resent' && siblings.some(({ id }) => id === fact.change)))
+        continue;
+      // A stream that has lost a success needs the message to advance, and `once` then skips the handler.
+      if (once && inOrder && history.facts('completed', change).length > 0) continue;
+      const results = [...history.facts('started', change), ...history.facts('dead letter', change)];
+      if (!results.some((fact) => history.isBefore(resent, fact)))
+        yield [change, `did not start, although the dry run said ${resent.detail}`];
+    }
+  }
+}
+
+function* deadLettersHaveCauses(history: History): Iterable<Breach> {
+  for (const change of history.inputs) {
+    const letters = history.facts('dead letter', change);
+    for (const letter of letters) {
+      const { detail: reason } = letter;
+      if (reason === HANDLER_ERROR || reason === GIVEN_UP) continue;
+      if (reason === 'EXPIRED' && isOldAt(history, change, letter)) continue;
+      // A copy of a message that its stream has skipped.
+      if (reason === 'LATE_ARRIVAL' && letters[0]?.detail !== reason) continue;
+      yield [change, `is a dead letter with the reason ${reason}`];
+    }
+  }
+}
+
+/** The library's own errors have codes, and the handler throws a plain `Error`. */
+function* errorsAreExpected(history: History): Iterable<Breach> {
+  for (const change of history.inputs) {
+    for (const { detail = '' } of history.facts('nacked', change))
+      if (/.Error$/.test(detail)) yield [change, `failed with a ${detail}`];
+  }
+}
+
+function* olderNeverFollows(history: History): Iterable<Breach> {
+  const { debounce, latest } = history.consumer;
+  if (!debounce && !latest) return;
+  const isOlder = burstOrder(history);
+  for (const change of history.inputs) {
+    const last = history.facts('started', change).at(-1);
+    for (const other of last ? history.siblings(change) : []) {
+      const [first] = history.facts('started', other);
+      if (last && first && history.isBefore(first, last) && isOlder(change, other))
+        yield [change, `started after ${other.id}`];
+    }
+  }
+}
+
+/** A number starts after each lower number has completed or left the stream. Desk sends late messages unordered. */
+function* streamsKeepOrder(history: History): Iterable<Breach> {
+  const { consumers, traffic } = history.observed;
+  if (!seesNumbers(history.consumer) || !traffic.isNumbered) return;
+  const isUnordered = (change: Change): boolean =>
+    consumers.some((each) =>
+      history.facts('resent', change, each).some(({ detail }) => detail === 'unordered'),
+    );
+  for (const change of history.inputs) {
+    const [start] = history.facts('started', change);
+    if (start === undefined || isUnordered(change)) continue;
+    for (const other of history.siblings(change)) {
+      const ends = [
+        ...history.facts('completed', other),
+        ...history.facts('dead letter', other).filter(({ detail }) => detail !== GIVEN_UP),
+      ];
+      // A drop leaves no trace if its process crashes before the ack.
+      const mayBeDropped = history.consumer.expire?.onExpired === 'ack' && isOldAt(history, other, start);
+      const hasEnded = mayBeDropped || ends.some((end) => history.isBefore(end, start));
+      if (other.sequence < change.sequence && !hasEnded)
+        yield [change, `started before ${other.id} had ended`];
+    }
+  }
+}
+
+/** A burst ends `wait` after its message arrived, or `maxWait` after the first message of the key. */
+function* nothingStartsEarly(history: History): Iterable<Breach> {
+  const { debounce } = history.consumer;
+  const arrivalMs = (change: Change) => history.facts('delivered', change)[0]?.atMs ?? Infinity;
+  for (const change of history.inputs) {
+    const [start] = history.facts('started', change);
+    if (start === undefined) continue;
+    if (start.atMs < history.dueMs(change)) yield [change, 'started before its due time'];
+    if (debounce === undefined) continue;
+    const beganMs = Math.min(...[change, ...history.siblings(change)].map(arrivalMs));
+    const dueMs = Math.min(
+      arrivalMs(change) + millisecondsOf(debounce.wait),
+      beganMs + millisecondsOf(debounce.maxWait),
+    );
+    if (start.atMs < dueMs) yield [change, 'started before its burst ended'];
+  }
+}
+
+function* nothingStartsExpired(history: History): Iterable<Breach> {
+  const { expire, to } = history.consumer;
+  if (expire === undefined) return;
+  const limitMs = millisecondsOf(expire.after) + (to === undefined ? 0 : REQUEST_MS);
+  for (const change of history.inputs) {
+    for (const { atMs } of history.facts('started', change)) {
+      const ageMs = atMs - history.lastAgeStartMs(change, atMs);
+      if (ageMs > limitMs) yield [change, `started at the age of ${ageMs} ms`];
+    }
+  }
+}
+
+/** Newest wins also promises this, because a completed version is a duplicate. */
+function* repeatsHaveCauses(history: History): Iterable<Breach> {
+  const { once, latest } = history.consumer;
+  if (!once && !latest) return;
+  for (const change of history.inputs) {
+    const starts = history.facts('started', change);
+    for (const completed of history.facts('completed', change)) {
+      const isNear = ({ process, atMs }: Fact): boolean =>
+        process === completed.process && Math.abs(atMs - completed.atMs) <= RECORDING_MS;
+      const own = starts.findLast(
+        (start) => start.process === completed.process && history.isBefore(start, completed),
+      );
+      if (own !== starts.at(-1) && !history.facts('fault').some(isNear))
+        yield [change, `started again after it had completed in ${completed.process}`];
+    }
+  }
+}

@@ -1,0 +1,143 @@
+/** Each mutant hides from one stage what another stage knows about a message: its age, version, identity or route. */
+import fc from 'fast-check';
+import { ATTRIBUTE, without } from '#shared/core/attributes.ts';
+import type { Entry } from '#shared/schedules/entry.ts';
+import { catchMutants } from '../engine/catch-mutants.ts';
+import { generateCases } from './cases.ts';
+import type { Invariant } from './invariants.ts';
+import { player, type Way } from './play.ts';
+
+/** Changes each ledger entry as a consumer reads it. */
+const reading = (change: (entry: Entry) => Entry | undefined): Way => ({
+  clients: ({ ledger, ...instance }) => ({
+    ...instance,
+    ledger: {
+      ...ledger,
+      change: (id, rule) => ledger.change(id, (entry, nowMs) => rule(entry && change(entry), nowMs)),
+    },
+  }),
+});
+
+/** Removes attributes from the messages that the subscriber receives through this subscription. */
+const hiding = (subscription: 'reader' | 'reader-return', ...names: readonly string[]): Way => ({
+  received: (message) =>
+    message.subscription?.endsWith(`/${subscription}`)
+      ? { ...message, attributes: without(message.attributes, names) }
+      : message,
+});
+
+const LOST = 'every message is handled, dead-lettered or dropped as promised';
+
+const MUTANTS: readonly (readonly [name: string, inCase: string, breaks: Invariant, way: Way])[] = [
+  [
+    'a burst ignores the versions of newest wins',
+    'subscriber(debounce latest)',
+    LOST,
+    reading(({ burst, ...entry }) => ({
+      ...entry,
+      ...(burst && { burst: { position: burst.position, seen: burst.seen } }),
+    })),
+  ],
+  [
+    'a late copy replaces a burst',
+    'subscriber(once debounce)',
+    LOST,
+    reading(({ burst, ...entry }) => ({ ...entry, ...(burst && { burst: { ...burst, seen: [] } }) })),
+  ],
+  [
+    'a started burst is forgotten',
+    'subscriber(debounce)',
+    'no older message starts after a newer one',
+    reading((entry) => ('identity' in entry.ref ? undefined : entry)),
+  ],
+  [
+    'a delayed message joins a burst by its publish time',
+    'delay() > subscriber(debounce)',
+    LOST,
+    hiding('reader', ATTRIBUTE.deliveredAfter),
+  ],
+  [
+    'the ID of the forwarded message breaks a tie',
+    'dedup() > subscriber(debounce)',
+    LOST,
+    hiding('reader', ATTRIBUTE.originMessageId),
+  ],
+  [
+    'debounce rejects a sequence number as it rejects a delay',
+    'fifo() > subscriber(debounce)',
+    'a valid message is dead-lettered only if it failed or expired',
+    {
+      received: (message, { debounce }) =>
+        debounce && ATTRIBUTE.sequence in message.attributes
+          ? { ...message, attributes: { ...message.attributes, [ATTRIBUTE.delay]: '0' } }
+          : message,
+    },
+  ],
+  [
+    'a selector restores the number of a message that Desk sends unordered',
+    'subscriber(inOrder select.sequence expire)',
+    "Desk's retry delivers every dead letter that is still needed",
+    hiding('reader-return', ATTRIBUTE.resentAs),
+  ],
+  [
+    'a selector delays a returning message again',
+    'subscriber(later select.delay)',
+    'all work ends',
+    { received: (message) => ({ ...message, subscription: 'reader' }) },
+  ],
+  [
+    'a function hides the due time',
+    'dedup() > subscriber(later)',
+    'nothing starts early',
+    hiding('reader', ATTRIBUTE.deliverAt),
+  ],
+  [
+    'a function hides the age',
+    'dedup() > subscriber(expire)',
+    'nothing starts after its expiry',
+    hiding('reader', ATTRIBUTE.originPublishTime),
+  ],
+  [
+    'a function hides the identity',
+    'delay() > subscriber(once)',
+    'a completed message repeats only after a fault',
+    hiding('reader', ATTRIBUTE.dedupId),
+  ],
+  [
+    'a function hides the sequence number',
+    'fifo() > subscriber(inOrder)',
+    'a stream starts in sequence',
+    hiding('reader', ATTRIBUTE.sequence, ATTRIBUTE.sequenceKey),
+  ],
+  [
+    "Desk's retry has no fresh age",
+    'subscriber(once expire expire.onExpired)',
+    "Desk's dry run is true",
+    hiding('reader-return', ATTRIBUTE.deliveredAfter, ATTRIBUTE.retryAttempt),
+  ],
+  [
+    'a ledger entry loses its fields',
+    'subscriber(debounce)',
+    'no stage throws an unexpected error',
+    reading(() => ({}) as Entry),
+  ],
+];
+
+const { accepted } = generateCases((name) => MUTANTS.some(([, inCase]) => inCase === name));
+
+catchMutants(
+  {
+    asBuilt: accepted.map((each) => player(each)),
+    mutants: MUTANTS.map(([name, inCase, breaks, way]) => ({
+      name,
+      breaks,
+      way: accepted.filter((each) => each.name === inCase).map((each) => player(each, way)),
+    })),
+    schedules: fc.noBias(fc.nat()),
+    async play(players, seed) {
+      const played = await Array.fromAsync(players, (play) => play(seed));
+      return played.flatMap(({ violations }) => violations);
+    },
+  },
+  { seed: 20_261_226, numRuns: 60 },
+);

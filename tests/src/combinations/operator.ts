@@ -1,0 +1,80 @@
+/** Desk on the stores of a schedule, and an operator who retries every dead letter that the dry run includes. */
+import type { Topology } from '../../../emulator/src/config-file/index.ts';
+import { contextFor } from '#shared/core/context.ts';
+import { silent } from '#shared/core/log.ts';
+import { type Description, parseDescription } from '#shared/desk/core/description.ts';
+import type { Desk, Stores } from '#shared/desk/core/desk.ts';
+import { parseInput } from '#shared/desk/core/parameters.ts';
+import { messageOf, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
+import { keepDeadLetters } from '#shared/desk/dead-letters/keep.ts';
+import { relaunch } from '#shared/desk/dead-letters/relaunch.ts';
+import type { Item } from '#shared/desk/plans/plan.ts';
+import { memoryRecords } from '#shared/fixtures/desk-records.ts';
+import { settle } from '#shared/receive/settle.ts';
+import type { Broker } from './broker.ts';
+import { changeIdOf } from './traffic.ts';
+import type { World } from './world.ts';
+
+/** The options that Desk advises for a late message and for a delay. */
+const RETRY_ALL = { from: '2000-01-01 00:00:00 UTC', unordered: true, delay: 'original' };
+const CLAIM_RETENTION_MS = 8 * 86_400_000;
+
+export function describe({ project, functions, app }: Topology): Description {
+  const entries = functions.map(({ kind, variables, from, returnTopic }) => ({
+    kind,
+    environment: variables,
+    sourceTopic: from,
+    returnTopic,
+  }));
+  return parseDescription(JSON.stringify({ version: 1, project, functions: entries, app }));
+}
+
+/** Starts storing dead letters. The returned function retries them, and resolves with the number that it sent. */
+export function startDesk(world: World, broker: Broker, description: Description): () => Promise<number> {
+  const { clock, stores, record } = world;
+  const claim: Stores['claim'] = async (key) => {
+    const found = await stores.claims.read(key);
+    if (found.kind !== 'found') return undefined;
+    const { state, sinceMs, leaseMs } = found.record;
+    const leftMs = sinceMs + (state === 'done' ? CLAIM_RETENTION_MS : leaseMs) - clock.monotonic();
+    return { ...found.record, leftMs };
+  };
+  const publisher: Desk['publisher'] = { publish: async (message) => broker.publish(message, 'Desk') };
+  const records = memoryRecords(clock);
+  // A retry uses no other port.
+  const ports = {
+    description,
+    clock,
+    log: silent,
+    publisher,
+    records,
+    storesOf: () => ({ ...stores, claim }),
+  };
+  const desk = ports as unknown as Desk;
+  const keep = keepDeadLetters(desk);
+  for (const { consumer, deadLetterTopic } of description.functions) {
+    broker.subscribe(deadLetterTopic, (message) =>
+      keep(message, contextFor(clock, { consumer })).then(settle, () => 'nack'),
+    );
+  }
+
+  let plans = 0;
+  return async () => {
+    const run = { desk, plan: String((plans += 1)), input: parseInput(relaunch.parameters, RETRY_ALL) };
+    let sent = 0;
+    for await (const candidate of relaunch.candidates(run, () => {})) {
+      const { value: letter } = await readDeadLetter(records, candidate.id);
+      const about = {
+        consumer: letter.consumer,
+        change: changeIdOf((await messageOf(records, letter)).data),
+      };
+      record({ kind: 'predicted', ...about, detail: candidate.class });
+      if (!candidate.isIncluded) continue;
+      const { status } = await relaunch.act(run, { ...candidate, status: 'started' } as Item);
+      if (status !== 'sent') continue;
+      record({ kind: 'resent', ...about, detail: candidate.class });
+      sent += 1;
+    }
+    return sent;
+  };
+}

@@ -1,0 +1,152 @@
+/**
+ * Plays one random schedule against a case. Faults happen during the first minutes, and an operator may retry dead
+ * letters meanwhile. When all work has ended, the operator retries until Desk has nothing left to send.
+ */
+import type { AppHandler } from '#shared/app/subscribe.ts';
+import { sleep } from '#shared/core/clock.ts';
+import { codeOf, PermanentError } from '#shared/core/errors.ts';
+import type { Message } from '#shared/core/message.ts';
+import { retry } from '#shared/core/outcome.ts';
+import { settle } from '#shared/receive/settle.ts';
+import { isPending } from '#shared/schedules/entry.ts';
+import { Broker } from './broker.ts';
+import type { Case, Consumer } from './cases.ts';
+import { findViolations, HANDLER_ERROR, type Violation } from './invariants.ts';
+import { describe, startDesk } from './operator.ts';
+import { functionProgram, type Receiver, republisherProgram, subscriberProgram } from './programs.ts';
+import { type Instance, Service } from './service.ts';
+import { changeIdOf, drawTraffic, type Traffic } from './traffic.ts';
+import { createWorld, type Fact, type World } from './world.ts';
+
+/** A mutant changes the clients or the deliveries of each consumer's instances, or the messages that Desk sends. */
+export type Way = Readonly<{
+  clients?(instance: Instance, consumer: Consumer): Instance;
+  received?(message: Message, consumer: Consumer): Message;
+}>;
+
+export type Played = Readonly<{ traffic: Traffic; facts: readonly Fact[]; violations: readonly Violation[] }>;
+
+const STEP_MS = 10_000;
+const FAULTS_MS = 150_000;
+/** After a crash, a stream rests until its lease has expired and a sweep has run. */
+const STREAM_IDLE_MS = 160_000;
+const MAX_MS = 3_600_000;
+const MAX_RETRY_ROUNDS = 6;
+
+/** Prepares the case once. The returned function plays the schedule of a seed. */
+export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<Played> {
+  const { topology, consumers } = chosen;
+  const description = describe(topology);
+  const republisher = topology.republisher && republisherProgram(topology.project, topology.republisher);
+  const programs = consumers.map((consumer) => {
+    const derived = topology.functions.find(({ name }) => name === consumer.name);
+    return {
+      consumer,
+      start: derived ? functionProgram(derived) : subscriberProgram(topology, consumer.name),
+    };
+  });
+
+  return async (seed) => {
+    const world = createWorld(seed);
+    const { clock, random, stores, facts } = world;
+    const traffic = drawTraffic(consumers, random);
+    // Pub/Sub's own dead letter has a new message ID, so only a `dedupId` can identify it.
+    const broker = new Broker(world, topology, traffic.hasDedupIds);
+    recordPublishes(world, broker, consumers);
+    const retryDeadLetters = startDesk(world, broker, description);
+    const handlerFor = handlers(world, traffic);
+    const services: Pick<Service<unknown>, 'replenish'>[] = programs.map(({ consumer, start }) => {
+      const service = new Service(world, broker, { name: consumer.name, instances: 2 }, (instance) =>
+        start(way.clients?.(instance, consumer) ?? instance, handlerFor(consumer, instance)),
+      );
+      for (const subscription of consumer.subscriptions)
+        broker.subscribe(subscription, (message) =>
+          receive(world, service, consumer, way.received?.(message, consumer) ?? message),
+        );
+      return service;
+    });
+    if (republisher !== undefined) {
+      const service = new Service(world, broker, { name: 'republisher', instances: 1 }, republisher);
+      stores.tasks.dispatchTo(async ({ body, scheduleTimeMs: etaMs }, retryCount) => {
+        if (world.goesWrong(0.1)) await sleep(clock, random.upTo(20_000));
+        return (await service.request((run) => run({ body, etaMs, retryCount }))) ?? { status: 503 };
+      }, 5_000);
+      services.push(service);
+    }
+
+    const topic = consumers[0]?.from ?? '';
+    for (const change of traffic.changes) {
+      for (const atMs of change.publishMs)
+        clock.after(atMs, () => broker.publish({ topic, ...traffic.encode(change) }, 'publisher'));
+    }
+    if (random.chance(0.5)) clock.after(random.upTo(FAULTS_MS), () => void retryDeadLetters());
+    clock.after(FAULTS_MS, world.endFaults);
+
+    const lastPublishMs = Math.max(FAULTS_MS, ...traffic.changes.flatMap(({ publishMs }) => publishMs));
+    const idleMs = traffic.isNumbered ? STREAM_IDLE_MS : 0;
+    const isBusy = (): boolean =>
+      broker.backlog + stores.tasks.pending() > 0 ||
+      [...stores.ledger.entries().values()].some(isPending) ||
+      clock.monotonic() <= Math.max(lastPublishMs, (facts.at(-1)?.atMs ?? 0) + idleMs);
+    let quietMs = Infinity;
+    let hasEnded = false;
+    for (let round = 0; round < MAX_RETRY_ROUNDS && !hasEnded; round += 1) {
+      while (isBusy() && clock.monotonic() < MAX_MS) {
+        for (const service of services) await service.replenish();
+        await clock.advance(STEP_MS);
+      }
+      quietMs = Math.min(quietMs, clock.monotonic());
+      hasEnded = !isBusy() && (await retryDeadLetters()) === 0;
+    }
+    return { traffic, facts, violations: findViolations({ consumers, traffic, facts, quietMs, hasEnded }) };
+  };
+}
+
+async function receive({ record }: World, service: Service<Receiver>, { name }: Consumer, message: Message) {
+  const about = { consumer: name, change: changeIdOf(message.data) };
+  record({ kind: 'delivered', ...about, detail: message.id });
+  const outcome = await service.request((run) => run(message));
+  const answer = outcome === undefined ? 'nack' : settle(outcome);
+  const detail =
+    outcome?.kind === 'ack' ? outcome.reason : outcome ? codeOf(outcome.error) : 'process is dead';
+  record({ kind: `${answer}ed`, ...about, detail });
+  return answer;
+}
+
+function recordPublishes({ record }: World, broker: Broker, consumers: readonly Consumer[]): void {
+  broker.watch((topic, { id, data, attributes }, process) => {
+    const change = changeIdOf(data);
+    for (const { name: consumer, from, to, deadLetterTopic } of consumers) {
+      if (topic === to) {
+        record({ kind: 'started', consumer, change, process });
+        record({ kind: 'completed', consumer, change, process });
+      }
+      // The delayed messages of a `pipeline` function can return through its source topic.
+      if (topic === from && (process === 'publisher' || consumer !== consumers[0]?.name))
+        record({ kind: 'published', consumer, change, detail: id });
+      if (topic === deadLetterTopic) {
+        const detail =
+          process === 'Pub/Sub' ? 'MAX_DELIVERY_ATTEMPTS' : (attributes['deadLetterReason'] ?? '');
+        record({ kind: 'dead letter', consumer, change, detail });
+      }
+    }
+  });
+}
+
+/** The subscriber's handler takes up to three seconds, and fails as often as the traffic says. */
+function handlers({ record, random }: World, { changes }: Traffic) {
+  const failures = new Map(changes.map((change) => [change.id, [...change.failures]]));
+  return (consumer: Consumer, { name, process, clock }: Instance): AppHandler =>
+    async ({ data }) => {
+      await process.awake();
+      const change = changeIdOf(data);
+      const about = { consumer: consumer.name, change, process: name };
+      record({ kind: 'started', ...about });
+      const failure = failures.get(change)?.shift();
+      await sleep(clock, random.pick([10, 10, 3_000]));
+      record(failure ? { kind: 'failed', ...about, detail: failure } : { kind: 'completed', ...about });
+      if (failure === 'throws') throw new Error('The handler failed.');
+      if (failure === 'fails permanently') throw new PermanentError(HANDLER_ERROR, 'The handler failed.');
+      return failure && retry(new Error('The handler failed.'), '20s');
+    };
+}

@@ -1,0 +1,88 @@
+/** Starts the real subscriber, function and republisher from a topology, on the clients of a simulated process. */
+import type { DerivedFunction, Topology } from '../../../emulator/src/config-file/index.ts';
+import { readConfig } from '../../../functions/src/config.ts';
+import { pipeline } from '../../../functions/src/pipelines.ts';
+import { runSweeps } from '../../../functions/src/sweeping.ts';
+import { Background } from '#shared/app/background.ts';
+import type { Stores } from '#shared/app/firestore-stores.ts';
+import type { Runtime } from '#shared/app/runtime.ts';
+import { findSubscriber, readSettings } from '#shared/app/settings.ts';
+import { type AppHandler, subscriberConsumer } from '#shared/app/subscribe.ts';
+import type { AppClock } from '#shared/app/time.ts';
+import { type Clock, sleep } from '#shared/core/clock.ts';
+import { silent } from '#shared/core/log.ts';
+import type { Message } from '#shared/core/message.ts';
+import type { Outcome } from '#shared/core/outcome.ts';
+import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
+import { republish } from '#shared/delay/republish.ts';
+import { deliver } from '#shared/receive/deliver.ts';
+import type { Instance } from './service.ts';
+
+export type Receiver = (message: Message) => Promise<Outcome>;
+
+/** Reads the settings once, and returns a function that starts an instance. */
+export function subscriberProgram({ app }: Topology, name: string) {
+  const settings = readSettings({ PUBSUB_GUARANTEES: JSON.stringify(app) }, {});
+  const subscriber = findSubscriber(settings, name);
+  return (instance: Instance, handle: AppHandler): Receiver => {
+    const clock = asAppClock(instance.clock);
+    const background = new Background(clock, silent);
+    const stores: Partial<Record<keyof Stores, () => unknown>> = {
+      claims: () => instance.claims,
+      latest: () => instance.latest,
+      streams: () => instance.streams,
+      ledger: () => instance.ledger,
+      payloads: () => instance.payloads,
+      assertSharedWithRepublisher() {},
+    };
+    // The class Runtime creates Google's clients, so this object has only its fields.
+    const transport = { ...instance.publisher, queue: () => instance.tasks };
+    const runtime = { settings, clock, log: silent, background, stores, transport } as unknown as Runtime;
+    // With `block`, a permanent failure would leave no dead letter for Desk to retry.
+    const { handler, sweeps } = subscriberConsumer(runtime, subscriber, handle, { onPoison: 'skip' });
+    for (const sweep of sweeps) background.repeat(sweep);
+    const options = { consumer: name, source: subscriber.subscription, clock, log: silent };
+    return (message) => deliver(handler, message, { ...options, handlerTimeout: '60s' });
+  };
+}
+
+/** Reads the variables once, and returns a function that starts an instance. */
+export function functionProgram({ kind, variables }: DerivedFunction) {
+  // Without wake-ups, the sweep retries a stream's failed message.
+  const { WAKE_QUEUE: _queue, ...environment } = variables;
+  const config = readConfig(environment, kind);
+  const { consumer, source, timeout: handlerTimeout } = config;
+  return async (instance: Instance): Promise<Receiver> => {
+    const { clock } = instance;
+    const { handler, sweeps } = await pipeline(config, {
+      ...instance,
+      ledger: config.delay && instance.ledger,
+      versions: instance.latest,
+      log: silent,
+      subscriptionWindows: async () => undefined,
+      evictionPolicy: Promise.resolve(undefined),
+    });
+    const run = () => runSweeps(sweeps, config, clock, silent);
+    if (Object.keys(sweeps).length > 0)
+      new Background(asAppClock(clock), silent).repeat({ name: 'sweep', consumer, run });
+    const options = { consumer, ...(source && { source }), clock, log: silent, handlerTimeout };
+    return (message) => deliver(handler, message, options);
+  };
+}
+
+export function republisherProgram(project: string, republisher: NonNullable<Topology['republisher']>) {
+  const topic = (id: string): string => `projects/${project}/topics/${id}`;
+  const allowedTopics = republisher.allowedTopics.map(topic);
+  return ({ publisher, tasks: queue, ledger, payloads, clock }: Instance) =>
+    republish(
+      { publisher, queue, deadLetters: deadLettering(publisher, topic(republisher.deadLetterTopic)) },
+      { allowedTopics, ledger, payloads, clock, log: silent },
+    );
+}
+
+const asAppClock = (clock: Clock): AppClock => ({
+  ...clock,
+  sync: () => Promise.resolve(),
+  observe() {},
+  sleepUntil: (atMs, signal) => sleep(clock, atMs - clock.now(), signal),
+});

@@ -1,0 +1,53 @@
+/** Plays many schedules against the cases, and describes a failure so that it can be repeated. */
+import { stringify } from 'yaml';
+import { asThread, type Runs, type Searched } from '../engine/search.ts';
+import { type Case, generateCases } from './cases.ts';
+import { type Played, player } from './play.ts';
+
+const SEEDS_PER_CASE = 1_000_000;
+
+/** Each case gets its own seeds, so that a small sample of every case adds up to many different schedules. */
+export function seedsOf({ name }: Case, { seed, numRuns }: Runs): readonly number[] {
+  const first = Buffer.from(`${seed} ${name}`).reduce((hash, byte) => (hash * 31 + byte) % 999_999_937, 0);
+  return Array.from({ length: numRuns }, (_, index) => first + index * SEEDS_PER_CASE);
+}
+
+export function describeFailure(chosen: Case, seed: number, { traffic, facts, violations }: Played): string {
+  const key = violations[0]?.key;
+  const changes = traffic.changes.filter((change) => key === undefined || change.key === key);
+  const trace = facts.filter(({ change }) => change === undefined || changes.some(({ id }) => id === change));
+  return [
+    ...violations.map(({ invariant, text }) => `Broken: ${invariant}: ${text}`),
+    `Repeat: node --conditions=source tests/src/combinations/cli.ts --case '${chosen.name}' --seed ${seed}`,
+    stringify(chosen.file, { collectionStyle: 'flow', lineWidth: 0 }).trim(),
+    ...changes.map((change) => {
+      const { id, version, delayMs } = change;
+      return `${id}: version ${version}, delay ${delayMs} ms, ${JSON.stringify(traffic.encode(change).attributes)}`;
+    }),
+    ...trace
+      .slice(0, 80)
+      .map(({ atMs, consumer, process = consumer, kind, change = '', detail = '' }) =>
+        `${(atMs / 1_000).toFixed(3).padStart(9)} ${process.padEnd(14)} ${kind} ${change} ${detail}`.trimEnd(),
+      ),
+  ].join('\n');
+}
+
+/** Stops at the first failure. `deaths` counts each kind of fact, to show that the schedules reach it. */
+async function searchAllCases(runs: Runs): Promise<Searched> {
+  const counts: Record<string, number> = {};
+  for (const chosen of generateCases().accepted) {
+    const play = player(chosen);
+    for (const seed of seedsOf(chosen, runs)) {
+      const played = await play(seed);
+      if (played.violations.length > 0)
+        return { deaths: counts, failure: describeFailure(chosen, seed, played) };
+      for (const { kind, detail } of played.facts) {
+        const name = kind === 'published' || kind === 'delivered' || !detail ? kind : `${kind}: ${detail}`;
+        counts[name] = (counts[name] ?? 0) + 1;
+      }
+    }
+  }
+  return { deaths: counts };
+}
+
+await asThread(searchAllCases);

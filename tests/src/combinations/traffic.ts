@@ -1,0 +1,151 @@
+/** Draws the messages of one schedule, in a form that every consumer of the case accepts. */
+import type { Attributes, OutgoingMessage } from '#shared/core/message.ts';
+import type { Random } from '#shared/testing/engine/random.ts';
+import { START_MS } from '#shared/testing/virtual-clock.ts';
+import type { Consumer } from './cases.ts';
+
+type Failure = 'throws' | 'asks for a later retry' | 'fails permanently';
+
+/** One change of a key. Its publisher may publish it more than once. Times count from the start of the schedule. */
+export type Change = Readonly<{
+  id: string;
+  key: string;
+  version: number;
+  sequence: number;
+  /** The time of each publish. */
+  publishMs: readonly number[];
+  delayMs: number;
+  /** The results of the handler's first runs. Later runs succeed. */
+  failures: readonly Failure[];
+}>;
+
+export type Traffic = Readonly<{
+  changes: readonly Change[];
+  hasDedupIds: boolean;
+  isNumbered: boolean;
+  /** The names of the consumers at which a change replaces the schedule of its key. */
+  scheduledAt: readonly string[];
+  /** The attribute or selector that carries each change's delay. */
+  timing: 'delay' | 'deliverAt' | undefined;
+  /** Whether the delay is an attribute. Otherwise it is only in the body. */
+  isTimingAttribute: boolean;
+  encode(change: Change): Omit<OutgoingMessage, 'topic'>;
+}>;
+
+const CHANGES = 6;
+const GAPS_MS = [0, 0, 0, 50, 2_000, 8_000, 25_000, 60_000];
+const COPY_AFTER_MS = [0, 1_000, 5_000, 30_000];
+const DELAYS_MS = [0, 0, 5_000, 40_000, 150_000];
+const FAILURES: readonly Failure[] = ['throws', 'asks for a later retry', 'fails permanently'];
+
+const selects = (consumer: Consumer | undefined, ...fields: readonly string[]): boolean =>
+  fields.some((field) => field in (consumer?.select ?? {}));
+
+export function drawTraffic(consumers: readonly Consumer[], random: Random): Traffic {
+  const form = drawForm(consumers, random);
+  const versions = shuffled(CHANGES, random);
+  const counts = new Map<string, number>();
+  let atMs = 0;
+  const changes = versions.map((version, index): Change => {
+    const key = random.pick(['a', 'a', 'b']);
+    const sequence = (counts.get(key) ?? 0) + 1;
+    counts.set(key, sequence);
+    atMs += random.pick(GAPS_MS);
+    // The publisher of a schedule must finish one publish before it starts the next.
+    const copyMs = atMs + (form.scheduledAt.length > 0 ? 0 : random.pick(COPY_AFTER_MS));
+    return {
+      id: `${key}${sequence}`,
+      key,
+      // A stream's numbers follow its versions. Otherwise several writers publish their versions in any order.
+      version: form.isNumbered ? index + 1 : version,
+      sequence,
+      publishMs: form.hasDedupIds && random.chance(0.25) ? [atMs, copyMs] : [atMs],
+      delayMs: form.timing === undefined ? 0 : random.pick(DELAYS_MS),
+      failures: Array.from({ length: random.pick([0, 0, 0, 0, 1, 2]) }, () => random.pick(FAILURES)),
+    };
+  });
+  const isLenient = consumers.every(({ select }) => select === undefined || select.onMissing === 'continue');
+  const unselectable = new Set(changes.filter(() => isLenient && random.chance(0.3)));
+  return { ...form, changes, encode: (change) => encode(consumers, form, change, !unselectable.has(change)) };
+}
+
+type Form = Omit<Traffic, 'changes' | 'encode'>;
+
+const TIMING = ['delay', 'deliverAt', 'scheduleKey'];
+
+/** The numbers of delayed messages are only in their bodies. */
+export const seesNumbers = (consumer: Consumer): boolean =>
+  selects(consumer, 'sequence') || (consumer.inOrder === true && !selects(consumer, ...TIMING));
+
+/** A selector makes its value mandatory. A message cannot have both a sequence number and a due time. */
+function drawForm(consumers: readonly Consumer[], random: Random): Form {
+  const isSelected = (...fields: readonly string[]) => consumers.some((each) => selects(each, ...fields));
+  // With `onMissing: continue`, one consumer can have selectors for both.
+  const hasEither = consumers.some((each) => selects(each, 'sequence') && selects(each, ...TIMING));
+  const mayNumber = hasEither || (consumers.some(({ inOrder }) => inOrder) && !isSelected(...TIMING));
+  const isNumbered =
+    (!hasEither && isSelected('sequence', 'sequenceKey')) || (mayNumber && random.chance(0.7));
+  const selecting = (field: string) =>
+    consumers.filter((each) => selects(each, field) && !(hasEither && isNumbered));
+  const waiting = consumers.find(({ later, debounce }) => later || debounce);
+  const mayDelay = !isNumbered && waiting !== undefined && waiting.debounce === undefined;
+  const selected = (['delay', 'deliverAt'] as const).find((field) => selecting(field).length > 0);
+  const timing = selected ?? (mayDelay ? random.pick(['delay', 'deliverAt', undefined] as const) : undefined);
+  const byAttribute = mayDelay && waiting === consumers[0] && random.chance(0.3) ? [waiting] : [];
+  return {
+    hasDedupIds: isSelected('dedupId') || random.chance(0.8),
+    isNumbered,
+    scheduledAt: [...byAttribute, ...selecting('scheduleKey')].map(({ name }) => name),
+    timing,
+    isTimingAttribute: timing !== undefined && mayDelay && !selects(waiting, 'delay', 'deliverAt'),
+  };
+}
+
+/** A value is an attribute unless the first consumer that needs it has a selector that finds it in the body. */
+function encode(consumers: readonly Consumer[], form: Form, change: Change, isSelectable: boolean) {
+  const { id, key, version, sequence, delayMs, publishMs } = change;
+  const deliverAt = new Date(START_MS + (publishMs[0] ?? 0) + delayMs).toISOString();
+  const values: Attributes = {
+    dedupId: id,
+    ...(form.timing && { delay: `${delayMs}ms`, deliverAt }),
+    ...(form.scheduledAt.length > 0 && { scheduleKey: key }),
+    ...(form.isNumbered && { sequence: String(sequence), sequenceKey: key }),
+  };
+  const [first] = consumers;
+  const isMissedBy = (consumer: Consumer | undefined, field: string) =>
+    !isSelectable || !selects(consumer, field);
+  const ordering = consumers.find(seesNumbers);
+  const identifying = consumers.find((each) => each.once || each.inOrder || each.debounce);
+  const hasSequence = form.isNumbered && isMissedBy(ordering, 'sequence');
+  // A consumer in front would reject a `sequenceKey` without `sequence`, and a `sequence` without any key.
+  const hasSequenceKey =
+    form.isNumbered && isMissedBy(ordering, 'sequenceKey') && (hasSequence || ordering === first);
+  const isTimed = form.isTimingAttribute || !isSelectable;
+  const isAttribute: Readonly<Record<string, boolean>> = {
+    dedupId: form.hasDedupIds && isMissedBy(first, 'dedupId') && isMissedBy(identifying, 'dedupId'),
+    delay: isTimed && form.timing === 'delay' && delayMs > 0,
+    deliverAt: isTimed && form.timing === 'deliverAt' && delayMs > 0,
+    scheduleKey: form.scheduledAt[0] === first?.name && isMissedBy(first, 'scheduleKey'),
+    sequence: hasSequence,
+    sequenceKey: hasSequenceKey,
+  };
+  const attributes: Attributes = Object.fromEntries(
+    Object.entries(values).filter(([name]) => isAttribute[name]),
+  );
+  return {
+    data: Buffer.from(JSON.stringify({ id, key, version, ...(isSelectable && values) })),
+    attributes,
+    ...(form.isNumbered && ordering !== first && !hasSequenceKey && { orderingKey: key }),
+  };
+}
+
+/** Returns the ID of the change that `encode` wrote into this data. */
+export const changeIdOf = (data: Uint8Array): string =>
+  (JSON.parse(Buffer.from(data).toString()) as Pick<Change, 'id'>).id;
+
+/** Returns the numbers from 1 to `count` in a random order. */
+function shuffled(count: number, random: Random): readonly number[] {
+  const numbers: number[] = [];
+  for (let number = 1; number <= count; number += 1) numbers.splice(random.upTo(number), 0, number);
+  return numbers;
+}

@@ -1,0 +1,88 @@
+/** The state that the processes of one schedule share: time, randomness, the stores, and a record of what happened. */
+import { type MemoryDocuments, memoryDocuments } from '#shared/dedup/memory.ts';
+import { memoryLatest } from '#shared/policies/latest/memory.ts';
+import type { LatestStore } from '#shared/policies/latest/store.ts';
+import { type Random, randomFrom } from '#shared/testing/engine/random.ts';
+import {
+  type MemoryLedger,
+  memoryLedger,
+  type MemoryPayloads,
+  memoryPayloads,
+  type MemoryStreams,
+  memoryStreams,
+  type MemoryTasks,
+  memoryTasks,
+  type VirtualClock,
+  virtualClock,
+} from '#shared/testing/index.ts';
+
+/** An observation from outside the library. The invariants read nothing else. */
+export type Fact = Readonly<{
+  atMs: number;
+  /**
+   * - `published`: the change reached the consumer's topic. `detail` is the message ID, as for `delivered`.
+   * - `started`: the handler started, or a function's message reached its target topic.
+   * - `acked`, `nacked`, `failed` and `dead letter`: `detail` is the reason.
+   * - `predicted` and `resent`: `detail` is the class of Desk's dry run.
+   */
+  kind:
+    | 'published'
+    | 'delivered'
+    | 'started'
+    | 'completed'
+    | 'failed'
+    | 'acked'
+    | 'nacked'
+    | 'dead letter'
+    | 'predicted'
+    | 'resent'
+    | 'fault';
+  consumer: string;
+  change?: string | undefined;
+  process?: string;
+  detail?: string;
+}>;
+
+export type World = Readonly<{
+  clock: VirtualClock;
+  random: Random;
+  facts: readonly Fact[];
+  stores: Readonly<{
+    claims: MemoryDocuments;
+    latest: LatestStore;
+    streams: MemoryStreams;
+    ledger: MemoryLedger;
+    payloads: MemoryPayloads;
+    tasks: MemoryTasks;
+  }>;
+  record: (fact: Omit<Fact, 'atMs'>) => void;
+  /** Decides whether a fault with this probability happens now. */
+  goesWrong: (probability: number) => boolean;
+  endFaults: () => void;
+}>;
+
+export function createWorld(seed: number): World {
+  const clock = virtualClock();
+  const random = randomFrom(seed);
+  const facts: Fact[] = [];
+  let isCalm = false;
+  return {
+    clock,
+    random,
+    facts,
+    stores: {
+      claims: memoryDocuments({ clock }),
+      latest: memoryLatest({ clock }),
+      streams: memoryStreams({ clock }),
+      // Every sweep reads every shard, and sweeps would take most of a schedule's time.
+      ledger: memoryLedger({ clock, shards: 1 }),
+      payloads: memoryPayloads({ clock }),
+      tasks: memoryTasks({ clock }),
+    },
+    record: (fact) => void facts.push({ atMs: clock.monotonic(), ...fact }),
+    goesWrong: (probability) => !isCalm && random.chance(probability),
+    endFaults() {
+      isCalm = true;
+    },
+  };
+}

@@ -1,0 +1,66 @@
+/** Every part of every release's API is still there. Additions pass. cli.ts records a release. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { before, describe, it } from 'node:test';
+import { readLines, RELEASES, releasesWith, ROOT } from './checkout.ts';
+import { hasBash } from './commands.ts';
+import type { Breaks } from './compare-types.ts';
+import { EXCEPTIONS } from './exceptions.ts';
+import { exportBreaks } from './exports.ts';
+import { mentionedNames } from './source-names.ts';
+import { probeSurface } from './surface.ts';
+import { isRequirement, newRequirements } from './terraform.ts';
+
+const releases = releasesWith('api');
+const skipsDeployScript = !hasBash();
+
+const recorded = (release: string): string[] =>
+  readLines(join(RELEASES, release, 'api/surface.txt')).filter(
+    (entry) => !(skipsDeployScript && entry.startsWith('run deploy/')),
+  );
+
+async function findBreaks(): Promise<ReadonlyMap<string, Breaks>> {
+  const { entries, errors } = await probeSurface(ROOT, releases.flatMap(recorded));
+  const current = new Set([...entries, ...mentionedNames(ROOT)]);
+  return new Map(
+    [...exportBreaks(releases)].map(([release, inExports]) => {
+      const released = recorded(release);
+      const lost = released.filter((entry) => !current.has(entry) && !isRequirement(entry));
+      const breaks = new Map(inExports);
+      for (const entry of lost) breaks.set(entry, errors.get(entry) ?? 'removed');
+      for (const entry of newRequirements(released, entries)) breaks.set(entry, 'was optional or absent');
+      return [release, breaks];
+    }),
+  );
+}
+
+describe('the released APIs', () => {
+  let found: ReadonlyMap<string, Breaks>;
+  before(async () => {
+    found = await findBreaks();
+  });
+
+  it('are recorded', () => assert.ok(releases.length >= 3, `tests/releases has only ${releases.join(', ')}`));
+
+  if (skipsDeployScript) it('include the flags of deploy/gcloud.sh', { skip: 'needs bash 4.4' });
+
+  for (const release of releases) {
+    it(`have lost nothing since ${release}`, () => {
+      const excepted = EXCEPTIONS.filter((one) => one.release === release).flatMap(({ breaks }) => breaks);
+      const unexpected = [...(found.get(release) ?? [])]
+        .filter(([name]) => !excepted.includes(name))
+        .map(([name, detail]) => `  ${name} -- ${detail}`);
+      assert.ok(
+        unexpected.length === 0,
+        `Programs written for ${release} would break. Keep each of these, deprecated if need be:\n${unexpected.join('\n')}`,
+      );
+    });
+  }
+
+  it('need every listed exception', () => {
+    const stale = EXCEPTIONS.flatMap(({ release, breaks }) =>
+      breaks.filter((name) => !found.get(release)?.has(name)),
+    );
+    assert.ok(stale.length === 0, `Delete these from exceptions.ts:\n  ${stale.join('\n  ')}`);
+  });
+});

@@ -1,0 +1,54 @@
+/** The inbox in each real Postgres that the machine has, directly and through PgBouncer: the contracts of its ports. */
+import { test } from 'node:test';
+import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
+import { inboxContract } from '#shared/contracts/dedup/inbox.ts';
+import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { type OpenInbox, openInbox } from './postgres-inbox.ts';
+
+const binaries = postgresBinaries();
+if (binaries.length === 0) test('the inbox in Postgres', { skip: 'no postgres on this machine' }, () => {});
+
+/** Two suites of one server. */
+function suite(name: string, open: () => Promise<OpenInbox>): void {
+  let left = 2;
+  let opened: Promise<OpenInbox> | undefined;
+  const shared = async (): Promise<OpenInbox> => {
+    const own = await (opened ??= open());
+    return { ...own, close: async () => ((left -= 1) === 0 ? own.close() : undefined) };
+  };
+  claimStoreContract(`the inbox in ${name}`, async () => {
+    const own = await shared();
+    const plant = async (key: string): Promise<void> => {
+      await own.pool.query(
+        `insert into inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, since_ms,
+          expires_ms) values ($1, 2, 0, 'o', 'f', 'm', 1, 1, 0, 0)`,
+        [key],
+      );
+    };
+    return { ...own, plantUnrecognised: [{ what: 'a later version', plant }] };
+  });
+  inboxContract(name, shared);
+}
+
+for (const binary of binaries) {
+  suite(`Postgres ${binary.name}`, async () => {
+    const server = await startPostgres(binary);
+    return openInbox(server.config, () => server.close());
+  });
+}
+
+const [first] = binaries;
+const program = pgbouncerProgram();
+if (first === undefined || program === undefined) {
+  test('the inbox through PgBouncer', { skip: 'no postgres or no pgbouncer on this machine' }, () => {});
+} else {
+  suite(`Postgres ${first.name} behind PgBouncer in transaction mode`, async () => {
+    const server = await startPostgres(first);
+    const pooler = await startPgbouncer(program, server, 6);
+    return openInbox(pooler.config, async () => {
+      await pooler.close();
+      await server.close();
+    });
+  });
+}

@@ -1,0 +1,73 @@
+/**
+ * An inbox in a real Postgres, with accounts beside it that handlers change: what the contract suites and the tests of the
+ * inbox start from.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import type pg from 'pg';
+import { systemClock } from '#shared/core/clock.ts';
+import type { InboxUnderTest } from '#shared/contracts/dedup/inbox.ts';
+import {
+  migrateInbox,
+  type PostgresInbox,
+  type PostgresInboxOptions,
+  postgresInbox,
+  type PostgresTransaction,
+} from '#shared/dedup/postgres-inbox/index.ts';
+import { silent } from '#shared/core/log.ts';
+import { migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
+import { poolOf } from '../jobs/postgres-jobs.ts';
+
+/** A call is waited for: on a busy machine an answer is late although the server is there. */
+const PATIENT = { callTimeout: '60s', log: silent } as const;
+
+export type OpenInbox = InboxUnderTest<PostgresTransaction> &
+  Readonly<{
+    pool: pg.Pool;
+    store: PostgresInbox;
+    storeWith(options: Partial<PostgresInboxOptions>, pool?: pg.Pool): PostgresInbox;
+  }>;
+
+/** `close` ends the server. Another pool than one of `config`, where that is what a test is about. */
+export async function openInbox(config: pg.PoolConfig, close: () => Promise<void>): Promise<OpenInbox> {
+  const pool = poolOf(config);
+  const end = async (): Promise<void> => {
+    await pool.end();
+    await close();
+  };
+  try {
+    await Promise.all([migrateInbox(pool), migrateOutbox(pool)]);
+    await pool.query('create table public.account (id text primary key, balance integer not null)');
+  } catch (error) {
+    await end();
+    throw error;
+  }
+  const storeWith: OpenInbox['storeWith'] = (options, own = pool) => {
+    const outbox = postgresOutbox(own, { projectId: 'shop', callTimeout: PATIENT.callTimeout });
+    return postgresInbox(own, { ...PATIENT, outbox, ...options });
+  };
+  return {
+    pool,
+    storeWith,
+    store: storeWith({}),
+    clock: systemClock(),
+    async get(transaction, id) {
+      // A row that is not there cannot be locked.
+      await transaction.query('insert into public.account values ($1, 0) on conflict do nothing', [id]);
+      const text = 'select balance::text as balance from public.account where id = $1 for update';
+      return Number((await transaction.query(text, [id])).rows[0]?.['balance']);
+    },
+    set(transaction, id, value) {
+      const text = `insert into public.account values ($1, $2)
+        on conflict (id) do update set balance = excluded.balance`;
+      // What it fails of, the next statement of the transaction fails of too.
+      transaction.query(text, [id, value]).catch(() => {});
+    },
+    async read(id) {
+      const text = 'select balance::text as balance from public.account where id = $1';
+      return Number((await pool.query<{ balance: string }>(text, [id])).rows[0]?.balance ?? 0);
+    },
+    pass: (milliseconds) => pause(milliseconds),
+    until: (done) => done,
+    close: end,
+  };
+}

@@ -1,0 +1,45 @@
+/** The statements of Postgres and their model answer the same, and a rule that is left out shows. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { connectionsOf } from '#shared/postgres/connection.ts';
+import { systemClock } from '#shared/core/clock.ts';
+import { postgresRows } from '#shared/dedup/postgres/rows.ts';
+import { virtualClock } from '#shared/testing/index.ts';
+import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { claimsDatabase } from './postgres-claims.ts';
+import { modelRows, RULES, type Rule } from './row-model.ts';
+import { answersOf, type Step, steps } from './row-steps.ts';
+
+const LISTS: readonly (readonly Step[])[] = fc.sample(steps, { seed: 20_260_101, numRuns: 40 });
+
+async function ofModel(without?: Rule): Promise<readonly string[][]> {
+  const answers: string[][] = [];
+  for (const [index, list] of LISTS.entries()) {
+    const clock = virtualClock();
+    const side = { rows: modelRows(clock, without), pass: (ms: number) => clock.advance(ms) };
+    answers.push(await answersOf(side, `list ${index}`, list));
+  }
+  return answers;
+}
+
+for (const binaries of postgresBinaries()) {
+  test(`${LISTS.length} random lists of statements are answered by Postgres ${binaries.name} as by the model, rule by rule`, async (t) => {
+    const server = await startPostgres(binaries);
+    const { pool, pass, close } = await claimsDatabase(server.config, () => server.close());
+    t.after(close);
+    const rows = postgresRows('claims', connectionsOf(pool, systemClock(), 120_000).query);
+    const real: string[][] = [];
+    for (const [index, list] of LISTS.entries())
+      real.push(await answersOf({ rows, pass }, `list ${index}`, list));
+    assert.deepEqual(real, await ofModel());
+    const kinds = new Set(real.flat().map((answer) => answer.replaceAll(/ for .*| of .*/g, '')));
+    t.diagnostic(`${real.flat().length} answers: ${[...kinds].toSorted().join('; ')}`);
+    for (const rule of RULES) {
+      const changed = await ofModel(rule);
+      assert.notDeepEqual(changed, real, `no list shows whether the rule holds: ${rule}`);
+    }
+  });
+}
+if (postgresBinaries().length === 0)
+  test('statements of claims beside their model', { skip: 'no postgres on this machine' }, () => {});

@@ -1,0 +1,42 @@
+/** Claims in real Postgres servers, and behind a pooler: the contract of all stores. */
+import { test } from 'node:test';
+import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
+import { rowClaims } from '#shared/dedup/row-claims.ts';
+import { virtualClock } from '#shared/testing/index.ts';
+import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { claimsUnderTest } from './postgres-claims.ts';
+import { modelRows } from './row-model.ts';
+
+claimStoreContract('the model of the statements of Postgres', async () => {
+  const clock = virtualClock();
+  const store = rowClaims(modelRows(clock), clock, 5_000);
+  return { store, pass: (ms) => clock.advance(ms), close: async () => {} };
+});
+
+const binaries = postgresBinaries();
+if (binaries.length === 0) test('claims in Postgres', { skip: 'no postgres on this machine' }, () => {});
+
+for (const binary of binaries) {
+  claimStoreContract(`Postgres ${binary.name}`, async () => {
+    const server = await startPostgres(binary);
+    return claimsUnderTest(server.config, () => server.close());
+  });
+}
+
+const [first] = binaries;
+const program = pgbouncerProgram();
+if (first === undefined || program === undefined) {
+  test('the contract of claims holds through PgBouncer', {
+    skip: 'no postgres or no pgbouncer on this machine',
+  }, () => {});
+} else {
+  claimStoreContract(`Postgres ${first.name} behind PgBouncer in transaction mode`, async () => {
+    const server = await startPostgres(first);
+    const pooler = await startPgbouncer(program, server, 2);
+    return claimsUnderTest(pooler.config, async () => {
+      await pooler.close();
+      await server.close();
+    });
+  });
+}

@@ -1,0 +1,126 @@
+/** The connection of the functions and Desk against real servers: silent sockets, and a three-node cluster. */
+import assert from 'node:assert/strict';
+import { after, before, suite, type TestContext, test } from 'node:test';
+import { Redis } from 'ioredis';
+import { startToolkit, until } from 'pubsub-guarantees-emulator';
+import { laterFixture } from '../../../emulator/src/stack/later-fixture.ts';
+import { systemClock } from '#shared/core/clock.ts';
+import type { ClaimStore } from '#shared/dedup/claim-store.ts';
+import { claimed, request } from '#shared/contracts/dedup/store.ts';
+import { connectRedis } from '#shared/dedup/redis/connection.ts';
+import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
+import type { DescribedFunction } from '#shared/desk/core/description.ts';
+import { openRedis } from '#shared/desk/diagnosis/redis-claims.ts';
+import { startSilenceableProxy } from '../servers/silenceable-proxy.ts';
+import { type RunningCluster, startRedisCluster } from './redis-cluster.ts';
+import { hasRedisServer, startRedis } from './redis-server.ts';
+
+const skip = !hasRedisServer() && 'no redis-server on the PATH';
+
+function connectQuickly(t: TestContext, port: number): ClaimStore {
+  const options = { callTimeout: '500ms', socketTimeout: '500ms', onError: () => {} } as const;
+  const connection = connectRedis(`redis://127.0.0.1:${port}`, options);
+  t.after(connection.close);
+  return connection.claims('test:');
+}
+
+/** Thirty keys reach every node of a cluster. */
+async function canClaim(store: ClaimStore): Promise<boolean> {
+  const claims = await Promise.allSettled(Array.from({ length: 30 }, () => store.claim(request())));
+  return claims.every(({ status }) => status === 'fulfilled');
+}
+
+suite('a silent connection', { skip }, () => {
+  test('is replaced, also if the next one is silent from its handshake on', async (t) => {
+    const server = await startRedis();
+    t.after(server.close);
+    const proxy = await startSilenceableProxy(t, server.port);
+    const store = connectQuickly(t, proxy.port);
+    await until(() => canClaim(store), 'the first claims succeed');
+    const opened = proxy.connections();
+    proxy.silence();
+    await assert.rejects(store.claim(request()), { code: 'STORE_UNAVAILABLE' });
+    await until(() => proxy.connections() > opened, 'the client reconnects');
+    proxy.recover();
+    await until(() => canClaim(store), 'claims succeed again');
+  });
+
+  test('of the caller’s own client gives an error that names socketTimeout', async (t) => {
+    const server = await startRedis();
+    t.after(server.close);
+    const proxy = await startSilenceableProxy(t, server.port);
+    const redis = new Redis(proxy.port, '127.0.0.1', { disconnectTimeout: 0 }).on('error', () => {});
+    t.after(() => redis.disconnect());
+    await redis.ping();
+    proxy.silence();
+    await assert.rejects(redisClaims(redis, { callTimeout: '50ms' }).claim(request()), {
+      code: 'STORE_UNAVAILABLE',
+      message: /Set socketTimeout/,
+    });
+  });
+});
+
+suite('a URL that names one node of a three-node cluster', { skip }, () => {
+  let cluster: RunningCluster;
+  let nodes: Redis[];
+  const url = (): string => `redis://127.0.0.1:${cluster.ports[0]}`;
+  before(async () => {
+    cluster = await startRedisCluster();
+    nodes = cluster.ports.map((port) => new Redis(port, '127.0.0.1'));
+  });
+  after(async () => {
+    for (const node of nodes) node.disconnect();
+    await cluster.close();
+  });
+
+  test('the dedup function forwards 1,000 messages once although each is sent twice', async (t) => {
+    const stack = await startToolkit({ store: 'redis', redisUrl: url() });
+    t.after(() => stack.close());
+    const { post, pulled } = laterFixture(() => stack);
+    const ids = Array.from({ length: 1_000 }, (_, index) => `order-${index}`);
+    const messages = ids.map((dedupId) => ({ data: 'eA==', attributes: { dedupId } }));
+    for (const copy of [messages, messages])
+      await post('v1/projects/PROJECT/topics/dedup-in:publish', { messages: copy });
+    await stack.clock.advance(60_000);
+    const arrived: (string | undefined)[] = [];
+    for (let page = 0; page <= 20; page += 1)
+      arrived.push(...(await pulled('dedup-out-sub')).map(({ attributes }) => attributes['dedupId']));
+    assert.equal(arrived.length, ids.length);
+    assert.deepEqual(new Set(arrived), new Set(ids));
+    for (const node of nodes) assert.ok((await node.dbsize()) > 200);
+  });
+
+  test('Desk reads claims on every node, and the settings of the worst node', async (t) => {
+    const client = cluster.connect();
+    t.after(() => client.disconnect());
+    const desk = openRedis(url(), systemClock());
+    t.after(desk.close);
+    const described = { environment: { REDIS_PREFIX: 'desk:' } } as unknown as DescribedFunction;
+    assert.equal((await desk.state(described)).info['maxmemory_policy'], 'noeviction');
+    const store = redisClaims(client, { prefix: 'desk:', callTimeout: '60s' });
+    for (let index = 0; index < 30; index += 1) {
+      const { held } = await claimed(store, request());
+      assert.equal((await desk.claim(described, held.request.key))?.state, 'claimed');
+    }
+    await nodes[1]?.config('SET', 'maxmemory', '500000000');
+    await nodes[2]?.config('SET', 'maxmemory-policy', 'volatile-lru');
+    const { info } = await desk.state(described);
+    assert.deepEqual([info['maxmemory'], info['maxmemory_policy']], ['500000000', 'volatile-lru']);
+    assert.match((await evictionWarning(client)) ?? '', /volatile-lru/);
+  });
+
+  test('a silent connection to one node is replaced', async (t) => {
+    const [seedPort = 0, , port = 0] = cluster.ports;
+    const proxy = await startSilenceableProxy(t, port);
+    await nodes[2]?.config('SET', 'cluster-announce-port', String(proxy.port));
+    const isAnnounced = async (node: Redis) =>
+      String(await node.cluster('NODES')).includes(`:${proxy.port}@`);
+    for (const node of nodes) await until(() => isAnnounced(node), 'each node announces the proxy');
+    const store = connectQuickly(t, seedPort);
+    await until(() => canClaim(store), 'the first claims succeed');
+    proxy.silence();
+    assert.equal(await canClaim(store), false);
+    proxy.recover();
+    await until(() => canClaim(store), 'claims succeed again');
+  });
+});

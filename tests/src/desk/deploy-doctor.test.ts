@@ -1,0 +1,94 @@
+/** The doctor that `deploy` runs, on simulated responses of Google's APIs and a virtual clock. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { doctorAfterDeploy } from '#shared/cli/deploy-doctor.ts';
+import { diagnose } from '#shared/desk/diagnosis/doctor.ts';
+import { unavailable } from '#shared/firestore/errors.ts';
+import { virtualClock } from '#shared/testing/virtual-clock.ts';
+import { type Change, deploymentAfter, NOW } from './google-answers.ts';
+
+const indexesIn =
+  (state: string): Change =>
+  ({ fields }) => {
+    for (const index of fields.flatMap(({ indexConfig }) => indexConfig.indexes ?? [])) index.state = state;
+  };
+const ttlBuilding: Change = ({ fields }) => {
+  for (const { ttlConfig } of fields) if (ttlConfig) ttlConfig.state = 'CREATING';
+};
+const queryRejected: Change = (w) =>
+  (w.unmigrated = () => Promise.reject(unavailable(Object.assign(new Error('no index'), { code: 9 }))));
+const sweepNotRun: Change = (w) => Object.assign(w.job, { lastAttemptTime: undefined });
+const sweepFailed: Change = (w) => (w.job.status = { code: 7 });
+const queuePaused: Change = (w) => (w.queue.state = 'PAUSED');
+
+/** The deployment has the problems for `minutes`, and is healthy afterward. */
+async function run(minutes: number, ...problems: readonly Change[]) {
+  const clock = virtualClock(NOW);
+  const [broken, healthy] = [deploymentAfter((w) => problems.map((change) => change(w))), deploymentAfter()];
+  const current = () => (clock.monotonic() < minutes * 60_000 ? broken : healthy);
+  const reports: string[] = [];
+  const progress: string[] = [];
+  const code = await clock.until(
+    doctorAfterDeploy(
+      {
+        description: healthy.description,
+        clock,
+        cloud: { ...healthy.cloud, read: (kind, name) => current().cloud.read(kind, name) },
+        storesOf: (described) => current().storesOf(described),
+      },
+      { write: (text) => reports.push(String(text)), progress: (line) => progress.push(line) },
+    ),
+  );
+  assert.equal(reports.length, 1);
+  return { code, minutes: clock.monotonic() / 60_000, progress, report: reports.join() };
+}
+
+test('does not wait for a healthy deployment', async () => {
+  assert.partialDeepStrictEqual(await run(0), { code: 0, minutes: 0 });
+});
+
+test('waits for indexes, TTL policies and sweeps, and names them once', async () => {
+  for (const [awaited, ...problems] of [
+    ['indexes to build', indexesIn('CREATING'), queryRejected],
+    ['TTL policies to build', ttlBuilding],
+    ['sweeps to succeed', sweepNotRun],
+    ['sweeps to succeed', sweepFailed],
+  ] as const) {
+    const { code, minutes, progress, report } = await run(1, ...problems);
+    assert.deepEqual([code, minutes, progress.slice(1)], [0, 1, [`Waiting for ${awaited}.`]]);
+    assert.match(progress[0] ?? '', /^Not ready yet/);
+    assert.match(report, /^No problems found/);
+  }
+});
+
+test('fails at once on a fault, even if something else is not ready', async () => {
+  for (const fault of [queuePaused, indexesIn('NEEDS_REPAIR')]) {
+    const { code, minutes, progress } = await run(1, ttlBuilding, queryRejected, fault);
+    assert.deepEqual([code, minutes, progress], [1, 0, []]);
+  }
+});
+
+test('passes if a call fails only once', async () => {
+  const errors = [new Error('timeout')];
+  const failsOnce: Change = (w) =>
+    (w.claim = async () => (errors.length > 0 ? Promise.reject(errors.pop()) : undefined));
+  assert.partialDeepStrictEqual(await run(1, failsOnce), { code: 0, minutes: 0 });
+  assert.deepEqual(errors, []);
+});
+
+test('ends after ten minutes with the exit code of desk doctor', async () => {
+  for (const [problem, expected] of [
+    [ttlBuilding, 0],
+    [sweepFailed, 1],
+  ] as const) {
+    const { code, minutes, report } = await run(Infinity, problem);
+    assert.deepEqual([code, minutes], [expected, 10]);
+    assert.match(report, /Still not ready after 10 minutes/);
+  }
+});
+
+test('desk doctor reports a building index as a plain failure', async () => {
+  const [finding] = (await diagnose(deploymentAfter(indexesIn('CREATING')))).findings;
+  assert.equal(finding?.status, 'fail');
+  assert.equal(Object.hasOwn(finding, 'awaits'), false);
+});

@@ -1,0 +1,408 @@
+/** Doctor, windows and traffic over hand-written answers of Google's APIs: each check and each code is broken once. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { CHECKS, diagnose, hasPassed } from '#shared/desk/diagnosis/doctor.ts';
+import type { Deployment } from '#shared/desk/core/deployment.ts';
+import { readTraffic } from '#shared/desk/core/traffic.ts';
+import { proveWindows } from '#shared/desk/diagnosis/timeout-check.ts';
+import { storeUnavailable } from '#shared/core/errors.ts';
+import { deskWorld } from '#shared/fixtures/desk-world.ts';
+import { notMigrated, withMigrationCheck } from '#shared/core/unmigrated.ts';
+import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
+import { type Change, deploymentAfter, NOW } from './google-answers.ts';
+
+const without =
+  (field: string): Change =>
+  (w) =>
+    (w.fields = w.fields.filter(({ name }) => !name.endsWith(field)));
+const set =
+  (variables: Record<string, string>): Change =>
+  (w) =>
+    Object.assign(w.environment, variables);
+
+const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[] = [
+  ['subscription.exists', /^fail .*orders-sub does not exist/, (w) => (w.refusal = [/orders-sub$/, 404])],
+  ['subscription.exists', /^fail .*no longer attached/, (w) => (w.subscription.topic = '_deleted-topic_')],
+  ['subscription.expiry', /^warn .*dead-sub/, (w) => (w.deadLetters.expirationPolicy = { ttl: '2678400s' })],
+  ['subscription.push', /^fail .*no endpoint/, (w) => (w.subscription.pushConfig.pushEndpoint = '')],
+  ['subscription.push', /^fail .*audience/, (w) => (w.subscription.pushConfig.oidcToken.audience = 'x')],
+  [
+    'subscription.push',
+    /^fail .*unwrapped data/,
+    (w) => Object.assign(w.subscription.pushConfig, { noWrapper: {} }),
+  ],
+  ['subscription.exists', /^fail .*no longer/, (w) => Object.assign(w.subscription, { detached: true })],
+  ['subscription.settings', /^warn .*120s instead of 90s/, (w) => (w.subscription.ackDeadlineSeconds = 120)],
+  ['topic.subscribed', /^fail .*out does not exist/, (w) => (w.refusal = [/out\/subscriptions/, 404])],
+  ['topic.subscribed', /^fail .*dead has no subscription/, (w) => (w.refusal = [/dead\/subscriptions/, 200])],
+  [
+    'topic.ordering',
+    /^warn .*does not preserve the order/,
+    (w) => (w.subscriber.enableMessageOrdering = false),
+  ],
+  ['function.serving', /^fail .*not ready/, (w) => (w.service.terminalCondition.state = 'CONDITION_FAILED')],
+  [
+    'function.serving',
+    /^fail .*0 instances/,
+    (w) => Object.assign(w.service, { scaling: { scalingMode: 'MANUAL', manualInstanceCount: 0 } }),
+  ],
+  ['function.serving', /^warn .*100% .*orders-2/, (w) => (w.service.latestReadyRevision += '0')],
+  ['function.variables', /^fail .*in DEDUP_RETENTION/, set({ DEDUP_RETENTION: '9d' })],
+  ['queue.running', /^fail .*paused/, (w) => (w.queue.state = 'PAUSED')],
+  ['queue.running', /^fail .*Could not read/, (w) => (w.refusal = [/queues\/delay$/, 503])],
+  ['queue.running', /^fail .*Could not read/, (w) => (w.refusal = [/cloudtasks/, 403, 'BILLING_DISABLED'])],
+  ['queue.running', /^fail .*Enable the API/, (w) => (w.refusal = [/cloudtasks/, 403, 'SERVICE_DISABLED'])],
+  ['windows', /^fail .*Enable the API/, (w) => (w.refusal = [/monitoring/, 403, 'SERVICE_DISABLED'])],
+  ['queue.retries', /^fail /, (w) => Object.assign(w.queue.retryConfig, { maxRetryDuration: '60s' })],
+  ['queue.retries', /^fail .*limits/, (w) => (w.queue.retryConfig.maxAttempts = 100)],
+  ['republisher.serving', /^fail .*disabled/, (w) => (w.application.servingStatus = 'USER_DISABLED')],
+  ['republisher.traffic', /^fail Version site /, (w) => (w.allocations = { v1: 0.99, site: 0.01 })],
+  ['republisher.answers', /^warn .*delay are failing/, (w) => (w.metrics['task_attempt_count'] = [0.5])],
+  ['republisher.accepts', /^fail .*ALLOWED_TOPICS/, (w) => (w.republisher.ALLOWED_TOPICS = 'out')],
+  ['republisher.accepts', /^fail .*DELAY_QUEUES/, (w) => (w.republisher.DELAY_QUEUES += '-2')],
+  ['republisher.accepts', /^fail .*OIDC_AUDIENCE/, set({ REPUBLISHER_URL: 'https://example.com' })],
+  ['sweep.running', /^fail .*paused/, (w) => (w.job.state = 'PAUSED')],
+  ['sweep.running', /^fail .*not run since/, (w) => (w.job.lastAttemptTime = '2030-01-31T07:00:00Z')],
+  ['sweep.running', /^fail .*code 4/, (w) => (w.job.status = { code: 4 })],
+  ['sweep.running', /^fail .*deployment again/, (w) => (w.job.state = 'UPDATE_FAILED')],
+  ['alerts', /^warn No alert/, (w) => Object.assign(w.alert, { validity: { code: 3 } })],
+  ['alerts', /^warn No alert/, (w) => (w.alert.enabled = false)],
+  ['alerts', /^warn .*channel/, (w) => (w.alert.notificationChannels = [])],
+  ['claims.answer', /^fail .*is down/, (w) => (w.claim = () => Promise.reject(storeUnavailable('is down')))],
+  ['firestore.database', /^fail .*Native/, (w) => (w.database.type = 'DATASTORE_MODE')],
+  ['firestore.database', /^fail .*Enterprise/, (w) => (w.database.databaseEdition = 'ENTERPRISE')],
+  ['firestore.database', /^warn .*optimistic/, (w) => (w.database.concurrencyMode = 'OPTIMISTIC')],
+  ['firestore.database', /^warn .*crosses regions/, (w) => (w.database.locationId = 'us-east1')],
+  ['firestore.indexes', /^fail .*readyAt/, without('readyAt')],
+  ['firestore.indexes', /^warn .*every field/, without('schedules/fields/*')],
+  ['firestore.ttl', /^warn .*schedules/, without('schedules/fields/expiresAt')],
+  [
+    'firestore.upgraded',
+    /^fail .*guarantees upgrade/,
+    (w) => (w.unmigrated = async () => notMigrated('rows')),
+  ],
+  ['streams.readable', /^fail .*format/, (w) => (w.stream = { ref: w.ref, error: new Error('format 4') })],
+  ['streams.readable', /^warn .*orders-sub-old/, (w) => (w.ref.source += '-old')],
+  ['streams.counters', /^fail .*will issue 7 next/, (w) => (w.counter.next = 7)],
+  ['streams.counters', /^fail .*replaced/, (w) => (w.counter.epoch = 'other')],
+  ['redis.memory', /^warn /, (w) => (w.redis.info.used_memory = '91')],
+  ['redis.durable', /^warn /, (w) => (w.redis.info.connected_slaves = '0')],
+  ['redis.flushed', /^fail /, (w) => (w.redis.markedAtMs = undefined)],
+  ['redis.flushed', /^warn .*before 2030-01-31T08/, (w) => (w.redis.markedAtMs = NOW)],
+  ['iam.invoke', /^fail .*sweep@.* call orders/, (w) => w.grants.service.members.pop()],
+  [
+    'iam.invoke',
+    /^fail .*tasks@.* call republisher/,
+    (w) => {
+      w.republisherService = 'projects/shop/locations/us-west1/services/republisher';
+      w.environment['REPUBLISHER_SERVICE_ACCOUNT'] = 'tasks@shop.iam.gserviceaccount.com';
+    },
+  ],
+  ['iam.publish', /^fail .*publish to out/, (w) => w.grants.target.members.pop()],
+  ['iam.publish', /^warn .*custom role/, (w) => (w.grants.target.role = 'projects/shop/roles/own')],
+  ['iam.store', /^fail .*Firestore/, (w) => (w.grants.project.role = 'roles/datastore.viewer')],
+  ['iam.store', /^fail .*Firestore in other/, set({ FIRESTORE_DATABASE: 'other' })],
+  ['iam.store', /^fail .*republisher@/, (w) => w.grants.project.members.pop()],
+  ['iam.enqueue', /^fail .*run@.*create tasks/, (w) => w.grants.queue.members.shift()],
+  ['iam.enqueue', /^fail .*in wake/, set({ WAKE_QUEUE: 'projects/shop/locations/us-west1/queues/wake' })],
+  ['iam.enqueue', /^fail .*republisher@.*create tasks/, (w) => w.grants.queue.members.pop()],
+  ['iam.enqueue', /^fail .*act as/, (w) => w.grants.account.members.pop()],
+  ['iam.dead-lettering', /^fail .*acknowledge/, (w) => w.grants.subscription.members.pop()],
+  ['iam.callers', /^fail .*not authenticate/, (w) => Object.assign(w.service, { invokerIamDisabled: true })],
+  ['iam.callers', /^fail allUsers/, (w) => w.grants.service.members.push('allUsers')],
+  [
+    'iam.callers',
+    /^warn .*run@/,
+    (w) => Object.assign(w.grants.project, { role: 'roles/run.invoker', condition: {} }),
+  ],
+  ['topic.return', /^fail .*out-sub/, (w) => w.returns.push('projects/shop/subscriptions/out-sub')],
+  ['dead-letters.taken', /^warn .*dead-sub/, (w) => (w.metrics['oldest_unacked_message_age'] = [601])],
+  [
+    'firestore.indexes',
+    /^fail /,
+    (w) => w.fields.map(({ indexConfig }) => indexConfig.indexes?.[0]?.fields.fill({ order: 'DESCENDING' })),
+  ],
+  ['windows', /^fail .*Could not read/, (w) => (w.refusal = [/snapshots/, 503])],
+  ['iam.publishers', /^fail .*allUsers/, (w) => w.grants.source.members.push('allUsers')],
+  ['windows', /^fail .*RECORDS_EVICTED/, (w) => (w.redis.info.maxmemory_policy = 'allkeys-lru')],
+];
+
+test('a healthy deployment passes every check, and Google is asked nothing twice', async (t) => {
+  const deployment = deploymentAfter();
+  const { findings } = await diagnose(deployment);
+  assert.deepEqual(
+    findings.filter(({ status }) => status !== 'ok'),
+    [],
+  );
+  assert.deepEqual(new Set(findings.map(({ check }) => check)), new Set(Object.keys(CHECKS)));
+  assert.equal(new Set(deployment.calls).size, deployment.calls.length);
+  t.diagnostic(`${deployment.calls.length} calls for one function`);
+});
+
+test('each check finds what is broken, and says what to do', async (t) => {
+  assert.deepEqual(new Set(BREAKS.map(([check]) => check)), new Set(Object.keys(CHECKS)));
+  for (const [id, says, change] of BREAKS) {
+    const worst = (await diagnose(deploymentAfter(change))).findings.find(({ check }) => check === id);
+    assert.match(`${worst?.status} ${worst?.text} ${worst?.remedy}`, says);
+    assert.ok(worst?.remedy, id);
+  }
+  t.diagnostic(`${Object.keys(CHECKS).length} checks, broken in ${BREAKS.length} ways`);
+});
+
+test("every request only reads, and requests and answers fit Google's discovery documents", {
+  skip: NO_DOCUMENTS,
+}, async (t) => {
+  const healthy = deploymentAfter();
+  const deployments = [healthy, ...BREAKS.map(([, , change]) => deploymentAfter(change))];
+  await Promise.all([readTraffic(healthy), ...deployments.map((deployment) => diagnose(deployment))]);
+  const distinct = new Map(
+    deployments.flatMap(({ answered }) => answered).map((one) => [JSON.stringify(one), one]),
+  );
+  const methods = new Set([...distinct.values()].map(assertDescribed));
+  for (const id of methods) assert.match(id, /\.(get|list|getIamPolicy)$/);
+  t.diagnostic(`${distinct.size} different answers of ${methods.size} methods`);
+
+  const queue = healthy.answered.find(({ url }) => url.endsWith('queues/delay'))!;
+  assert.throws(() => assertDescribed({ ...queue, answer: { state: 'STOPPED' } }), /cannot be STOPPED/);
+  assert.throws(() => assertDescribed({ ...queue, answer: { status: 'PAUSED' } }), /is not described/);
+});
+
+test('without any permission each check that reads something is skipped', async () => {
+  const denied = () => Promise.reject(storeUnavailable('may not read', { code: 7 }));
+  const { findings } = await diagnose({
+    ...deploymentAfter((w) => (w.refusal = [/./, 403, 'IAM_PERMISSION_DENIED'])),
+    storesOf: () => ({
+      claim: denied,
+      redis: denied,
+      counters: { read: denied },
+      ledger: withMigrationCheck(denied, { read: denied }),
+      streams: { read: denied, held: denied, list: denied },
+    }),
+  });
+  assert.deepEqual(
+    new Set(findings.map(({ check, status }) => `${check} ${status}`)),
+    new Set(Object.keys(CHECKS).map((id) => `${id} ${id === 'republisher.accepts' ? 'ok' : 'skipped'}`)),
+  );
+});
+
+test('without the permission for an API its checks are skipped, and the others go on', async () => {
+  const healthy = deploymentAfter();
+  await diagnose(healthy);
+  const denials = [...new Set(healthy.calls.map((url) => new URL(url).host))].map(
+    (host): Change =>
+      (w) =>
+        (w.refusal = [new RegExp(`//${host}`), 403]),
+  );
+  denials.push(
+    (w) => (w.claim = () => Promise.reject(storeUnavailable('No permission to read a claim', { code: 7 }))),
+  );
+  for (const denial of denials) {
+    const { findings } = await diagnose(deploymentAfter(denial));
+    assert.deepEqual([...new Set(findings.map(({ status }) => status))], ['skipped', 'ok']);
+    assert.match(findings[0]?.text ?? '', /No permission to read/);
+    assert.equal(new Set(findings.map(({ check }) => check)).size, Object.keys(CHECKS).length);
+  }
+});
+
+test('what the doctor cannot verify is not ok: a condition, an old sample, a run without any permission', async () => {
+  const conditional = deploymentAfter((w) => {
+    w.grants.project.condition.expression += ' && request.time.getHours() < 8';
+    w.grants.target.role += '_withcond_2b17cc25';
+  });
+  const later = await diagnose({ ...conditional, clock: { ...conditional.clock, now: () => NOW + 360_000 } });
+  const skipped = later.findings.filter(({ status }) => status === 'skipped').map(({ check }) => check);
+  assert.deepEqual(skipped, ['dead-letters.taken', 'iam.publish', 'iam.store', 'iam.store']);
+  assert.equal(hasPassed(later), true);
+  assert.equal(hasPassed(await diagnose(deploymentAfter((w) => (w.refusal = [/./, 403])))), false);
+});
+
+/** Of the worst finding of the check; undefined where it has none. */
+const statusOf = async (id: string, deployment: Deployment) =>
+  (await diagnose(deployment)).findings.find(({ check }) => check === id)?.status;
+
+test('where the desk stores dead letters, its subscription is judged and the copy may wait', async () => {
+  const stored = deploymentAfter((w) => w.deadLetterReaders.push('projects/shop/subscriptions/dead-store'));
+  const waitingIn = (id: string): Deployment => ({
+    ...stored,
+    cloud: { ...stored.cloud, series: async (_, name) => [[NOW, name.endsWith(id) ? 700 : 0]] },
+  });
+  assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-sub')), 'ok');
+  assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-store')), 'warn');
+});
+
+test('a counter must be ahead of held numbers, and a publisher at work does not make it seem behind', async () => {
+  const holdingNine = (...reads: number[]): Deployment => {
+    const healthy = deploymentAfter((w) => w.held.push(9));
+    const counters = { read: async () => ({ epoch: 'e', next: reads.shift()! }) };
+    return { ...healthy, storesOf: (described) => ({ ...healthy.storesOf(described), counters }) };
+  };
+  assert.equal(await statusOf('streams.counters', holdingNine(9, 9)), 'fail');
+  assert.equal(await statusOf('streams.counters', holdingNine(9, 10)), 'ok');
+  assert.equal(await statusOf('streams.counters', holdingNine(10)), 'ok');
+});
+
+test('an epoch without a counter fails where the function reads the counters, and warns elsewhere', async () => {
+  for (const [start, status] of [
+    ['counter', 'fail'],
+    ['1', 'warn'],
+  ] as const) {
+    const restored = deploymentAfter((w) => {
+      w.environment['ORDER_START'] = start;
+      Object.assign(w, { counter: undefined });
+    });
+    assert.equal(await statusOf('streams.counters', restored), status);
+  }
+});
+
+test('an added variable that moves a store or a task fails; a URL, which no description has, does not', async () => {
+  const statusWith = (name: string) =>
+    statusOf(
+      'function.variables',
+      deploymentAfter((w) => w.service.template.containers[0]!.env.push({ name, value: 'other' })),
+    );
+  for (const name of [
+    'REDIS_PREFIX',
+    'POSTGRES_SCHEMA',
+    'COUNTER_SCOPE',
+    'FIRESTORE_DATABASE',
+    'WAKE_URL',
+    'REPUBLISHER_SERVICE',
+  ])
+    assert.equal(await statusWith(name), 'fail', name);
+  assert.equal(await statusWith('POSTGRES_URL'), 'ok');
+});
+
+test('a republisher on Cloud Run must act as the account that its next task calls it as', async () => {
+  const granting = (...members: string[]) =>
+    deploymentAfter((w) => {
+      w.republisherService = 'projects/shop/locations/us-west1/services/republisher';
+      w.environment['REPUBLISHER_SERVICE_ACCOUNT'] = 'push@shop.iam.gserviceaccount.com';
+      w.grants.account.members.push(...members);
+    });
+  assert.equal(await statusOf('iam.enqueue', granting()), 'fail');
+  assert.equal(
+    await statusOf('iam.enqueue', granting('serviceAccount:republisher@shop.iam.gserviceaccount.com')),
+    'ok',
+  );
+});
+
+test('a deleted account, which stays in a policy, neither calls nor publishes', async () => {
+  const deleted = 'deleted:serviceAccount:old@shop.iam.gserviceaccount.com?uid=1';
+  const { findings } = await diagnose(
+    deploymentAfter(({ grants }) =>
+      [grants.service, grants.source].map(({ members }) => members.push(deleted)),
+    ),
+  );
+  assert.deepEqual(
+    findings.filter(({ text }) => text.includes('old@')),
+    [],
+  );
+});
+
+test('a return subscription without a token fails', async () => {
+  const bare = deploymentAfter((w) => Object.assign(w.returnPush, { oidcToken: undefined }));
+  assert.equal(await statusOf('topic.return', bare), 'fail');
+});
+
+test('a deleted service of App Engine fails while its application serves', async () => {
+  const deleted = deploymentAfter((w) => (w.refusal = [/apps\/shop\/services/, 404]));
+  assert.equal(await statusOf('republisher.serving', deleted), 'fail');
+});
+
+test('Pub/Sub needs no grant for dead letters where no such policy is described or set', async () => {
+  const ungranted = (live: object) =>
+    deploymentAfter((w) => {
+      w.grants.subscription.members.pop();
+      Object.assign(w.planned, { maxDeliveryAttempts: undefined });
+      Object.assign(w.subscription, live);
+    });
+  assert.equal(await statusOf('iam.dead-lettering', ungranted({ deadLetterPolicy: undefined })), undefined);
+  assert.equal(await statusOf('iam.dead-lettering', ungranted({})), 'fail');
+});
+
+function prove(change: Change, isLive = false) {
+  const deployment = deploymentAfter(change);
+  return proveWindows(deployment, deployment.description.functions[0]!, isLive);
+}
+
+type Limit = readonly [
+  code: string,
+  change: (value: string) => Change,
+  holds: string,
+  breaks: string,
+  live?: true,
+];
+const variable = (name: string) => (value: string) => set({ [name]: value });
+const metric =
+  (name: string) =>
+  (value: string): Change =>
+  (w) =>
+    (w.metrics[name] = [0, Number(value)]);
+
+const LIMITS: readonly Limit[] = [
+  ['RETENTION_TOO_SHORT', variable('DEDUP_RETENTION'), '7d', '167h'],
+  ['SEEK_OUTLIVES_RECORDS', (value) => (w) => (w.planned.topicRetention = value), '8d', '193h'],
+  ['REPEAT_OUTLIVES_RECORDS', variable('PUBLISHER_REPEATS_WITHIN'), '24h', '25h'],
+  ['REPEAT_OUTLIVES_RECORDS', variable('DELAY_SPREAD'), '24h', '25h'],
+  ['TASK_OUTLIVES_RECORDS', variable('REPUBLISHER_OUTAGE'), '8d', '193h'],
+  ['GAP_OUTLIVES_OUTBOX', variable('OUTBOX_RETENTION'), '10085m', '10084m'],
+  ['SWEEP_TOO_SLOW', (value) => (w) => (w.sweep.every = value), '150s', '151s'],
+  [
+    'DEAD_LETTERS_TOO_SHORT',
+    (value) => (w) => (w.deadLetters.messageRetentionDuration = value),
+    '2678400s',
+    '604800s',
+    true,
+  ],
+  ['LOST_TOO_SOON', metric('task_attempt_delays'), '599000', '600000', true],
+  ['WORK_OUTLIVES_DELIVERY', metric('push_request_latencies'), '30000000', '31000000', true],
+];
+
+for (const [code, change, holds, breaks, isLive] of LIMITS) {
+  test(`${code} holds at ${holds}, and is the one that breaks at ${breaks}`, async () => {
+    const [good, bad] = [await prove(change(holds), isLive), await prove(change(breaks), isLive)];
+    assert.deepEqual([good.verdict, bad.verdict], ['fit', 'broken']);
+    assert.ok(good.inequalities.some((each) => each.code === code));
+    assert.deepEqual(
+      bad.inequalities.flatMap((each) => (each.holds ? [] : [each.code])),
+      [code],
+    );
+  });
+}
+
+test('a proof says where each value comes from, and a live one does not pass on a part', async () => {
+  const [{ left, right } = assert.fail()] = (await prove(set({}), true)).inequalities;
+  assert.deepEqual([left.from, right.from], ['default of DEDUP_RETENTION', 'subscription orders-sub']);
+  assert.equal((await prove((w) => (w.refusal = [/snapshots/, 403]), true)).verdict, 'unknown');
+});
+
+test('a proof that compared nothing does not pass', async () => {
+  assert.partialDeepStrictEqual(await deskWorld().ask('windows', { consumer: 'plain' }), {
+    fit: false,
+    functions: [{ verdict: 'unknown' }],
+  });
+});
+
+test('a threshold is crossed by an hour of traffic, not by one peak, and is unknown without samples', async () => {
+  const statesOf = async (change: Change) =>
+    (await readTraffic(deploymentAfter(change))).functions[0]?.thresholds.map(({ state }) => state);
+  const peak =
+    (minutes: number): Change =>
+    (w) => {
+      const values = Array.from({ length: 60 }, (_, minute) => (minute < minutes ? 2_000 : 0));
+      w.metrics = { num_undelivered_messages: values, oldest_unacked_message_age: values };
+    };
+  assert.deepEqual(await statesOf(peak(3)), ['within', 'within']);
+  assert.deepEqual(await statesOf(peak(4)), ['crossed', 'crossed']);
+  assert.deepEqual(await statesOf((w) => (w.metrics = {})), ['unknown', 'unknown']);
+  assert.deepEqual(await statesOf((w) => (w.refusal = [/monitoring/, 403])), ['unknown', 'unknown']);
+});
+
+test('docs/desk.md names every check', () => {
+  const page = readFileSync(new URL('../../../docs/desk.md', import.meta.url), 'utf8');
+  assert.deepEqual(
+    Object.keys(CHECKS).filter((id) => !page.includes(`\`${id}\``)),
+    [],
+  );
+});

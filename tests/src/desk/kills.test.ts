@@ -1,0 +1,80 @@
+/** The command that drives a relaunch is killed, and another one goes on after its lease. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { PubSub } from '@google-cloud/pubsub';
+import { startToolkit, until } from 'pubsub-guarantees-emulator';
+import { systemClock } from '#shared/core/clock.ts';
+import { contextFor } from '#shared/core/context.ts';
+import { sweepPlans } from '#shared/desk/actions/plan-engine.ts';
+import type { Report } from '#shared/desk/actions/plan-report.ts';
+import type { AuditRecord } from '#shared/desk/core/audit.ts';
+import { parseDescription } from '#shared/desk/core/description.ts';
+import { keepDeadLetters } from '#shared/desk/dead-letters/keep.ts';
+import { openDesk } from '#shared/desk/firestore.ts';
+import { perform } from '#shared/desk/perform.ts';
+import { aMessage } from '#shared/fixtures/deliveries.ts';
+
+/** So many that 30 % lie behind the canary. */
+const COUNT = 400;
+const ACTOR = { name: 'operator', how: 'test', role: 'operator' } as const;
+const cli = fileURLToPath(new URL('../../../shared/src/cli.ts', import.meta.url));
+
+test('a relaunch at 50 a second whose process is killed at 30 % has each effect once, and one true tally', async (t) => {
+  // No dead letter is pushed to the stack's own desk, so that desk is not loaded and drives no plan.
+  const toolkit = await startToolkit({ keepDeadLetters: true, swept: [] });
+  const { control, project: projectId, ...hosts } = toolkit.addresses;
+  Object.assign(process.env, {
+    PUBSUB_EMULATOR_HOST: hosts.pubsub,
+    FIRESTORE_EMULATOR_HOST: hosts.firestore,
+    LOCAL_STACK_CONTROL: control,
+    METADATA_SERVER_DETECTION: 'none',
+  });
+  const clock = { ...systemClock(), now: toolkit.clock.now };
+  const description = parseDescription(await (await fetch(`${control}/guarantees.json`)).text());
+  const desk = openDesk(description, { environment: process.env, clock });
+  const pubsub = new PubSub({ projectId });
+  /** By message ID, because Pub/Sub may deliver an effect again. */
+  const effects = new Map<string, string>();
+  const subscription = pubsub.subscription('dedup-out-sub').on('message', (message) => {
+    effects.set(message.id, String(message.data));
+    message.ack();
+  });
+  t.after(async () => {
+    await subscription.close();
+    await Promise.all([desk.close(), pubsub.close()]);
+    await toolkit.close();
+  });
+  const ask = async <Result = Report>(name: string, input: object) =>
+    (await perform(desk, ACTOR, name, input)).result as Result;
+  const context = () => contextFor(clock, { consumer: 'dedup' });
+
+  const all = Array.from({ length: COUNT }, (_, index) => `${index}`);
+  const publishTime = new Date(clock.now());
+  for (const text of all)
+    await keepDeadLetters(desk)({ ...aMessage(text, { text }), publishTime }, context());
+  const { groups } = await ask<{ groups: { group: string }[] }>('dead-letters groups', {});
+  const { id } = await ask('dead-letters relaunch', { group: groups[0]!.group, rate: 50 });
+
+  const child = spawn(process.execPath, [cli, 'desk', 'plans', 'apply', id, '--reason=mended'], {
+    stdio: 'ignore',
+  });
+  const gone = once(child, 'exit');
+  await until(() => effects.size >= COUNT * 0.3, '30 % have run').finally(() => child.kill('SIGKILL'));
+  await gone;
+  const { state, counts } = await ask('plans show', { id });
+  assert.equal(state, 'running');
+  t.diagnostic(`killed at ${JSON.stringify(counts)}`);
+
+  await toolkit.clock.advance(31_000);
+  await sweepPlans(desk, { ...context(), deadline: Infinity });
+  await until(() => new Set(effects.values()).size === COUNT, 'every message has run');
+  assert.deepEqual([...effects.values()].toSorted(), all.toSorted());
+  const { records } = await ask<{ records: AuditRecord[] }>('audit', { target: id });
+  assert.deepEqual(
+    records.flatMap(({ action, outcome }) => (action === 'plan ended' ? outcome : [])),
+    [`plan ${id} is done: ${COUNT} done`],
+  );
+});

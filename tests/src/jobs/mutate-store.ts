@@ -1,0 +1,18 @@
+/** The mutants that change what a worker's calls do in the store. */
+import type { MemoryJobs } from '#shared/jobs/memory/index.ts';
+
+export function mutateStore(
+  store: MemoryJobs,
+  way: Readonly<{ renews?: false; ignoresGrace?: true }>,
+): MemoryJobs {
+  if (way.ignoresGrace) return { ...store, rescue: (limit) => store.rescue(limit) };
+  if (way.renews !== false) return store;
+  return {
+    ...store,
+    // The worker is told that its leases were renewed.
+    async exchange(owner, call, what) {
+      const answer = await store.exchange(owner, call, { ...what, renew: [] });
+      return { ...answer, renewed: what.renew.map(() => ({ kind: 'renewed', cancelAsked: false })) };
+    },
+  };
+}

@@ -1,0 +1,176 @@
+/**
+ * What may happen to a few jobs and the processes that enqueue and work them: random, and replayable from a seed.
+ */
+import fc from 'fast-check';
+import { drawnFaults } from '../engine/arbitraries.ts';
+import type { NetworkFault } from '#shared/testing/engine/faults.ts';
+import { type Death, type Named, placesOf } from '../engine/places.ts';
+
+const REQUESTS = [
+  'write',
+  'get',
+  'commit',
+  'exchange',
+  'adopt',
+  'begin',
+  'rescue',
+  'tidy',
+  'cancel',
+] as const;
+
+export type Request = (typeof REQUESTS)[number];
+export type Site = Named<Request>;
+
+/** Every await on the store waits for one of these. */
+export const sites: readonly Site[] = placesOf(REQUESTS);
+
+export type Kind =
+  /** Writes its effect in the transaction of its end. */
+  | 'effect'
+  /** Has no transaction, and enqueues nothing. */
+  | 'plain'
+  /** Enqueues another job with its end. */
+  | 'chain'
+  /** Fails in its first two runs. */
+  | 'failing'
+  /** Ends its process. */
+  | 'poison'
+  /** Hears no abort, and never ends. */
+  | 'deaf';
+
+export const KINDS: readonly Kind[] = ['effect', 'plain', 'chain', 'failing', 'poison', 'deaf'];
+
+export type PlannedJob = Readonly<{
+  at: number;
+  seat: number;
+  kind: Kind;
+  /** 3 is none. */
+  key: number;
+  workMs: number;
+  maxAttempts: number;
+  /** How long after its enqueue an operator cancels it. */
+  cancelMs: number | undefined;
+}>;
+
+export type Interruptions = Readonly<{
+  /** The first such request from `at` on never returns. */
+  hang: Readonly<{ at: number; request: Request; isApplied: boolean }>;
+  /** No process reaches the store, which keeps running. If `isSilent`, calls hang instead of failing. */
+  partition: Readonly<{ at: number; milliseconds: number; isSilent: boolean }> | undefined;
+}>;
+
+export type Schedule = Readonly<{
+  interruptions?: Interruptions;
+  jobs: readonly PlannedJob[];
+  faults: readonly (NetworkFault | undefined)[];
+  /** The store is away, and starts again after it. */
+  outage: Readonly<{ at: number; milliseconds: number }> | undefined;
+  pauses: readonly Readonly<{ at: number; seat: number; milliseconds: number }>[];
+  /** The process that passes the place as the `hit`-th dies there. */
+  deaths: readonly Death<Site>[];
+  /** How wrong the wall clock of each process is. */
+  skews: readonly [number, number, number];
+}>;
+
+export const FAULTS_END_MS = 260_000;
+
+const lossy = drawnFaults(
+  { none: 30, lost: 1 },
+  [{ kind: 'refused' }, { kind: 'reply lost' }, { kind: 'reply lost' }],
+  'delayed',
+);
+/** Replies that are slow, or lost, and nothing else. */
+const deaf = fc.oneof(
+  { weight: 9, arbitrary: fc.constant(undefined) },
+  { weight: 1, arbitrary: fc.constant<NetworkFault>({ kind: 'reply lost' }) },
+);
+const slow = fc.oneof(
+  { weight: 14, arbitrary: fc.constant(undefined) },
+  { weight: 1, arbitrary: fc.nat(45_000).map((afterMs): NetworkFault => ({ kind: 'none', afterMs })) },
+);
+const at = fc.nat(FAULTS_END_MS - 130_000);
+const seat = fc.nat(2);
+
+export const schedules: fc.Arbitrary<Schedule> = fc.record({
+  jobs: fc.array(
+    fc.record({
+      at: fc.oneof(fc.constant(1_000), at),
+      seat,
+      kind: fc.constantFrom<Kind>(
+        'effect',
+        'effect',
+        'plain',
+        'chain',
+        'failing',
+        'failing',
+        'poison',
+        'deaf',
+      ),
+      key: fc.constantFrom(0, 1, 3, 3, 3),
+      workMs: fc.oneof(fc.constant(0), fc.nat(5_000), fc.nat(100_000)),
+      maxAttempts: fc.constantFrom(3, 3, 5, 20),
+      cancelMs: fc.option(fc.nat(60_000), { freq: 6, nil: undefined }),
+    }),
+    { minLength: 3, maxLength: 12 },
+  ),
+  faults: fc.oneof(
+    fc.constant<readonly (NetworkFault | undefined)[]>([undefined]),
+    ...[lossy, deaf, slow].map((fault) => fc.array(fault, { minLength: 1, maxLength: 80 })),
+  ),
+  outage: fc.option(fc.record({ at, milliseconds: fc.integer({ min: 5_000, max: 90_000 }) }), {
+    freq: 2,
+    nil: undefined,
+  }),
+  pauses: fc.array(fc.record({ at, seat, milliseconds: fc.integer({ min: 1_000, max: 135_000 }) }), {
+    maxLength: 4,
+  }),
+  deaths: fc.array(fc.record({ place: fc.constantFrom(...sites), hit: fc.constantFrom(1, 1, 2, 3, 10) }), {
+    maxLength: 4,
+  }),
+  skews: fc.tuple(
+    fc.integer({ min: -60_000, max: 60_000 }),
+    fc.integer({ min: -60_000, max: 60_000 }),
+    fc.constant(0),
+  ),
+});
+
+const plainJobs = (count: number, everyMs: number, workMs: number): PlannedJob[] =>
+  Array.from({ length: count }, (_, index) => ({
+    at: 1_000 + index * everyMs,
+    seat: index % 3,
+    kind: 'plain',
+    key: 3,
+    workMs,
+    maxAttempts: 20,
+    cancelMs: undefined,
+  }));
+
+const calm = { faults: [undefined], outage: undefined, pauses: [], deaths: [], skews: [0, 0, 0] } as const;
+
+/** Narrow windows that random schedules rarely hit. */
+export const directedSchedules: Schedule[] = [
+  // Every seventh reply arrives just before the worker abandons its call.
+  {
+    ...calm,
+    jobs: plainJobs(12, 9_000, 25_000),
+    faults: [{ kind: 'none', afterMs: 27_000 }, ...Array.from({ length: 6 }, () => undefined)],
+  },
+  // The processes are paused while the reply to a claim is on its way.
+  {
+    ...calm,
+    jobs: plainJobs(12, 1_000, 0),
+    faults: [{ kind: 'none', afterMs: 2_000 }],
+    pauses: [0, 1, 2].map((paused) => ({ at: 10_500, seat: paused, milliseconds: 40_000 })),
+  },
+  // An outage begins just after a claim and ends before its first renewal.
+  { ...calm, jobs: plainJobs(3, 0, 25_000), outage: { at: 3_000, milliseconds: 3_000 } },
+  // A process starts as the store restarts, so it has not seen the outage.
+  {
+    ...calm,
+    jobs: [
+      ...plainJobs(6, 0, 100_000),
+      ...plainJobs(1, 0, 0).map((job) => ({ ...job, at: 5_000, kind: 'poison' as const, workMs: 28_000 })),
+    ],
+    outage: { at: 7_000, milliseconds: 26_500 },
+  },
+];

@@ -1,0 +1,146 @@
+/** Newest wins with Google's client on the local Firestore: the contract, the costs and Desk's look-up. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
+import { Firestore } from '@google-cloud/firestore';
+import { startStack } from 'pubsub-guarantees-emulator';
+import { aRecord, latestStoreContract } from '#shared/contracts/latest/store.ts';
+import { systemClock } from '#shared/core/clock.ts';
+import { compose } from '#shared/core/compose.ts';
+import { ack } from '#shared/core/outcome.ts';
+import { parseDescription } from '#shared/desk/core/description.ts';
+import { collectionsOf } from '#shared/desk/diagnosis/checks/stores.ts';
+import { lookUp } from '#shared/desk/diagnosis/lookup.ts';
+import { openDesk } from '#shared/desk/firestore.ts';
+import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
+import { firestoreLatest } from '#shared/policies/firestore.ts';
+import { debounce, latest } from '#shared/policies/index.ts';
+import { latestRecordId } from '#shared/policies/latest/store.ts';
+import { firestoreLedger } from '#shared/schedules/firestore/index.ts';
+import { memoryTasks } from '#shared/tasks/memory.ts';
+import { rowOf } from '../dedup/documented-costs.ts';
+
+const stack = await startStack({ services: ['firestore', 'pubsub'] });
+const { project } = stack.addresses;
+const hosts = {
+  FIRESTORE_EMULATOR_HOST: stack.addresses.firestore,
+  PUBSUB_EMULATOR_HOST: stack.addresses.pubsub,
+};
+Object.assign(process.env, hosts, { METADATA_SERVER_DETECTION: 'none' });
+
+const clock = systemClock();
+const firestore = new Firestore({ projectId: project });
+const store = firestoreLatest(firestore, { callTimeout: '60s' });
+const handler = compose(async () => ack(), [latest(store, { key: 'body:/id', version: 'body:/version' })]);
+const send = (id: string, version: number, consumer = 'consumer') =>
+  handler(aMessage(`m${version}`, { text: JSON.stringify({ id, version }) }), aContext(clock, { consumer }));
+
+const routes = { topic: 'in-topic', subscription: 'in-sub', deadLetterTopic: 'dead', returnTopic: 'back' };
+const description = parseDescription(
+  JSON.stringify({
+    version: 1,
+    project,
+    functions: [
+      {
+        kind: 'dedup',
+        sourceTopic: 'in-topic',
+        environment: {
+          SOURCE_SUBSCRIPTION: 'in-sub',
+          TARGET_TOPIC: 'out',
+          DEAD_LETTER_TOPIC: 'dead',
+          LATEST_KEY: 'body:/id',
+        },
+      },
+    ],
+    app: {
+      firestore: { database: '(default)', prefix: 'pubsub-guarantees' },
+      delay: { queues: [`projects/${project}/locations/us-west1/queues/delay`] },
+      subscribers: {
+        copy: { ...routes, latest: { key: 'body:/id', version: 'body:/version' } },
+        index: { ...routes, debounce: { key: 'attribute:id', wait: '30s', maxWait: '5m' } },
+      },
+    },
+  }),
+);
+const desk = openDesk(description, { environment: hosts });
+
+after(async () => {
+  await Promise.all([desk.close(), firestore.terminate()]);
+  await stack.close();
+});
+
+latestStoreContract('Firestore', store, setTimeout);
+
+test('a message costs the operations in docs/costs.md', async (t) => {
+  type Send = (method: string, ...rest: unknown[]) => unknown;
+  const client = firestore as unknown as Record<'request' | 'requestStream', Send>;
+  const [writes, reads] = [
+    t.mock.method(client, 'request').mock,
+    t.mock.method(client, 'requestStream').mock,
+  ];
+  const measure = async (version: number): Promise<string> => {
+    for (const calls of [writes, reads]) calls.resetCalls();
+    await send('costs', version);
+    return `${reads.callCount()} read, ${writes.callCount()} writes`;
+  };
+  const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
+  const [, fresh, dropped] = rowOf(page, 'Newest wins');
+  assert.deepEqual([await measure(1), await measure(2)], [fresh, fresh]);
+  // A duplicate, then an outdated version.
+  assert.deepEqual([await measure(2), await measure(1)], [dropped, dropped]);
+});
+
+test('a record has a TTL beyond its retention, and one of an unknown format stops its key', async () => {
+  await send('format', 1);
+  const document = firestore.doc(`pubsub-guarantees-claims/${latestRecordId('consumer', 'format')}`);
+  assert.ok((await document.get()).get('expiresAt').toMillis() > clock.now() + 8 * 86_400_000);
+  await document.update({ v: 2 });
+  const outcome = await send('format', 2);
+  assert.match(outcome.kind === 'retry' ? String(outcome.error) : '', /not a newest-wins record of format 1/);
+});
+
+test('Desk shows the newest version for a function and a subscriber', async () => {
+  await send('doc', 7, 'dedup');
+  const { answers } = await lookUp(desk, { latestKey: 'doc' });
+  assert.deepEqual(
+    answers.map(({ consumer, state, version, messageId }) => [consumer, state, version, messageId]),
+    [
+      ['dedup', 'done', '7', 'm7'],
+      ['copy', 'no record', undefined, undefined],
+    ],
+  );
+  for (const [expected, changes] of [
+    ['in progress', {}],
+    ['interrupted', { state: 'failed' }],
+    ['interrupted', { leaseMs: 0 }],
+    ['expired', { state: 'done', retentionMs: 0 }],
+  ] as const) {
+    const latestKey = crypto.randomUUID();
+    await store.write(latestRecordId('copy', latestKey), aRecord(changes), undefined);
+    const [answer] = (await lookUp(desk, { latestKey, consumer: 'copy' })).answers;
+    assert.deepEqual([answer?.state, answer?.version], [expected, '5']);
+  }
+});
+
+test('the doctor checks the collections of both policies', () => {
+  const [, copy = [], index = []] = description.functions.map(collectionsOf);
+  assert.deepEqual(copy, ['claims']);
+  assert.ok(index.includes('schedules'));
+});
+
+test('Desk shows the due time and the deadline of a debounced burst', async () => {
+  const stage = debounce(memoryTasks({ clock }), {
+    key: 'attribute:id',
+    wait: '30s',
+    maxWait: '5m',
+    topic: `projects/${project}/topics/back`,
+    ledger: firestoreLedger(firestore),
+  });
+  const context = aContext(clock, { consumer: 'index', source: `projects/${project}/subscriptions/in-sub` });
+  const message = aMessage('1', { attributes: { id: 'doc' }, publishTime: new Date() });
+  assert.deepEqual(await compose(async () => ack(), [stage])(message, context), ack('scheduled'));
+  const [answer] = (await lookUp(desk, { scheduleKey: 'doc' })).answers;
+  assert.equal(answer?.state, 'waiting');
+  assert.equal(Date.parse(answer.dueBy ?? '') - Date.parse(answer.dueAt ?? ''), 270_000);
+});

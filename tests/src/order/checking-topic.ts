@@ -1,0 +1,99 @@
+/**
+ * The `fifo` function's handler in a simulation, with a topic that checks each Publish request when it is sent: one
+ * ordering key, no gap, a live lease, and nothing after a request that is unanswered or has failed.
+ */
+import { PermanentError, TransientError } from '#shared/core/errors.ts';
+import { compose } from '#shared/core/compose.ts';
+import type { Handler } from '#shared/core/handler.ts';
+import type { OutgoingMessage } from '#shared/core/message.ts';
+import { ack, retry } from '#shared/core/outcome.ts';
+import { isSkipped } from '#shared/order/stream-state.ts';
+import { batchForwarding } from '#shared/publish/deferred.ts';
+import { publishing } from '#shared/publish/publishing.ts';
+import type { Process } from '#shared/testing/engine/process.ts';
+import type { Request } from './faulty-store.ts';
+import { refOf } from './schedule.ts';
+import type { World } from './simulated-process.ts';
+
+export type PublishBatch = (messages: readonly OutgoingMessage[]) => Promise<readonly string[]>;
+
+const TOPIC = 'out';
+/** The ordering key changes after this many numbers, so that a batch needs several requests. */
+const NUMBERS_PER_ORDERING_KEY = 5;
+
+export function forwardingHandler(
+  world: World,
+  process: Process<Request>,
+): Readonly<{ handler: Handler; allow(handler: Handler): Handler }> {
+  const { recording, traffic, mutation } = world;
+  const topic = checkingTopic(world, process);
+  const publishBatch = mutation.publishBatch?.(topic) ?? topic;
+  const publish = async (message: OutgoingMessage): Promise<string> => (await topic([message])).join();
+  const { publisher, allow } = batchForwarding({ publish, publishBatch }, TOPIC);
+  const forward: Handler = async ({ data }, { fencingToken = '0', deadline }) => {
+    const content = data.toString();
+    const { key, number } = parse(content);
+    const fate = traffic.fatal.get(content);
+    recording.starts.count += 1;
+    if (fate === 'kills') {
+      if (process.alive()) increment(recording.kills, content);
+      process.crash();
+      return new Promise(() => undefined);
+    }
+    if (fate === 'retry') {
+      increment(recording.failures, `${key}#${number}`);
+      return retry(new Error('never'));
+    }
+    const attributes = { token: fencingToken, deadline: String(deadline) };
+    const orderingKey = String(Math.floor(number / NUMBERS_PER_ORDERING_KEY));
+    return ack('handled', [{ topic: TOPIC, data, attributes, orderingKey }]);
+  };
+  return { handler: allow(compose(forward, [publishing(publisher)])), allow };
+}
+
+function checkingTopic(
+  { clock, store, recording, traffic }: World,
+  { call }: Process<Request>,
+): PublishBatch {
+  /** By lease: the last confirmed number, or `closed` while a request is unanswered and after an unknown outcome. */
+  const leases = new Map<string, number | 'closed'>();
+  const check = (holds: boolean, text: string): void => {
+    if (!holds) recording.violations.push(`${Math.round(clock.monotonic())} ms: ${text}`);
+  };
+  return async (messages) => {
+    const token = messages[0]?.attributes['token'] ?? '';
+    const effects = messages.map(({ data }) => ({ ...parse(Buffer.from(data).toString()), token }));
+    const { key = '', number: first = 0 } = effects[0] ?? {};
+    const lease = `${key} ${token}`;
+    const name = `the request ${effects.map(({ content }) => content).join(' ')}`;
+    const state = store.stateOf(refOf(key));
+    const confirmed = leases.get(lease) ?? state?.last ?? 0;
+    check(confirmed === first - 1, `${name} was sent after ${confirmed}`);
+    check(state === undefined || !isSkipped(state, first), `${name} was sent after a skip`);
+    for (const [index, { attributes, orderingKey }] of messages.entries()) {
+      check(effects[index]?.number === first + index, `${name} is out of order`);
+      check(orderingKey === messages[0]?.orderingKey, `${name} has two ordering keys`);
+      check(clock.monotonic() < Number(attributes['deadline']), `${name} was sent after its deadline`);
+    }
+    leases.set(lease, 'closed');
+    const isRejected = await call('publish', async () => {
+      if (effects.some(({ content }) => traffic.fatal.get(content) === 'permanent')) return true;
+      recording.effects.push(...effects);
+      return false;
+    }).catch((cause: unknown) => {
+      throw new TransientError('PUBLISH_TIMEOUT', 'the outcome is unknown', { cause });
+    });
+    leases.set(lease, isRejected ? confirmed : first + messages.length - 1);
+    if (!isRejected) return effects.map(({ content }) => content);
+    if (messages.length === 1) increment(recording.failures, `${key}#${first}`);
+    throw new PermanentError('FATAL', 'never');
+  };
+}
+
+function parse(content: string): Readonly<{ key: string; number: number; content: string }> {
+  const [key = '', number] = content.split('#');
+  return { key, number: Number(number), content };
+}
+
+const increment = (counts: Map<string, number>, name: string): void =>
+  void counts.set(name, (counts.get(name) ?? 0) + 1);

@@ -1,0 +1,70 @@
+/**
+ * Commits beside a running handler: how often they come, and what a lease that is lost means for the handler.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sleep } from '#shared/core/clock.ts';
+import { ack, retry } from '#shared/core/outcome.ts';
+import { bench, kindOf, REF } from './bench.ts';
+import type { Store } from './faulty-store.ts';
+import { patchOf } from '#shared/fixtures/stream-samples.ts';
+
+test('what arrives all the time beside a slow handler is held by one commit a second', async () => {
+  const { clock, worker } = bench();
+  let commits = 0;
+  const counted = (store: Store): Store => ({
+    ...store,
+    commit: (...args) => {
+      commits += 1;
+      return store.commit(...args);
+    },
+  });
+  const slow = async () => {
+    await sleep(clock, 8_000);
+    return ack();
+  };
+  const { deliver } = worker({ wrap: counted, handler: slow });
+  const first = deliver(1);
+  const others = [];
+  for (let index = 0; index < 300; index += 1) {
+    others.push(deliver(3 + index));
+    await clock.advance(20);
+  }
+  assert.ok(commits >= 5 && commits <= 7, `${commits} commits in six seconds`);
+  assert.equal(kindOf(await clock.until(first)), 'ack handled');
+  for (const one of others) assert.equal(kindOf(await clock.until(one)), 'ack held');
+});
+
+test('a handler is aborted as soon as a checkpoint finds its lease gone', async () => {
+  const { clock, worker, store, state } = bench();
+  let abortedAt = Infinity;
+  const { deliver } = worker({
+    handler: async (_, { signal }) => {
+      await sleep(clock, 10_000, signal);
+      if (signal.aborted) abortedAt = clock.monotonic();
+      return signal.aborted ? retry(signal.reason) : ack();
+    },
+  });
+  const first = deliver(1);
+  await clock.advance(100);
+  // Restored from a backup in which no process had it.
+  const { version } = await store.read(REF);
+  await store.commit(REF, { version, state: state() }, { patch: patchOf({ lease: null, readyAt: null }) });
+  const ahead = deliver(3);
+  assert.equal(kindOf(await clock.until(ahead)), 'ack held');
+  assert.equal(kindOf(await clock.until(first)), 'retry LEASE_LOST');
+  assert.ok(abortedAt <= 2_000, `${abortedAt} ms`);
+});
+
+test('a checkpoint that is planned after its batch has ended leaves the last answer to the release', async () => {
+  const { clock, worker, state } = bench();
+  const { deliver } = worker({ callMs: 100, handler: () => sleep(clock, 1_100).then(() => ack()) });
+  const answers = [deliver(1)];
+  await clock.advance(250);
+  answers.push(deliver(3));
+  // Another process holds a message: the checkpoint is refused, and planned again.
+  await clock.until(worker().deliver(4));
+  const kinds = (await clock.until(Promise.all(answers))).map(kindOf);
+  // On a function the instance may be frozen now.
+  assert.deepEqual([kinds, state().last, state().lease], [['ack handled', 'ack held'], 1, null]);
+});

@@ -1,0 +1,81 @@
+/** The order simulation with a handler whose target is down for one message, for more runs than it has attempts. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { type Clock, sleep } from '#shared/core/clock.ts';
+import type { Handler } from '#shared/core/handler.ts';
+import { identifierHash } from '#shared/core/hash.ts';
+import { type LogFields, silent } from '#shared/core/log.ts';
+import { checkPromises } from './promises.ts';
+import { MAX_ATTEMPTS, refOf, type Schedule } from './schedule.ts';
+import { simulate } from './simulation.ts';
+
+const NUMBERS = 4;
+const FAILURES = MAX_ATTEMPTS + 2;
+
+/** Nothing else fails, so only the target's failures could use an attempt or cause a report. */
+const plans: fc.Arbitrary<Schedule> = fc
+  .record({
+    seed: fc.nat(),
+    workers: fc.integer({ min: 1, max: 3 }),
+    duplicates: fc.constantFrom(0, 0.3),
+    onPoison: fc.constantFrom('block', 'skip'),
+    woken: fc.boolean(),
+    spreadMs: fc.constantFrom(1, 2_000, 60_000),
+    inTurn: fc.boolean(),
+  })
+  .map((drawn) => ({
+    ...drawn,
+    keys: 2,
+    numbers: NUMBERS,
+    faultRate: 0,
+    conflicts: 0,
+    failing: 0,
+    fatal: 0,
+    dropped: 0,
+    resets: 0,
+    operated: false,
+    onGap: 'wait',
+    repairs: false,
+    large: false,
+  }));
+
+const FAULTS: Readonly<Record<string, (clock: Clock, signal: AbortSignal) => Promise<never>>> = {
+  async 'fails as fetch does'() {
+    const cause = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
+    throw new TypeError('fetch failed', { cause });
+  },
+  async 'times out'(clock, signal) {
+    await sleep(clock, 3_600_000, signal);
+    throw new Error('The target did not respond.');
+  },
+};
+
+for (const [name, fail] of Object.entries(FAULTS)) {
+  test(`W12: a handler that repeatedly ${name} uses no attempt, and only its stream is reported`, async () => {
+    const property = fc.asyncProperty(plans, fc.integer({ min: 1, max: NUMBERS }), async (plan, number) => {
+      let failures = 0;
+      const handler =
+        (healthy: Handler, clock: Clock): Handler =>
+        (message, context) => {
+          if (message.data.toString() !== `key1#${number}` || failures === FAILURES)
+            return healthy(message, context);
+          failures += 1;
+          return fail(clock, context.signal);
+        };
+      const errors: LogFields[] = [];
+      const log = { ...silent, error: (_text: string, fields: LogFields = {}) => void errors.push(fields) };
+      const run = await simulate(plan, { handler, log });
+      checkPromises(plan, run);
+      assert.deepEqual([failures, run.store.stateOf(refOf('key1'))?.last], [FAILURES, NUMBERS]);
+      const stalls = errors.filter(({ event }) => event === 'work_stalled');
+      const stall = { work: 'stream', sequenceKey: identifierHash('key1'), sequence: number, attempts: 0 };
+      assert.equal(stalls.length, 2);
+      assert.partialDeepStrictEqual(stalls, [
+        { ...stall, uncountedFailures: 5 },
+        { ...stall, uncountedFailures: 6 },
+      ]);
+    });
+    await fc.assert(property, { numRuns: 20, seed: 20_260_101 });
+  });
+}

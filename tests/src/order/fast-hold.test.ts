@@ -1,0 +1,230 @@
+/** The races of the fast hold: F1 to F8 in tests/RULES.md. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sleep } from '#shared/core/clock.ts';
+import type { Handler } from '#shared/core/handler.ts';
+import { deadLetter } from '#shared/core/outcome.ts';
+import { heldAs, patchOf } from '#shared/fixtures/stream-samples.ts';
+import { orderedDelivery } from '#shared/order/in-order.ts';
+import { memoryStreams } from '#shared/order/memory.ts';
+import type { StreamFields } from '#shared/order/stream-state.ts';
+import { memoryPayloads } from '#shared/payload/memory.ts';
+import { bench, kindOf, LEASE_MS, REF, type Sent } from './bench.ts';
+import type { Store } from './faulty-store.ts';
+
+type Setup = Parameters<typeof bench>[0];
+type Options = NonNullable<Parameters<ReturnType<typeof bench>['worker']>[0]>;
+
+const DIES_AFTER_HOLD = { faults: { 'hold 1': { kind: 'crash', when: 'after' } } } as const;
+
+/** A stream that waits for number 1, with number 9 held. */
+async function sharedStream(setup: Setup = {}) {
+  const made = bench({ fastHold: true, ...setup });
+  await made.worker().deliver(9);
+  const written: number[] = [];
+  /** A process that has met others at the stream. `meanwhile` runs between its read and its fast hold. */
+  const holder = (meanwhile: () => Promise<unknown> = async () => undefined, options: Options = {}) => {
+    let hasMet = false;
+    const wrap = (store: Store): Store => ({
+      ...store,
+      async commit(...args) {
+        if (!hasMet) await change({});
+        hasMet = true;
+        return store.commit(...args);
+      },
+      async hold(ref, hold) {
+        if (written.length === 0) await meanwhile();
+        written.push(...hold.create.map(({ number }) => number));
+        return (await store.hold?.(ref, hold)) ?? false;
+      },
+    });
+    return made.worker({ ...options, wrap: (store) => options.wrap?.(wrap(store)) ?? wrap(store) });
+  };
+  async function change(fields: StreamFields): Promise<void> {
+    const { version } = await made.store.read(REF);
+    await made.store.commit(REF, { version, state: made.state() }, { patch: patchOf(fields) });
+  }
+  const deliverAll = async (numbers: readonly number[], sent?: Sent): Promise<void> => {
+    for (const number of numbers) await made.worker().deliver(number, sent);
+  };
+  const stored = () => [made.state().held, made.heldNumbers()];
+  return { ...made, holder, change, deliverAll, stored, written };
+}
+
+test('fastHold needs a store with a hold method, and nothing else does', () => {
+  const { hold: _, ...own } = memoryStreams();
+  orderedDelivery(own);
+  assert.throws(() => orderedDelivery(own, { fastHold: true }), /fastHold.*hold method/);
+});
+
+test('a process that is alone at its stream never uses the fast hold', async () => {
+  const { worker, runs } = bench({ fastHold: true });
+  const { deliver } = worker({ wrap: (store) => ({ ...store, hold: () => assert.fail('fast hold') }) });
+  for (const number of [4, 3, 2]) assert.equal(kindOf(await deliver(number)), 'ack held');
+  await deliver(1);
+  assert.deepEqual(runs, ['1:a', '2:a', '3:a', '4:a']);
+});
+
+test('F1: a message whose turn came during its hold is run by its holder', async () => {
+  const { holder, deliverAll, runs, stored, written } = await sharedStream();
+  assert.equal(kindOf(await holder(() => deliverAll([1])).deliver(2)), 'ack held');
+  assert.deepEqual([written, runs, stored()], [[2], ['1:a', '2:a'], [1, [9]]]);
+});
+
+test('F1: the sweep runs it if the holder dies', async () => {
+  const { holder, deliverAll, runs, clock, worker } = await sharedStream();
+  void holder(() => deliverAll([1]), DIES_AFTER_HOLD).deliver(2);
+  await clock.advance(100);
+  await worker().sweep();
+  assert.deepEqual(runs, ['1:a', '2:a']);
+});
+
+for (const [content, outcome] of [
+  ['a', 'ack stale'],
+  ['b', 'deadLetter SEQUENCE_CONFLICT'],
+] as const) {
+  test(`F2: a copy held after its number has run is removed, with the outcome ${outcome}`, async () => {
+    const { holder, deliverAll, runs, stored, written } = await sharedStream();
+    assert.equal(kindOf(await holder(() => deliverAll([1, 2])).deliver(2, { content })), outcome);
+    assert.deepEqual([written, runs, stored()], [[2], ['1:a', '2:a'], [1, [9]]]);
+  });
+}
+
+test('F2: a message held after its number was skipped is a late arrival', async () => {
+  const { holder, worker, runs, stored, written } = await sharedStream();
+  const outcome = await holder(() => worker().streams.skip(REF, 3)).deliver(2);
+  assert.deepEqual(
+    [kindOf(outcome), written, runs, stored()],
+    ['deadLetter LATE_ARRIVAL', [2], [], [1, [9]]],
+  );
+});
+
+test('F2: the sweep removes the leftover of a dead holder, and reports no gap', async () => {
+  const { holder, deliverAll, runs, stored, clock, worker, state } = await sharedStream();
+  void holder(() => deliverAll([1, 2, 3, 4, 5, 6, 7, 8]), DIES_AFTER_HOLD).deliver(2);
+  await clock.advance(100);
+  assert.deepEqual(stored(), [1, [2]]);
+  await worker().sweep();
+  assert.deepEqual([runs.length, stored(), state().waitingSince, state().readyAt], [9, [0, []], null, null]);
+});
+
+test('F2: a process without the option removes leftovers too', async () => {
+  const { worker, store, runs, heldNumbers } = bench();
+  await worker().deliver(1);
+  await store.hold?.(REF, {
+    commit: 'late',
+    readyAt: 0,
+    create: [{ ...heldAs(1), unchecked: { epoch: null } }],
+  });
+  assert.equal(kindOf(await worker().deliver(2)), 'ack handled');
+  assert.deepEqual([runs, heldNumbers()], [['1:a', '2:a'], []]);
+});
+
+test('F3: other content held under a started number never runs, even if both processes die', async () => {
+  const { holder, worker, clock, runs, stored } = await sharedStream();
+  const owner = worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } });
+  const start = async (): Promise<void> => {
+    for (const number of [1, 2]) void owner.deliver(number);
+    await sleep(clock, 10);
+  };
+  void holder(start, DIES_AFTER_HOLD).deliver(2, { content: 'b' });
+  await clock.advance(LEASE_MS + 100);
+  assert.deepEqual(stored(), [2, [2, 9]]);
+  const next = worker();
+  for (const number of [1, 2]) {
+    await next.deliver(number);
+    await next.sweep();
+  }
+  assert.deepEqual(
+    [runs, stored()],
+    [
+      ['1:a', '2:a', '1:a', '2:a'],
+      [1, [9]],
+    ],
+  );
+});
+
+test('F4: a hold that is repeated after a lost reply is counted once', async () => {
+  const { holder, stored, written } = await sharedStream();
+  const wrap = (store: Store): Store => ({
+    ...store,
+    async hold(...args) {
+      await store.hold?.(...args);
+      return (await store.hold?.(...args)) ?? false;
+    },
+  });
+  assert.equal(kindOf(await holder(undefined, { wrap }).deliver(2)), 'ack held');
+  assert.deepEqual(
+    [written, stored()],
+    [
+      [2, 2],
+      [2, [2, 9]],
+    ],
+  );
+});
+
+test('F4: a hold that finds other content under its number is a conflict', async () => {
+  const { holder, deliverAll, stored } = await sharedStream();
+  const outcome = await holder(() => deliverAll([3])).deliver(3, { content: 'b' });
+  assert.deepEqual([kindOf(outcome), stored()], ['deadLetter SEQUENCE_CONFLICT', [2, [3, 9]]]);
+});
+
+test('F5: a leftover that appears after the read does not acknowledge a delivery', async () => {
+  const { holder, worker, change } = await sharedStream();
+  await change({ readyAt: 0, waitingSince: null, gapAt: null });
+  let hasRaced = false;
+  const wrap = (store: Store): Store => ({
+    ...store,
+    async held(ref, from, limit) {
+      if (hasRaced) return store.held(ref, from, limit);
+      hasRaced = true;
+      await change({ readyAt: null, waitingSince: Number.MAX_SAFE_INTEGER, gapAt: 0 });
+      await new Promise<void>((resolve) => {
+        const landed = (inner: Store): Store => ({
+          ...inner,
+          hold: async (...args) => (await inner.hold?.(...args), resolve(), new Promise(() => undefined)),
+        });
+        void holder(() => worker().streams.skip(REF, 3), { wrap: landed }).deliver(2);
+      });
+      return store.held(ref, from, limit);
+    },
+  });
+  await worker().deliver(10);
+  assert.equal(kindOf(await worker({ wrap }).deliver(2)), 'deadLetter LATE_ARRIVAL');
+});
+
+test('F6: a message held for a stream that was replaced by one of another epoch is removed', async () => {
+  const { holder, change, stored, written } = await sharedStream();
+  await change({ epoch: 'old' });
+  const sent = { attributes: { sequenceEpoch: 'old' } };
+  const outcome = await holder(() => change({ epoch: 'new' })).deliver(2, sent);
+  assert.deepEqual([kindOf(outcome), written, stored()], ['deadLetter EPOCH_MISMATCH', [2], [1, [9]]]);
+});
+
+test('F7: steady holds do not keep a gap from being skipped', async () => {
+  const { holder, worker, clock, state, written } = await sharedStream({
+    onGap: 'skip',
+    gap: { timeout: '3s' },
+  });
+  const { deliver } = holder();
+  for (let number = 10; number < 20; number += 1) {
+    await deliver(number);
+    if (number % 4 === 3) await worker().sweep();
+    await clock.advance(900);
+  }
+  assert.deepEqual([written.slice(0, 2), state().last], [[10, 11], 19]);
+});
+
+test('F7: a hold that lands on a blocked stream does not leave it on the list of the sweep', async () => {
+  const { holder, worker, state, stored } = await sharedStream();
+  const handler: Handler = async () => deadLetter(new Error('poison'));
+  assert.equal(kindOf(await holder(() => worker({ handler }).deliver(1)).deliver(2)), 'ack held');
+  assert.equal((await worker().sweep()).due, 1);
+  assert.deepEqual([state().blocked !== null, state().readyAt, stored()], [true, null, [3, [1, 2, 9]]]);
+});
+
+test('F8: a message in the payload store takes the conditional write', async () => {
+  const { holder, stored, written } = await sharedStream({ maxHeldBytes: 1, payloads: memoryPayloads() });
+  assert.equal(kindOf(await holder().deliver(2)), 'ack held');
+  assert.deepEqual([written, stored()], [[], [2, [2, 9]]]);
+});

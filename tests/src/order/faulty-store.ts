@@ -1,0 +1,33 @@
+/**
+ * The stream store as a process sees it: each method is a request, and so are the reads inside a transaction. A commit
+ * inside a transaction goes wrong with the transaction as a whole.
+ */
+import { storeUnavailable } from '#shared/core/errors.ts';
+import type { StreamAdmin, StreamStore } from '#shared/order/stream-store.ts';
+import type { Process } from '#shared/testing/engine/process.ts';
+import { through } from '#shared/fixtures/through.ts';
+
+export type Store = StreamStore & StreamAdmin;
+type Method = Exclude<keyof Store, 'maxHeldBytes'>;
+
+/** The other ports for which a consumer waits: its payload store, its outbox and its topics. */
+export type Request = Method | 'put' | 'get' | 'done' | 'republish' | 'dead letter' | 'publish';
+export type Call = Process<Request>['call'];
+
+export const lost = (request: Request, how: string): Error => storeUnavailable(`${request}: ${how}`);
+
+export const faultyStore = (store: Store, call: Call): Store => ({
+  ...through(call, store, {
+    read: 'read',
+    held: 'held',
+    commit: 'commit',
+    list: 'list',
+    count: 'count',
+    countHeld: 'countHeld',
+  }),
+  hold: (ref, hold) => call('hold', async () => (await store.hold?.(ref, hold)) ?? false),
+  transact: (ref, work) =>
+    call('transact', () =>
+      store.transact(ref, (inside) => work(through(call, inside, { read: 'read', held: 'held' }))),
+    ),
+});

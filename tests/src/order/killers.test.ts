@@ -1,0 +1,55 @@
+/**
+ * P16 with several killers at once, and the mistakes that its schedules must notice.
+ */
+import { type Permits, permits } from '#shared/order/permits.ts';
+import { catchMutants } from '../engine/catch-mutants.ts';
+import { asBuilt, type Invariant, play, schedules, type Way } from './killers.ts';
+
+/** `npm run test:deep` takes ten times as many. */
+const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300) / 6;
+
+type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
+
+const changed =
+  (change: (built: Permits) => Partial<Permits>): Way =>
+  (clock) => {
+    const built = permits(clock);
+    return { ...built, ...change(built) };
+  };
+
+const mutants: readonly Mutant[] = [
+  {
+    name: 'last attempts follow each other, and run beside everything else',
+    breaks: 'innocent',
+    way: changed(() => ({ mayStart: () => true, ended: () => undefined })),
+  },
+  {
+    name: 'a last attempt begins before what runs has ended',
+    breaks: 'alone',
+    way: changed(({ mayStart, ended }) => ({
+      mayStart(worker, hasAlone) {
+        const may = mayStart(worker, hasAlone);
+        ended(worker);
+        return may;
+      },
+    })),
+  },
+  {
+    name: 'others begin beside a last attempt',
+    breaks: 'alone',
+    way: changed(({ mayStart }) => ({ mayStart: (worker) => mayStart(worker, () => true) })),
+  },
+  {
+    name: 'what has run alone keeps its permit',
+    breaks: 'end',
+    way: changed(({ asking }) => ({
+      asking: (context, run) =>
+        asking(context, async (permit) => {
+          const result = await run(permit);
+          return permit === 'alone' ? new Promise(() => undefined) : result;
+        }),
+    })),
+  },
+];
+
+catchMutants({ asBuilt, mutants, schedules, play }, { seed: 20_260_101, numRuns: SCHEDULES });

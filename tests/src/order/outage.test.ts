@@ -1,0 +1,63 @@
+/** A store that is away for longer than a cycle tries, and the same process afterwards. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sleep } from '#shared/core/clock.ts';
+import { storeUnavailable } from '#shared/core/errors.ts';
+import { ack, retry } from '#shared/core/outcome.ts';
+import { bench, type Bench, kindOf } from './bench.ts';
+import type { Store } from './faulty-store.ts';
+
+/** While `isAway` no call arrives, and each is abandoned after ten seconds, as by the adapter of Firestore. */
+function awayWhile(clock: Bench['clock'], isAway: () => boolean): (store: Store) => Store {
+  const guarded =
+    <Args extends readonly unknown[], Result>(call: (...args: Args) => Promise<Result>) =>
+    async (...args: Args): Promise<Result> => {
+      if (!isAway()) return call(...args);
+      await sleep(clock, 10_000);
+      throw storeUnavailable('no answer');
+    };
+  return (store) => ({
+    ...store,
+    read: guarded(store.read),
+    held: guarded(store.held),
+    commit: guarded(store.commit),
+  });
+}
+
+test('P17: a store that is silent for a minute gets nothing acknowledged, and the same process goes on afterwards', async () => {
+  const { clock, worker, runs, state } = bench();
+  const { deliver, sweep } = worker({
+    wrap: awayWhile(clock, () => clock.monotonic() >= 100 && clock.monotonic() < 60_100),
+    handler: () => sleep(clock, 500).then(() => ack()),
+  });
+  const numbers = [1, 2, 3, 4, 5];
+  const answers = [];
+  for (const number of numbers) {
+    answers.push(deliver(number));
+    await clock.advance(12_000);
+  }
+  const kinds = new Set((await clock.until(Promise.all(answers))).map(kindOf));
+  assert.deepEqual([[...kinds], runs, state().last], [['retry STORE_UNAVAILABLE'], ['1:a'], 0]);
+  await clock.advance(1_000);
+  for (const number of numbers) assert.equal(kindOf(await clock.until(deliver(number))), 'ack held');
+  await clock.until(sweep());
+  assert.deepEqual(runs, ['1:a', '1:a', '2:a', '3:a', '4:a', '5:a']);
+  assert.deepEqual([state().last, state().held, state().lease], [5, 0, null]);
+});
+
+test('W11: a start that is recognised after its sweep has ended runs nothing in the time of that sweep', async () => {
+  const { clock, worker, runs, state } = bench({ lease: '60s' });
+  await clock.until(worker({ handler: async () => retry(new Error('down')) }).deliver(1));
+  await clock.advance(2_000);
+  const { deliver, sweep } = worker({
+    faults: { 'commit 1': { kind: 'reply lost' } },
+    wrap: awayWhile(clock, () => state().lease !== null && clock.monotonic() < 10_000),
+    handler: () => sleep(clock, 5_000).then(() => ack()),
+  });
+  assert.equal((await clock.until(sweep())).failed, 1);
+  assert.equal(kindOf(await clock.until(deliver(2))), 'ack held');
+  // On a function the instance may be frozen now.
+  assert.deepEqual([runs, state().lease], [['1:a'], null]);
+  await clock.until(sweep());
+  assert.deepEqual(runs, ['1:a', '1:a', '2:a']);
+});

@@ -1,0 +1,64 @@
+/**
+ * A consumer process of any release, for `releases.check.ts`. It gets deliveries over IPC and logs each run to a file.
+ */
+import { appendFileSync } from 'node:fs';
+import { Firestore } from '@google-cloud/firestore';
+import { compose } from '#shared/core/compose.ts';
+import type { Handler } from '#shared/core/handler.ts';
+import { silent } from '#shared/core/log.ts';
+import { ack } from '#shared/core/outcome.ts';
+import type * as Stores from '#shared/order/firestore/index.ts';
+import type * as Order from '#shared/order/in-order.ts';
+import type { StreamOptions } from '#shared/order/options.ts';
+import { CONSUMER, messageOf, SOURCE } from './bench.ts';
+
+export type ReleaseTask = Readonly<{
+  orderModule: string;
+  storeModule: string;
+  options: StreamOptions;
+  /** The process kills itself between this fast hold and the read after it. */
+  diesAtHold: number | undefined;
+  port: number;
+  file: string;
+}>;
+/** Without a number, the process sweeps. */
+export type ReleaseRequest = Readonly<{ id: number; key: string; number: number | undefined }>;
+export type ReleaseReply = Readonly<{ id: number; outcome: string }>;
+
+const task = JSON.parse(process.argv[2] ?? '') as ReleaseTask;
+const { orderedDelivery } = (await import(task.orderModule)) as typeof Order;
+const { firestoreStreams } = (await import(task.storeModule)) as typeof Stores;
+const firestore = new Firestore({
+  projectId: 'demo-project',
+  host: '127.0.0.1',
+  port: task.port,
+  ssl: false,
+});
+const store = firestoreStreams(firestore);
+let holds = 0;
+const hold: NonNullable<typeof store.hold> = async (...args) => {
+  const isApplied = (await store.hold?.(...args)) ?? false;
+  holds += 1;
+  if (holds === task.diesAtHold) process.kill(process.pid, 'SIGKILL');
+  return isApplied;
+};
+const streams = orderedDelivery(task.diesAtHold === undefined ? store : { ...store, hold }, task.options);
+const record: Handler = async ({ attributes }) => {
+  appendFileSync(task.file, `${attributes['sequenceKey']} ${attributes['sequence']} ${process.pid}\n`);
+  return ack();
+};
+const [deliver, sweep] = [compose(record, [streams.middleware]), streams.sweep(record)];
+
+async function handle({ key, number }: ReleaseRequest): Promise<string> {
+  const time = { now: Date.now, deadline: performance.now() + 60_000, signal: AbortSignal.timeout(60_000) };
+  const context = { consumer: CONSUMER, source: SOURCE, log: silent, ...time };
+  if (number === undefined) return `${(await sweep(context)).failed} failed`;
+  const outcome = await deliver(messageOf(number, { key }), context);
+  return outcome.kind === 'ack' ? 'ack' : `${outcome.kind} ${(outcome.error as { code?: string }).code}`;
+}
+
+process.once('disconnect', () => process.exit());
+process.on('message', (request: ReleaseRequest) => {
+  void handle(request).then((outcome) => process.send?.({ id: request.id, outcome } satisfies ReleaseReply));
+});
+process.send?.('ready');

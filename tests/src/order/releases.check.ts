@@ -1,0 +1,155 @@
+/**
+ * Processes of release ac5f078a and of this tree share one stream on the local Firestore. It needs the git history:
+ *
+ *   node --conditions=source tests/src/order/releases.check.ts
+ */
+import assert from 'node:assert/strict';
+import { type ChildProcess, execFileSync, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { Firestore } from '@google-cloud/firestore';
+import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
+import { heldAs } from '#shared/fixtures/stream-samples.ts';
+import { firestoreStreams } from '#shared/order/firestore/index.ts';
+import type { StreamOptions } from '#shared/order/options.ts';
+import { end } from '../servers/child-processes.ts';
+import { REF } from './bench.ts';
+import type { ReleaseReply, ReleaseRequest, ReleaseTask } from './release-worker.ts';
+
+process.env['METADATA_SERVER_DETECTION'] = 'none';
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const MESSAGES = 90;
+const MAX_DELIVERIES = 50;
+
+const folder = await mkdtemp(join(tmpdir(), 'order-releases-'));
+const archive = join(folder, 'release.tar');
+execFileSync('git', ['archive', '--output', archive, 'ac5f078a', 'shared'], { cwd: ROOT });
+execFileSync('tar', ['-xf', archive], { cwd: folder });
+await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+
+const server = await startFirestore({ clock: systemClock() });
+const port = Number(server.address.split(':')[1]);
+const firestore = new Firestore({ projectId: 'demo-project', host: '127.0.0.1', port, ssl: false });
+const store = firestoreStreams(firestore);
+const file = join(folder, 'runs');
+const children: ChildProcess[] = [];
+after(async () => {
+  await Promise.all(children.map(end));
+  await firestore.terminate();
+  await server.close();
+  await rm(folder, { recursive: true });
+});
+
+type Consumer = Readonly<{ pid: number | undefined; send(key: string, number?: number): Promise<string> }>;
+
+async function start(
+  root: string,
+  storeFile: string,
+  options: StreamOptions,
+  diesAtHold?: number,
+): Promise<Consumer> {
+  const [orderModule, storeModule] = ['in-order.ts', storeFile].map((name) =>
+    join(root, 'shared/src/order', name),
+  );
+  const task = { orderModule, storeModule, options, diesAtHold, port, file } as ReleaseTask;
+  const child = fork(new URL('./release-worker.ts', import.meta.url), [JSON.stringify(task)]);
+  children.push(child);
+  await once(child, 'message', { signal: AbortSignal.timeout(60_000) });
+  const replies: ((outcome: string) => void)[] = [];
+  child.on('message', ({ id, outcome }: ReleaseReply) => replies[id]?.(outcome));
+  const killed = once(child, 'exit').then(() => 'killed');
+  const request: Consumer['send'] = (key, number) =>
+    new Promise((resolve) =>
+      child.send({ id: replies.push(resolve) - 1, key, number } satisfies ReleaseRequest, () => undefined),
+    );
+  return { pid: child.pid, send: (key, number) => Promise.race([killed, request(key, number)]) };
+}
+
+const startOld = () => start(folder, 'firestore.ts', {});
+const startNew = (fastHold: boolean, diesAtHold?: number) =>
+  start(ROOT, 'firestore/index.ts', { fastHold }, diesAtHold);
+const [old, otherOld, current, fast, otherFast] = await Promise.all([
+  startOld(),
+  startOld(),
+  startNew(false),
+  startNew(true),
+  startNew(true),
+]);
+
+async function runsOf(key: string): Promise<Readonly<{ numbers: number[]; pids: Set<number> }>> {
+  const lines = (await readFile(file, 'utf8')).split('\n').map((line) => line.split(' '));
+  const runs = lines.filter(([its]) => its === key);
+  return { numbers: runs.map((run) => Number(run[1])), pids: new Set(runs.map((run) => Number(run[2]))) };
+}
+
+/** Delivers every third number twice, and redelivers through the next process. Returns the outcomes other than ack. */
+async function share(key: string, consumers: readonly Consumer[]): Promise<readonly string[]> {
+  const numbers = Array.from({ length: MESSAGES }, (_, index) => index + 1);
+  const failures: string[] = [];
+  const deliver = async (number: number, first: number): Promise<void> => {
+    for (let turn = first; turn < first + MAX_DELIVERIES; turn += 1) {
+      const outcome = await consumers[turn % consumers.length]?.send(key, number);
+      if (outcome === 'ack') return;
+      failures.push(String(outcome));
+    }
+    assert.fail(`number ${number} was never acknowledged`);
+  };
+  // In rounds, so that the stream changes its owner.
+  for (let from = 0; from < MESSAGES; from += 5) {
+    const round = numbers
+      .slice(from, from + 5)
+      .flatMap((number) => (number % 3 ? [number] : [number, number]));
+    await Promise.all(round.map((number, index) => deliver(number, from + index)));
+  }
+  assert.equal(await current.send(key), '0 failed');
+  assert.deepEqual((await runsOf(key)).numbers, numbers);
+  assert.equal(await store.countHeld({ ...REF, key }), 0);
+  return failures;
+}
+
+async function assertBothRan(key: string): Promise<void> {
+  const isOld = (pid: number): boolean => pid === old.pid || pid === otherOld.pid;
+  assert.equal(new Set([...(await runsOf(key)).pids].map(isOld)).size, 2, 'both releases ran messages');
+}
+
+const LIMIT = { timeout: 300_000 };
+
+test('during a rollout, every number runs once and in order, and no delivery fails', LIMIT, async () => {
+  assert.deepEqual(await share('rollout', [old, current, otherOld]), []);
+  await assertBothRan('rollout');
+});
+
+test('with fastHold enabled too early, every number still runs once and in order', LIMIT, async (context) => {
+  const failures = await share('early', [old, fast, otherOld, otherFast]);
+  await assertBothRan('early');
+  context.diagnostic(`${failures.length} deliveries were retried`);
+  assert.deepEqual(
+    failures.filter((outcome) => outcome !== 'retry UNREADABLE_STATE'),
+    [],
+  );
+});
+
+test('processes that are killed after a fast hold lose and repeat nothing', LIMIT, async (context) => {
+  const doomed = await Promise.all([1, 1, 2, 2].map((holds) => startNew(true, holds)));
+  assert.deepEqual(new Set(await share('kills', [fast, ...doomed, otherFast])), new Set(['killed']));
+  // How many reach their hold depends on timing. The assertion above requires one.
+  const ends = await Promise.all(doomed.map((one) => one.send('kills')));
+  context.diagnostic(`${ends.filter((outcome) => outcome === 'killed').length} processes were killed`);
+});
+
+test('ac5f078a stops at a leftover until a current process removes it', LIMIT, async () => {
+  const key = 'leftover';
+  assert.equal(await old.send(key, 1), 'ack');
+  const create = [{ ...heldAs(1), unchecked: { epoch: null } }];
+  assert.ok(await store.hold?.({ ...REF, key }, { commit: 'late', readyAt: Date.now() - 1_000, create }));
+  assert.equal(await old.send(key, 2), 'retry UNREADABLE_STATE');
+  assert.equal(await old.send(key), '1 failed');
+  assert.equal(await current.send(key), '0 failed');
+  assert.equal(await old.send(key, 2), 'ack');
+  assert.deepEqual((await runsOf(key)).numbers, [1, 2]);
+});

@@ -1,0 +1,99 @@
+/** Writing in a transaction that the caller holds with `pg`. The ORMs are checked by `npm run test:projects -- orms`. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type LogFields, silent } from '#shared/core/log.ts';
+import { jobs } from '#shared/jobs/jobs.ts';
+import { migrate, postgresJobs } from '#shared/jobs/postgres/index.ts';
+import { outbox } from '#shared/outbox/outbox.ts';
+import { inTransaction, migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
+import { until } from 'pubsub-guarantees-emulator';
+import { poolOf } from '../jobs/postgres-jobs.ts';
+import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+
+const [binaries] = postgresBinaries();
+const message = { topic: 'orders', data: Buffer.from('x'), attributes: { dedupId: 'order-17' } };
+
+test('the transaction of a caller', { skip: !binaries && 'no postgres on this machine' }, async (t) => {
+  assert.ok(binaries !== undefined);
+  const server = await startPostgres(binaries);
+  const pool = poolOf(server.config);
+  const client = await pool.connect();
+  t.after(async () => {
+    client.release();
+    await pool.end();
+    await server.close();
+  });
+  await Promise.all([migrate(pool), migrateOutbox(pool)]);
+  const logged: (LogFields | undefined)[] = [];
+  const log = { ...silent, error: (_: string, fields?: LogFields) => void logged.push(fields) };
+  const box = outbox(postgresOutbox(pool, { projectId: 'shop', log }));
+  const count = async (table: string) => (await pool.query(`select from ${table}`)).rows.length;
+  const assertLostAndLogged = async (): Promise<void> => {
+    await until(() => logged.length > 0);
+    const [{ event, topic, dedupId } = {}, ...more] = logged.splice(0);
+    assert.deepEqual([event, more], ['outbox_write_failed', []]);
+    assert.match(`${topic} ${dedupId}`, /orders #[0-9a-f]{12}$/);
+    assert.deepEqual([await count('outbox.outbox_row'), await count('outbox.outbox_counter')], [0, 0]);
+  };
+
+  await t.test('send rejects a pool with the call to use', async () => {
+    await assert.rejects(box.send(pool, message), /a pool.*inTransaction/);
+  });
+
+  await t.test(
+    'enqueue and reserve accept a pool or a client without BEGIN, and each warns once',
+    async () => {
+      const warnings: unknown[] = [];
+      const warned = {
+        ...silent,
+        warn: (_: string, fields?: LogFields) => void warnings.push(fields?.['event']),
+      };
+      const queue = jobs(postgresJobs(pool, { log: warned }));
+      const rows = postgresOutbox(pool, { projectId: 'shop', log: warned });
+      for (const [tx, slot] of [
+        [pool, {}],
+        [pool, { sequenceKey: 'k' }],
+        [client, { sequenceKey: 'k' }],
+      ] as const) {
+        await queue.enqueue(tx, [{ role: 'r', kind: 'k', payload: 1 }]);
+        (await outbox(rows).reserve(tx, slot)).add(message);
+        await rows.written(tx);
+      }
+      assert.deepEqual([await count('jobs.job'), await count('outbox.outbox_row')], [3, 3]);
+      assert.deepEqual(warnings, ['pool_as_transaction', 'pool_as_transaction']);
+      await pool.query('truncate jobs.job, outbox.outbox_row, outbox.outbox_counter');
+    },
+  );
+
+  await t.test('send on a client without a transaction writes nothing', async () => {
+    await assert.rejects(box.send(client, message), { code: 'TRANSACTION_OVER' });
+    await assertLostAndLogged();
+  });
+
+  for (const next of ['select 1', 'begin']) {
+    await t.test(`add after the commit and "${next}" writes nothing and logs the message`, async () => {
+      await client.query('begin');
+      const slot = await box.reserve(client, { sequenceKey: 'k' });
+      await client.query(`commit; ${next}`);
+      slot.add(message);
+      await client.query('commit');
+      await assertLostAndLogged();
+    });
+  }
+
+  await t.test('a failed add without written is logged, because COMMIT rolls back silently', async () => {
+    await client.query('begin; alter table outbox.outbox_row add check (false)');
+    (await box.reserve(client)).add(message);
+    await client.query('commit');
+    await assertLostAndLogged();
+  });
+
+  await t.test('send numbers its messages, and repeats nothing under the same id', async () => {
+    const options = { sequenceKey: 'k', id: 'request 1' };
+    const send = () => inTransaction(pool, (tx) => box.send(tx, [message, message], options));
+    const [first, second] = [await send(), await send()];
+    assert.deepEqual([first.numbers, first.isRepeat], [[1, 2], false]);
+    assert.deepEqual([second.numbers, second.isRepeat], [[1, 2], true]);
+    assert.equal(await count('outbox.outbox_row'), 2);
+  });
+});

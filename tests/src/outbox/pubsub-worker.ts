@@ -1,0 +1,53 @@
+/**
+ * A process that commits orders with their messages, publishes by the fast path, and relays what others left behind, until
+ * it is killed. Started by kills.test.ts here and in order/; it ends with its parent.
+ */
+import { randomUUID } from 'node:crypto';
+import { flushCompileCache } from 'node:module';
+import { setTimeout as pause } from 'node:timers/promises';
+import { PubSub } from '@google-cloud/pubsub';
+import { silent } from '#shared/core/log.ts';
+import { pubsubPublisher } from '#shared/publish/pubsub.ts';
+import { relay } from '#shared/outbox/relay.ts';
+import { ordersOf, type StoreOfTask } from './stores.ts';
+
+export type PublishingTask = Readonly<{
+  name: string;
+  store: StoreOfTask;
+  pubsub: string;
+  keys: number;
+  /** At most, between two orders: what reads them shares the machine. Default: none. */
+  pauseMs?: number;
+}>;
+
+const task = JSON.parse(process.argv[2] ?? '') as PublishingTask;
+process.once('disconnect', () => process.exit());
+
+const pubsub = new PubSub({ projectId: 'demo-project', apiEndpoint: task.pubsub });
+const orders = await ordersOf(task.store);
+const relayed = relay(orders.store, pubsubPublisher(pubsub, { publishTimeout: '2s' }), {
+  log: silent,
+  lease: '3s',
+  publishTimeout: '2s',
+  interval: '1s',
+});
+const commit = orders.committing(relayed);
+void relayed.run(new AbortController().signal);
+// Writes the compile cache for later processes: a killed process would not write it.
+flushCompileCache();
+
+let hasBegun = false;
+for (let count = 0; ; count += 1) {
+  const order = `${task.name}-${count}-${randomUUID()}`;
+  const sequenceKey = `key-${Math.floor(Math.random() * task.keys)}`;
+  try {
+    const message = { topic: 'orders', data: Buffer.from(order), attributes: {}, orderingKey: sequenceKey };
+    const afterCommit = await commit(order, message, sequenceKey);
+    if (!hasBegun) process.send?.('begun');
+    hasBegun = true;
+    await afterCommit();
+  } catch {
+    // Contention, or a server that is going: the next order is another one.
+  }
+  if (task.pauseMs !== undefined) await pause(Math.random() * task.pauseMs);
+}

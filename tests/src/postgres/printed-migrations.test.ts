@@ -1,0 +1,92 @@
+/** The SQL of `migrate --print`, applied with psql, against the schema that `migrate` creates. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { COMMANDS } from '#shared/cli/commands.ts';
+import { parseCommandLine } from '#shared/cli/parser.ts';
+import { outputOf, type Printed } from '#shared/cli/usage.ts';
+import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+
+const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
+const RELEASED = new URL('../../releases/ac5f078a/stored/postgres/schema.sql', import.meta.url);
+const [binaries] = postgresBinaries();
+const hasTools = binaries !== undefined && spawnSync('pg_dump', ['--version']).status === 0;
+
+const ALL_AT_ONCE = ['jobs', 'migrate', '--also', 'outbox,inbox,sagas', '--grant', 'app@shop.iam=mail'];
+const LINES = [
+  ALL_AT_ONCE,
+  ['claims', 'migrate', '--grant', 'app@shop.iam'],
+  ...['claims', 'outbox', 'inbox', 'sagas', 'jobs'].map((store) => [store, 'migrate', '--schema', 'Größe-1']),
+];
+
+async function cli(args: readonly string[]): Promise<string> {
+  const parsed = parseCommandLine(COMMANDS, args, {});
+  assert.ok(typeof parsed !== 'string');
+  return outputOf((await parsed.command.run(parsed.request)) as Printed, false);
+}
+
+test('printed SQL creates and upgrades the same schemas as migrate', {
+  skip: !hasTools && 'needs Postgres and pg_dump',
+}, async (t) => {
+  assert.ok(binaries !== undefined);
+  const server = await startPostgres(binaries);
+  t.after(() => server.close());
+  const urlOf = (database: string): string =>
+    `postgresql://${server.config.user}@${server.config.host}:${server.port}/${database}`;
+  const psql = (database: string, input: string, ...flags: string[]): string =>
+    execFileSync('psql', ['-XqAt', '-v', 'ON_ERROR_STOP=1', ...flags, '-f', '-', urlOf(database)], {
+      input,
+      encoding: 'utf8',
+      stdio: 'pipe',
+    });
+  const stateOf = (database: string): string =>
+    execFileSync('pg_dump', ['--column-inserts', urlOf(database)], { encoding: 'utf8' })
+      .replaceAll(/^\\(?:un)?restrict .*$/gm, '')
+      // Two values come from the clock.
+      .replaceAll(/(setval\(.+inbox_revision'), \d{16}/g, '$1')
+      .replaceAll(/(_version \(v, at\) VALUES \(\d+), '[^']+'/g, '$1');
+  psql('postgres', 'create role "app@shop.iam"');
+  const script = (await Promise.all(LINES.map((line) => cli([...line, '--print'])))).join('\n');
+
+  for (const [name, before] of [
+    ['empty', ''],
+    ['released', readFileSync(RELEASED, 'utf8')],
+  ] as const) {
+    await t.test(`from the ${name} database`, async () => {
+      const [migrated, printed] = [`${name}_migrated`, `${name}_printed`];
+      for (const database of [migrated, printed]) {
+        psql('postgres', `create database ${database}`);
+        psql(database, before);
+      }
+      for (const line of LINES) await cli([...line, '--url', urlOf(migrated)]);
+      const expected = stateOf(migrated);
+      assert.match(expected, /INSERT INTO outbox.outbox_version \(v, at\) VALUES \(3\)/);
+      assert.match(script, /stops processes of release ac5f078a/);
+      psql(printed, script);
+      assert.equal(stateOf(printed), expected);
+      psql(printed, script, '--single-transaction');
+      assert.equal(stateOf(printed), expected, 'a second run changes nothing');
+    });
+  }
+
+  await t.test('a script that fails leaves nothing behind', async () => {
+    const failing = await cli(['outbox', 'migrate', '--print', '--grant', 'nobody']);
+    assert.throws(() => psql('postgres', failing), /role "nobody" does not exist/);
+    assert.equal(psql('postgres', `select count(*) from pg_namespace where nspname = 'outbox'`), '0\n');
+  });
+});
+
+test('printed SQL has no question mark, which Knex would take for a placeholder', async () => {
+  for (const line of LINES) assert.doesNotMatch(await cli([...line, '--print']), /\?/);
+});
+
+test('--print writes the whole script to a pipe, without a database', async () => {
+  const args = [...ALL_AT_ONCE, '--print'];
+  const printed = execFileSync(process.execPath, ['--conditions=source', BIN, ...args], {
+    env: {},
+    encoding: 'utf8',
+  });
+  assert.equal(printed, `${await cli(args)}\n`);
+});

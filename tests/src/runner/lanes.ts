@@ -1,0 +1,52 @@
+/**
+ * Whole-system tests that `npm test` leaves out, so that it stays under four minutes on two cores. Run one lane with
+ * `npm test -- --lane NAME`. CI runs them all with `--lane all`.
+ */
+import { matchesGlob } from 'node:path';
+
+/** Glob patterns by lane. A file belongs to the first lane that matches it. */
+export const LANES: Readonly<Record<string, readonly string[]>> = {
+  browser: ['desk/src/browser/**'],
+  packages: ['packaging/src/**'],
+  deployment: ['terraform/checks/src/**'],
+  compatibility: [
+    'tests/src/compatibility/{api,stored/format-2}/**',
+    'tests/src/compatibility/stored/format-1-stack.test.ts',
+    'tests/src/upgrade/command.test.ts',
+  ],
+  databases: [
+    '{tests,emulator}/src/**/*{postgres,mongodb,redis}*.test.ts',
+    '{tests,emulator,examples}/src/postgres/**',
+    'tests/src/{cli/run-jobs,cli/run-claims,desk/databases}.test.ts',
+    'examples/src/jobs/**',
+    'tests/src/{sagas/firestore,servers/firestore-resilience}.test.ts',
+  ],
+  simulations: [
+    'tests/src/jobs/{interruptions,limits,recurring,schedules}.test.ts',
+    'tests/src/{order/streams,order/killers,outbox/starving,sagas/programs}.test.ts',
+    'tests/src/dedup/{inbox,row}-schedules.test.ts',
+    'tests/src/combinations/schedules.test.ts',
+  ],
+  conformance: ['tests/src/emulator/conformance/*/suite.test.ts'],
+  examples: [
+    'examples/src/{examples,first-project,code-blocks,clone,python,demo/cli,sagas/demo/cli,sagas/approval,recipes/recipes,testing/on-stack}.test.ts',
+  ],
+  processes: [
+    'bench/src/**',
+    'desk/src/local/stack.test.ts',
+    'emulator/src/official/**',
+    'emulator/src/commands/dev.test.ts',
+    'emulator/src/faults/same-seed.test.ts',
+    'emulator/src/stack/{cli,command,foreign*,later*,moved-*,real-time,toolkit-state}.test.ts',
+    'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',
+    'tests/src/{app,cli}/**',
+    'tests/src/order/batch-kills.test.ts',
+    'tests/src/policies/functions.test.ts',
+    'tests/src/desk/{overview,plans,hostile-text}.test.ts',
+    'tests/src/{credentials,cli,runner/cli,testing/on-stack,testing/replay,receive/pubsub-process}.test.ts',
+  ],
+};
+
+/** Returns undefined for a file that `npm test` runs. `file` is relative to the repository. */
+export const laneOf = (file: string): string | undefined =>
+  Object.keys(LANES).find((lane) => LANES[lane]?.some((pattern) => matchesGlob(file, pattern)));

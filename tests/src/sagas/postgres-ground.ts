@@ -1,0 +1,58 @@
+/** The ground of saga tests in a real Postgres, whose sagas have a time that a test moves. */
+import { systemClock } from '#shared/core/clock.ts';
+import type { PostgresTransaction } from '#shared/dedup/postgres-inbox/index.ts';
+import {
+  migrateSagas,
+  type PostgresSagas,
+  postgresSagas,
+  postgresStepRecords,
+  postgresTraces,
+} from '#shared/sagas/postgres/index.ts';
+import { stepRecordId } from '#shared/sagas/step-records.ts';
+import type { Ground } from '#shared/fixtures/saga-ground.ts';
+import { type OpenInbox, openInbox } from '../dedup/postgres-inbox.ts';
+import type { RunningPostgres } from '../servers/postgres-server.ts';
+
+export type PostgresGround = Ground<PostgresTransaction> & Readonly<{ own: OpenInbox; store: PostgresSagas }>;
+
+/** What the stores ask the time of. */
+const clockAhead = (
+  milliseconds: number,
+): string => `create or replace function sagas.saga_now_ms() returns bigint
+  language sql volatile as $$
+    select floor(extract(epoch from clock_timestamp()) * 1000)::bigint + ${Math.floor(milliseconds)}
+  $$`;
+
+/** A call is waited for: on a busy machine an answer is late although the server is there. */
+const PATIENT = { projectId: 'shop', callTimeout: '60s' } as const;
+
+export async function postgresGround(
+  config: RunningPostgres['config'],
+  close: () => Promise<void>,
+): Promise<PostgresGround> {
+  const own = await openInbox(config, close);
+  const { pool, store: inbox, get, set, read } = own;
+  await migrateSagas(pool);
+  const clock = systemClock();
+  let aheadMs = 0;
+  return {
+    own,
+    inbox,
+    store: postgresSagas(pool, PATIENT),
+    records: postgresStepRecords(pool, PATIENT),
+    traces: postgresTraces(pool, PATIENT),
+    clock,
+    now: () => clock.now() + aheadMs,
+    async pass(milliseconds) {
+      aheadMs += milliseconds;
+      await pool.query(clockAhead(aheadMs));
+    },
+    until: (done) => done,
+    get,
+    set,
+    read,
+    forget: async (ref) =>
+      void (await pool.query('delete from sagas.saga_step where id = $1', [stepRecordId(ref)])),
+    close: own.close,
+  };
+}

@@ -1,0 +1,28 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { startFirestore, until } from 'pubsub-guarantees-emulator';
+import { request } from '#shared/contracts/dedup/store.ts';
+import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
+import { GRPC_KEEPALIVE } from '#shared/google/grpc-keepalive.ts';
+import { clientOf } from './firestore-servers.ts';
+import { startSilenceableProxy } from './silenceable-proxy.ts';
+
+test('a Firestore client with the keepalive settings replaces a silent connection', async (t) => {
+  const server = await startFirestore({});
+  const proxy = await startSilenceableProxy(t, Number(server.address.split(':')[1]));
+  const shortened = Object.fromEntries(Object.keys(GRPC_KEEPALIVE).map((name) => [name, 500]));
+  const firestore = clientOf(`127.0.0.1:${proxy.port}`, shortened);
+  const claims = firestoreClaims(firestore, { callTimeout: '60s' });
+  const canClaim = (): Promise<boolean> => claims.claim(request()).then(Boolean, () => false);
+  // Runs after the proxy has closed its sockets, which the server would otherwise wait for.
+  t.after(async () => {
+    await firestore.terminate();
+    await server.close();
+  });
+  await until(canClaim, 'the first claim succeeds');
+  const opened = proxy.connections();
+  proxy.silence();
+  proxy.recover();
+  await until(canClaim, 'a claim succeeds again');
+  assert.ok(proxy.connections() > opened);
+});

@@ -1,0 +1,72 @@
+/** Messages that share a Publish request keep their own traces and metrics. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { silent } from '#shared/core/log.ts';
+import type { OutgoingMessage } from '#shared/core/message.ts';
+import { guarded } from '#shared/guarded.ts';
+import { orderedDelivery } from '#shared/order/in-order.ts';
+import { memoryStreams } from '#shared/order/memory.ts';
+import { batchForwarding } from '#shared/publish/deferred.ts';
+import { forward } from '#shared/publish/forward.ts';
+import { deliver } from '#shared/receive/index.ts';
+import { virtualClock } from '#shared/testing/virtual-clock.ts';
+import { registerSdk } from './sdk.ts';
+
+const traceOf = (number: number): string => String(number).repeat(32);
+
+test('delivered and held messages of one request each have a send span in their own trace', async (t) => {
+  const sdk = registerSdk();
+  t.after(sdk.close);
+  const clock = virtualClock();
+  const requests: (readonly OutgoingMessage[])[] = [];
+  const { publisher, allow } = batchForwarding(
+    {
+      publish: async () => assert.fail('a message was published alone'),
+      async publishBatch(messages) {
+        requests.push(messages);
+        return messages.map(() => 'id');
+      },
+    },
+    'target',
+  );
+  const streams = orderedDelivery(memoryStreams({ clock }), { clock });
+  const inOrder: typeof streams.middleware = (next) => streams.middleware(allow(next));
+  const handler = guarded(forward('target'), { publisher, deadLetterTopic: 'dead-letters', inOrder });
+  const send = (number: number) => {
+    const traceparent = `00-${traceOf(number)}-${'b'.repeat(16)}-01`;
+    const attributes = { sequenceKey: 'k', sequence: String(number), traceparent };
+    const message = {
+      id: `m${number}`,
+      data: Buffer.from('x'),
+      attributes,
+      publishTime: new Date(clock.now()),
+    };
+    return deliver(handler, message, {
+      consumer: 'c',
+      source: 'in',
+      clock,
+      log: silent,
+      handlerTimeout: '60s',
+    });
+  };
+  await clock.until(send(3));
+  await clock.until(Promise.all([send(1), send(2)]));
+
+  const spans = sdk
+    .spans()
+    .filter(({ name }) => name === 'send target')
+    .map((span) => span.spanContext());
+  assert.deepEqual(
+    spans.map(({ traceId }) => traceId),
+    [1, 2, 3].map(traceOf),
+  );
+  assert.deepEqual(
+    requests.map((messages) => messages.map(({ attributes }) => attributes['traceparent'])),
+    [spans.map(({ traceId, spanId }) => `00-${traceId}-${spanId}-01`)],
+  );
+  const durations = await sdk.points('messaging.process.duration');
+  assert.deepEqual(
+    durations.map(({ value }) => value),
+    [3],
+  );
+});

@@ -1,0 +1,138 @@
+/**
+ * Each mutant of the four simulations is caught by the test kit in the case that is named here, or `MISSED` says
+ * why not. The deep suite lets the search find a case by itself.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseCase } from '#shared/testing/explore/case-name.ts';
+import { replay, search } from '#shared/testing/explore/search.ts';
+import { CAPABILITIES } from './mutants.ts';
+
+/** The promise that breaks, and a case in which it does. */
+const CAUGHT: Readonly<Record<string, readonly [promise: string, name: string]>> = {
+  'mark first': ['what is recorded as done does not run again', 'none'],
+  'mark last': ['two processes never hold the lease of one message', 'card.charge#1=duplicate'],
+  'no owner check': [
+    'two processes never hold the lease of one message',
+    'once/renew#1=stall,once/renew#1@2=duplicate',
+  ],
+  'ack while in progress': ['nothing is lost', 'once/claim#1=duplicate'],
+  'one lifetime for both states, the longer': [
+    'everything ends within an hour',
+    'card.charge#1=crash-before',
+  ],
+  'one lifetime for both states, the shorter': [
+    'what is recorded as done does not run again',
+    'ack#1=crash-before,once/claim#1@2=crash-after',
+  ],
+  'a renewal that confirms itself': [
+    'two processes never hold the lease of one message',
+    'once/claim#1=duplicate',
+  ],
+  'release after a completion of unknown outcome': [
+    'what is recorded as done does not run again',
+    'once/complete#1=lost-reply,once/release#1=crash-after',
+  ],
+  blindLook: ['everything ends within an hour', 'order/commit#2=crash-before'],
+  blindRelease: ['everything ends within an hour', 'card.charge#1@3=lost-reply'],
+  leaseWithoutVisit: ['everything ends within an hour', 'ack#1@2=crash-before'],
+  twoCommits: ['everything ends within an hour', 'order/read#2=crash-before'],
+  unconditional: ['everything ends within an hour', 'card.charge#1@3=duplicate'],
+  uncountedHold: ['everything ends within an hour', 'order/commit#2=crash-before'],
+  unseen: ['everything ends within an hour', 'order/commit#2=crash-before'],
+  'row leases in the relay': [
+    'first deliveries of a stream are in order',
+    'outbox/claim#1@relay1=lost-reply',
+  ],
+  'cursor by last seen': ['everything ends within an hour', 'outbox/after#1=crash-before'],
+  'second publish outstanding on a key': [
+    'first deliveries of a stream are in order',
+    'outbox/after#1=crash-before,publish#1@relay2=late',
+  ],
+  'rows of a batch concurrently': [
+    'first deliveries of a stream are in order',
+    'outbox/after#1=crash-before,publish#1@relay2=late',
+  ],
+  'fast path without the key’s lease': ['first deliveries of a stream are in order', 'outbox/after#1=error'],
+  'an unknown publish counts': ['first deliveries of a stream are in order', 'publish#1=error'],
+  'rows parked without their stream': [
+    'everything ends within an hour',
+    'outbox/after#1=crash-before,publish#2@relay2=stall',
+  ],
+  'an ID for each run of a transaction': [
+    'a repeat carries the dedupId of the first time',
+    'outbox/commit#1@2=crash-before',
+  ],
+  'a name without the due time (and without the generation, which implies it)': [
+    'the last one comes in time',
+    'none',
+  ],
+  'a name without the due time, where generations restart': ['the last one comes in time', 'none'],
+  'a generation that restarts at 1': ['the last one comes in time', 'none'],
+  'a check of the generation outside the transaction': ['nothing is lost', 'ledger/change#1=duplicate'],
+  'the last writer by arrival': ['nothing is lost', 'ledger/change#1=crash-before'],
+};
+
+const isDeep = Number(process.env['TEST_SCHEDULES'] ?? 0) >= 3_000;
+
+// Planted faults need no stack traces.
+Error.stackTraceLimit = 0;
+// Before the first test: from then on node:test follows every promise, which takes longer than the searches.
+const searches = new Map<object, Promise<unknown>>();
+for (const { asBuilt, mutants } of Object.values(CAPABILITIES)) {
+  const caught = mutants
+    .filter(({ name }) => isDeep && name in CAUGHT)
+    .map(({ level }) => [level, 20_000] as const);
+  for (const [level, runs] of [[asBuilt, isDeep ? 2_000 : 20] as const, ...caught]) {
+    const searched = search(level, { depth: 2, runs, seed: 1 });
+    searches.set(level, searched);
+    await Promise.allSettled([searched]);
+  }
+}
+
+for (const [capability, { asBuilt, mutants }] of Object.entries(CAPABILITIES)) {
+  for (const { name, level } of mutants) {
+    const [promise, caseName] = CAUGHT[name] ?? [];
+    if (caseName === undefined) continue;
+    test(`${capability}: "${name}" breaks "${promise}" in ${caseName}, and the library does not`, async () => {
+      const faults = parseCase('case', caseName);
+      const { failure } = await replay(level, faults);
+      assert.equal(failure?.invariant, promise, failure?.message);
+      assert.ifError((await replay(asBuilt, faults)).failure);
+      if (isDeep) await assert.rejects(async () => searches.get(level), { code: 'INVARIANT_BROKEN' });
+    });
+  }
+  test(`${capability}: the library passes the search`, async () => {
+    assert.ok(await searches.get(asBuilt));
+  });
+}
+
+test('a takeover in the instant at which a stall ends does not count as two leases', async () => {
+  const faults = parseCase('case', 'order/read#1=stall,card.charge#1@3=stall');
+  assert.ifError((await replay(CAPABILITIES['inOrder']!.asBuilt, faults)).failure);
+});
+
+/** The mutants that the kit misses, by the condition that its runs never create. */
+const MISSED: Readonly<Record<string, readonly string[]>> = {
+  'a slow reply while the process keeps running': ['heartbeat racing complete'],
+  'an operator who retries a dead letter': ['complete on deadLetter'],
+  'a store outage that outlasts the commit retries': ['ackWithoutCommit'],
+  'many consecutive failures': ['countsElsewhere', 'suspectsAreForgotten', 'withoutRuleOfFailedNumbers'],
+  'two different messages with one sequence number': ['noIdentity'],
+  'the fastHold option': [
+    'holdWithoutRead',
+    'holdWithoutVisit',
+    'leftoverStaysCounted',
+    'rejectedHoldIgnored',
+    'unmarkedHold',
+  ],
+  'a row that no relay reaches for five minutes': ['the bound is the lag before now'],
+  'a process with a wrong clock': ['rows stamped by the worker’s clock'],
+  'a queue that loses a task': ['a name without the attempt'],
+};
+
+test('every mutant is either caught or listed as missed', () => {
+  const names = Object.values(CAPABILITIES).flatMap(({ mutants }) => mutants.map(({ name }) => name));
+  const missed = names.filter((name) => !(name in CAUGHT));
+  assert.deepEqual(missed.toSorted(), Object.values(MISSED).flat().toSorted());
+});
