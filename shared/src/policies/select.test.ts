@@ -24,7 +24,7 @@ const read = (selector: Selector, body: string): string => {
   return readSelector(parseSelector('key', selector), message);
 };
 
-test('a selector reads attributes, JSON Pointers and functions, and numbers keep their digits', () => {
+test("a selector reads from an attribute, a JSON Pointer or a function, and keeps a number's exact digits", () => {
   const cases: readonly (readonly [Selector, string, string])[] = [
     ['attribute:a', 'not JSON', 'x'],
     ['body:', '"whole"', 'whole'],
@@ -50,7 +50,7 @@ test('different lists never give the same composite key', () => {
   assert.equal(new Set(pairs.map((pair) => read(['body:/0', 'body:/1'], pair))).size, pairs.length);
 });
 
-test('an unusable body is a dead letter that names the selector and keeps the data', async () => {
+test('a message whose body fails a selector is dead-lettered unchanged, with the selector in the error', async () => {
   const cases: readonly (readonly [Selectors, string | Buffer, RegExp])[] = [
     [{ dedupId: 'body:/id' }, '<secret/>', /select.dedupId \(body:\/id\).*not JSON/],
     [{ dedupId: 'body:/id' }, Buffer.from([0x22, 0xff, 0x22]), /body:\/id.*not JSON in UTF-8/],
@@ -77,7 +77,7 @@ test('an unusable body is a dead letter that names the selector and keeps the da
   }
 });
 
-test('a selected ID wins over the attribute, and the data is forwarded byte for byte', async () => {
+test('a selected dedupId overrides the attribute, and the data is forwarded unchanged', async () => {
   const { send, published } = policyConsumer(
     ({ clock }) => ({
       select: select({ dedupId: 'body:/id' }),
@@ -97,7 +97,7 @@ test('a selected ID wins over the attribute, and the data is forwarded byte for 
   );
 });
 
-test('selectors order a stream, also if the publisher sets only half of the attributes', async () => {
+test('a selected sequenceKey orders messages whose publisher sets only the sequence attribute', async () => {
   const { send, runs } = policyConsumer(({ clock }) => ({
     select: select({ sequenceKey: ['body:/0', 'body:/1'] }),
     inOrder: orderedDelivery(memoryStreams({ clock }), { clock }).middleware,
@@ -122,7 +122,7 @@ test('only the return subscription skips the delay selector', async () => {
   assert.equal(await send('{"in":"5m"}', { attributes, subscription: RETURN }), 'handled');
 });
 
-test('with "continue", a message runs without its missing values and without half a position', async () => {
+test('onMissing "continue" handles a message with missing values or an incomplete stream position', async () => {
   const selectors = { dedupId: 'body:/id', sequence: 'body:/n', sequenceKey: 'body:/key' };
   const { send, published } = policyConsumer(
     () => ({ select: select(selectors, { onMissing: 'continue' }) }),

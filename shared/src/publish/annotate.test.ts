@@ -8,13 +8,13 @@ const many = (count: number): Attributes =>
   Object.fromEntries(Array.from({ length: count }, (_, n) => [`k${n}`, 'v']));
 const OURS = [{ first: '1' }, { pair: '2', ofTwo: '2' }, { third: '3' }];
 
-test('writes all annotations where there is room, and drops none', () => {
+test('annotate adds every annotation if all of them fit', () => {
   const { message: annotated, dropped } = annotate(message({ own: 'x' }), OURS);
   assert.deepEqual(annotated.attributes, { own: 'x', first: '1', pair: '2', ofTwo: '2', third: '3' });
   assert.deepEqual(dropped, []);
 });
 
-test('drops from the least needed on, a pair as a whole, and never what the publisher wrote', () => {
+test("annotate drops the least important annotation groups first and keeps the publisher's attributes", () => {
   const kept = (count: number) => {
     const { message: annotated, dropped } = annotate(message(many(count)), OURS);
     assert.equal(Object.keys(annotated.attributes).filter((key) => key.startsWith('k')).length, count);
@@ -26,7 +26,7 @@ test('drops from the least needed on, a pair as a whole, and never what the publ
   assert.deepEqual(kept(LIMITS.attributes), [0, ['first', 'pair', 'ofTwo', 'third']]);
 });
 
-test('counts bytes too, and leaves a message that is too large by itself to the check before the publish', () => {
+test('annotate drops annotations that exceed the byte limit and returns an oversized message unchanged', () => {
   const own = message({ own: 'x' });
   const room = messageBytes(own);
   assert.deepEqual(annotate(own, OURS, room + 'first1'.length).dropped, ['pair', 'ofTwo', 'third']);
@@ -36,7 +36,7 @@ test('counts bytes too, and leaves a message that is too large by itself to the 
   });
 });
 
-test('an annotation replaces what the message carries under its name, and an empty one is nothing', () => {
+test('annotate overwrites an existing attribute of the same name and ignores an empty annotation', () => {
   const { message: annotated, dropped } = annotate(message({ first: 'old' }), [{}, { first: 'new' }]);
   assert.deepEqual(annotated.attributes, { first: 'new' });
   assert.deepEqual(dropped, []);

@@ -20,7 +20,7 @@ const out = (text: string, orderingKey?: string, topic = 't'): OutgoingMessage =
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const refused = new PermanentError(REFUSED, 'refused');
 
-/** A server whose answers the test gives. */
+/** Creates a batcher with a fake server. The test resolves or rejects each request. */
 function setUp(parts: Partial<BatchingOptions> = {}) {
   const clock = virtualClock();
   const requests: Request[] = [];
@@ -45,7 +45,7 @@ function setUp(parts: Partial<BatchingOptions> = {}) {
   return { clock, requests, batches, publish, sent };
 }
 
-test('messages that come together go together, after the delay', async () => {
+test('messages published within the batch delay are sent in one request', async () => {
   const { clock, requests, publish, sent } = setUp();
   const answers = [publish('a'), publish('b')];
   await clock.advance(4);
@@ -57,7 +57,7 @@ test('messages that come together go together, after the delay', async () => {
   assert.equal(clock.pending(), 0);
 });
 
-test('a full request goes at once, by number and by bytes', async () => {
+test('a batch is sent immediately when it reaches maxMessages or maxBytes', async () => {
   const { publish, sent } = setUp();
   for (const text of ['a', 'b', 'c', 'd']) void publish(text);
   assert.deepEqual(sent(), ['a b c']);
@@ -69,7 +69,7 @@ test('a full request goes at once, by number and by bytes', async () => {
   assert.equal(large.sent()[2], 'z'.repeat(1_000));
 });
 
-test('topics and ordering keys never share a request', async () => {
+test('messages with different topics or ordering keys are sent in separate requests', async () => {
   const { clock, publish, sent } = setUp();
   void publish('a');
   void publish('b', 'k1');
@@ -79,7 +79,7 @@ test('topics and ordering keys never share a request', async () => {
   assert.deepEqual(sent(), ['a', 'b', 'c', 'd']);
 });
 
-test('messages of one ordering key wait for the request before them; others do not', async () => {
+test('a message waits for the request in flight only if it has the same ordering key', async () => {
   const { clock, requests, publish, sent } = setUp();
   void publish('1', 'k');
   await clock.advance(5);
@@ -94,7 +94,7 @@ test('messages of one ordering key wait for the request before them; others do n
   assert.equal(await second, 'id-2');
 });
 
-test('a request of one ordering key never grows beyond its limits while another is on its way', async () => {
+test('messages queued during a request for their ordering key are sent in batches of at most maxMessages', async () => {
   const { clock, requests, publish, sent } = setUp();
   void publish('1', 'k');
   await clock.advance(5);
@@ -103,7 +103,7 @@ test('a request of one ordering key never grows beyond its limits while another 
   assert.deepEqual(sent(), ['1', '2 3 4']);
 });
 
-test('after a failure what waits behind it under its key is rejected, and the key is free at once', async () => {
+test('a failed request rejects the queued messages of its ordering key, and later publishes succeed', async () => {
   const { clock, requests, publish, sent } = setUp();
   const first = publish('1', 'k');
   await clock.advance(5);
@@ -123,7 +123,7 @@ test('after a failure what waits behind it under its key is rejected, and the ke
   assert.equal(await third, 'id-3');
 });
 
-test('a message is not refused for the fault of another in its request', async () => {
+test('a batch with an invalid message is resent one message at a time, so only that message fails', async () => {
   for (const key of [undefined, 'k']) {
     const { clock, requests, publish, sent } = setUp();
     const answers = [publish('a', key), publish('bad', key), publish('c', key)];
@@ -140,7 +140,7 @@ test('a message is not refused for the fault of another in its request', async (
   }
 });
 
-test('one by one, a failure stops what is behind it too', async () => {
+test('a transient failure while resending messages individually rejects the remaining messages', async () => {
   const { clock, requests, publish, sent } = setUp();
   const answers = [publish('a', 'k'), publish('b', 'k'), publish('c', 'k')];
   await clock.advance(5);
@@ -154,7 +154,7 @@ test('one by one, a failure stops what is behind it too', async () => {
   assert.deepEqual(sent(), ['a b c', 'a']);
 });
 
-test('what concerns the topic is not tried one by one', async () => {
+test('a batch that fails with TOPIC_NOT_FOUND is not resent one message at a time', async () => {
   const { clock, requests, publish, sent } = setUp();
   const answers = [publish('a'), publish('b')];
   await clock.advance(5);
@@ -163,7 +163,7 @@ test('what concerns the topic is not tried one by one', async () => {
   assert.equal(sent().length, 1);
 });
 
-test('a publish is answered in time even if the server never answers', async () => {
+test('a publish rejects with PUBLISH_TIMEOUT if the server never responds', async () => {
   const { clock, requests, publish } = setUp();
   const first = publish('1', 'k');
   const second = publish('2', 'other');
@@ -174,7 +174,7 @@ test('a publish is answered in time even if the server never answers', async () 
   await requests[0]?.succeed();
 });
 
-test('what has been answered is not sent any more', async () => {
+test('a queued message is never sent after its publish has been rejected', async () => {
   const { clock, requests, publish, sent } = setUp();
   void publish('1', 'k');
   await clock.advance(5);
@@ -191,7 +191,7 @@ test('what has been answered is not sent any more', async () => {
   assert.equal(await third, 'id-3');
 });
 
-test('an answer without an ID confirms nothing', async () => {
+test('a publish rejects with PUBLISH_UNCONFIRMED if the response has no ID for its message', async () => {
   const { clock, requests, publish } = setUp();
   const answers = [publish('a'), publish('b'), publish('c')];
   await clock.advance(5);
@@ -200,7 +200,7 @@ test('an answer without an ID confirms nothing', async () => {
   for (const answer of answers.slice(1)) await assert.rejects(answer, { code: 'PUBLISH_UNCONFIRMED' });
 });
 
-test('B52: idle() waits for every publish, also those that fail', async () => {
+test('B52: idle() waits for every publish, including publishes that fail', async () => {
   const { clock, requests, publish, batches } = setUp();
   void publish('a');
   void publish('b', 'k');
@@ -214,7 +214,7 @@ test('B52: idle() waits for every publish, also those that fail', async () => {
   await batches.idle();
 });
 
-test('an ordering key that looks like a part of a name is still its own lane', async () => {
+test('topics and ordering keys that contain a slash are not merged into one batch', async () => {
   const { clock, publish, sent } = setUp();
   void publish('1', 'k', 't/x');
   void publish('2', 'x/k', 't');

@@ -24,7 +24,7 @@ const attributeOf = (parts: MessageParts, name: string): string | undefined =>
 const many = (count: number): Attributes =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`k${index}`, 'v']));
 
-test('text is sent as UTF-8, bytes as they are', () => {
+test('outgoing encodes a string as UTF-8 and leaves bytes unchanged', () => {
   assert.deepEqual(compose({ data: 'Łódź' }), {
     topic: 't',
     data: Buffer.from('Łódź', 'utf8'),
@@ -35,14 +35,14 @@ test('text is sent as UTF-8, bytes as they are', () => {
   assert.deepEqual(compose({ data: new Uint8Array([1]) }).data, new Uint8Array([1]));
 });
 
-test('B50: refuses data that is neither, and says what to do with an object', () => {
+test('B50: outgoing rejects data that is not bytes or a well-formed string', () => {
   refuses({ data: { a: 1 } }, /^data is of type object\. Expected: .*JSON.stringify/);
   refuses({ data: 7 }, /^data is of type number/);
   refuses({ data: null }, /^data is of type null/);
   refuses({ data: '\ud800' }, /^data is a string with half a surrogate pair/);
 });
 
-test('B50: refuses attributes that are not text, and an empty message', () => {
+test('B50: outgoing rejects non-string attributes and an empty message', () => {
   refuses({ attributes: { n: 1 } }, /"n" is of type number/);
   refuses({ attributes: { n: undefined } }, /"n" is of type undefined/);
   refuses({ attributes: { '': 'x' } }, /empty key/);
@@ -53,11 +53,11 @@ test('B50: refuses attributes that are not text, and an empty message', () => {
   assert.equal(compose({ attributes: { type: 'ping' } }).data.length, 0);
 });
 
-test('B01: refuses reserved keys, naming the key', () => {
+test('B01: outgoing rejects a reserved attribute key and names it in the error', () => {
   refuses({ attributes: { GoogFoo: 'x' } }, /"GoogFoo" begins with "goog"/);
 });
 
-test('ignores what is undefined, and an empty ordering key', () => {
+test('outgoing ignores undefined fields and an empty ordering key', () => {
   const parts: MessageParts = {
     data: 'x',
     attributes: undefined,
@@ -76,7 +76,7 @@ test('ignores what is undefined, and an empty ordering key', () => {
   assert.equal(compose({ data: 'x', orderingKey: 'k1' }).orderingKey, 'k1');
 });
 
-test('B41: a delay becomes whole seconds, rounded up', () => {
+test('B41: outgoing rounds a delay up to whole seconds', () => {
   const delays: [MessageParts['delay'], string][] = [
     ['15m', '900'],
     ['1500ms', '2'],
@@ -92,7 +92,7 @@ test('B41: a delay becomes whole seconds, rounded up', () => {
     assert.equal(attributeOf({ delay }, 'delay'), seconds, String(delay));
 });
 
-test('B41: refuses every other delay', () => {
+test('B41: outgoing rejects a malformed, negative or too long delay', () => {
   for (const delay of [
     '60',
     '-1s',
@@ -114,7 +114,7 @@ test('B41: refuses every other delay', () => {
   }
 });
 
-test('B41: a due time is a Date or RFC 3339 with a zone, at most ten years ahead', () => {
+test('B41: deliverAt must be a Date or an RFC 3339 time with a zone, at most ten years ahead', () => {
   assert.equal(attributeOf({ deliverAt: new Date(NOW + 1_500) }, 'deliverAt'), '2026-01-02T00:00:01.500Z');
   assert.equal(
     attributeOf({ deliverAt: '2026-03-29T02:30:00+01:00' }, 'deliverAt'),
@@ -128,7 +128,7 @@ test('B41: a due time is a Date or RFC 3339 with a zone, at most ten years ahead
   refuses({ deliverAt: 1_774_661_400_000 }, /deliverAt/);
 });
 
-test('every option stands for its attribute', () => {
+test('outgoing writes dedupId and the sequence options as attributes', () => {
   const composed = compose({ data: 'x', dedupId: 'd', sequence: 7, sequenceKey: 's', sequenceEpoch: 'e' });
   assert.deepEqual(composed.attributes, {
     dedupId: 'd',
@@ -138,7 +138,7 @@ test('every option stands for its attribute', () => {
   });
 });
 
-test('B29: the contract is checked as a whole before anything leaves', () => {
+test('B29: outgoing rejects invalid delivery options and invalid combinations of them', () => {
   refuses({ sequence: 1 }, /a sequenceKey attribute or an ordering key/);
   refuses({ sequence: 0, sequenceKey: 'k' }, /Attribute sequence is "0"/);
   refuses({ sequence: 1.5, sequenceKey: 'k' }, /Attribute sequence is "1.5"/);
@@ -152,27 +152,27 @@ test('B29: the contract is checked as a whole before anything leaves', () => {
   refuses({ attributes: { delay: '60' }, delay: '60s' }, /^delay is given twice/);
 });
 
-test('leaves room for the attributes that the toolkit adds on the way', () => {
+test("outgoing reserves attribute slots and bytes for the toolkit's own attributes", () => {
   assert.equal(Object.keys(compose({ data: 'x', attributes: many(94) }).attributes).length, 94);
   refuses({ attributes: many(95) }, /^The number of attributes is 95\. Expected: at most 94/);
-  // A dedupId of one's own needs no room any more.
+  // The caller's dedupId uses one of the reserved attribute slots.
   assert.equal(Object.keys(compose({ data: 'x', attributes: many(94), dedupId: 'd' }).attributes).length, 95);
   compose({ data: Buffer.alloc(9_997_952) });
   refuses({ data: Buffer.alloc(9_997_953) }, /9997953 bytes\. The limit is 9997952 bytes/);
   assert.throws(() => compose({ data: Buffer.alloc(8_000) }, 10_000), /The limit is 7952 bytes/);
 });
 
-test('a limit that leaves no room beside what the toolkit adds is refused', () => {
+test('outgoing rejects a maxBytes that does not exceed the 2,048 reserved bytes', () => {
   assert.throws(() => compose({ data: 'x' }, 2_048), refusal('maxBytes', /an integer of 2049 or more\.$/));
 });
 
-test('B10: the caller’s attributes are not written to', () => {
+test('B10: outgoing does not modify the caller’s attributes object', () => {
   const attributes = Object.freeze({ a: 'b' });
   assert.deepEqual(compose({ data: 'x', attributes, dedupId: 'd' }).attributes, { a: 'b', dedupId: 'd' });
   assert.deepEqual(attributes, { a: 'b' });
 });
 
-test('what is not a message field is refused, not left out', () => {
+test('outgoing rejects unknown fields and arguments of the wrong type', () => {
   for (const nothing of [undefined, null, 'text', 7, []]) {
     assert.throws(() => compose(nothing as unknown as MessageParts), {
       name: 'PermanentError',
@@ -187,7 +187,7 @@ test('what is not a message field is refused, not left out', () => {
   refuses({ delay: 1n }, /^delay is 1n\. Expected: /);
 });
 
-test('a schedule key and a cancel leave as attributes, checked together', () => {
+test('outgoing validates scheduleKey and cancel, and writes them as attributes', () => {
   const replaced = outgoing('t', { data: 'x', scheduleKey: 'k', delay: '15m' });
   assert.deepEqual(replaced.attributes, { scheduleKey: 'k', delay: '900' });
   const cancelled = outgoing('t', { scheduleKey: 'k', cancel: true });

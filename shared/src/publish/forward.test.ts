@@ -45,7 +45,7 @@ const warnings = (): { log: Log; lines: string[] } => {
   };
 };
 
-test('B25: sends the data on as it is, with what names the message', async () => {
+test('B25: forward keeps the data unchanged and adds dedupId and originPublishTime', async () => {
   const outgoing = await forwarded(message({ name: 'Łódź 日本 🚀' }));
   assert.equal(Buffer.from(outgoing.data).toString('base64'), 'AP/+gMMo');
   assert.deepEqual(outgoing, {
@@ -55,12 +55,12 @@ test('B25: sends the data on as it is, with what names the message', async () =>
   });
 });
 
-test('how often a message was rescheduled goes no further', async () => {
+test('forward removes the retryAttempt attribute', async () => {
   const { attributes } = await forwarded(message({ retryAttempt: '3', tenant: 'a' }));
   assert.deepEqual(Object.keys(attributes).sort(), ['dedupId', 'originPublishTime', 'tenant']);
 });
 
-test('B10: the publisher’s own dedupId wins, and the time of a first hop stays', async () => {
+test('B10: forward keeps an existing dedupId and a valid originPublishTime', async () => {
   const first = await forwarded(message({ dedupId: 'mine' }));
   assert.equal(first.attributes['dedupId'], 'mine');
   const second = await forwarded(message(first.attributes, { id: '77', publishTime: new Date(0) }));
@@ -69,13 +69,13 @@ test('B10: the publisher’s own dedupId wins, and the time of a first hop stays
   assert.equal(unreadable.attributes['originPublishTime'], TIME);
 });
 
-test('B08: equal message IDs of two sources stay apart', async () => {
+test('B08: equal message IDs from two sources get different dedupIds', async () => {
   const a = await forwarded(message(), { source: 'a' });
   const b = await forwarded(message(), { source: 'b' });
   assert.deepEqual([a.attributes['dedupId'], b.attributes['dedupId']], ['a/42', 'b/42']);
 });
 
-test('B01: keys that begin with goog, and the empty key, are left out', async () => {
+test('B01: forward removes attributes whose key is empty or begins with "goog"', async () => {
   const outgoing = await forwarded(
     message({
       tenant: 'a',
@@ -96,25 +96,25 @@ test('B01: keys that begin with goog, and the empty key, are left out', async ()
   ]);
 });
 
-test('B01: reserved keys do not count toward the hundred', async () => {
+test('B01: reserved keys do not count toward the limit of 100 attributes', async () => {
   const outgoing = await forwarded(message({ ...many(98), googclient_deliveryattempt: '3', GoogFoo: 'x' }));
   assert.equal(Object.keys(outgoing.attributes).length, 100);
   assert.equal(outgoing.attributes['dedupId'], `${SOURCE}/42`);
 });
 
-test('B56: the received message is not changed', async () => {
+test('B56: forward does not modify the received message', async () => {
   const received = message({ tenant: 'a', googclient_traceparent: '00' });
   const before = structuredClone({ ...received.attributes });
   await forwarded(received);
   assert.deepEqual(received.attributes, before);
 });
 
-test('B29: the ordering key goes along, and an empty one is none', async () => {
+test("B29: forward keeps a message's ordering key and adds none to a message without a key", async () => {
   assert.equal((await forwarded(message({}, { orderingKey: 'k1' }))).orderingKey, 'k1');
   assert.ok(!('orderingKey' in (await forwarded(message()))));
 });
 
-test('behind in-order a message gets its stream as ordering key, and the fencing token', async () => {
+test('forward gives an ordered message the fencing token, and its sequenceKey as the default ordering key', async () => {
   const stream = { sequence: '7', sequenceKey: 's1' };
   const outgoing = await forwarded(message(stream), { fencingToken: '99' });
   assert.equal(outgoing.orderingKey, 's1');
@@ -126,19 +126,19 @@ test('behind in-order a message gets its stream as ordering key, and the fencing
   assert.ok(!('fencingToken' in (await forwarded(message(), { fencingToken: '99' })).attributes));
 });
 
-test('options that are applied elsewhere are not removed here', async () => {
+test('forward keeps the delay and deliverAt attributes', async () => {
   const { attributes } = await forwarded(message({ delay: '60' }));
   assert.equal(attributes['delay'], '60');
   const dated = await forwarded(message({ deliverAt: '2030-01-31T08:00:00Z' }));
   assert.equal(dated.attributes['deliverAt'], '2030-01-31T08:00:00Z');
 });
 
-test('B02: a message of attributes alone stays one', async () => {
+test('B02: forward accepts a message that has attributes but no data', async () => {
   const outgoing = await forwarded(message({ type: 'ping' }, { data: Buffer.alloc(0) }));
   assert.equal(outgoing.data.length, 0);
 });
 
-test('without room the toolkit’s own attributes are left out in their order, with a warning', async () => {
+test('forward drops the toolkit’s attributes in a fixed order and warns if they do not fit', async () => {
   const stream = { sequence: '1', sequenceKey: 's', deliveredAfter: '5' };
   const lost = async (count: number): Promise<string> => {
     const { log, lines } = warnings();
@@ -159,14 +159,14 @@ test('without room the toolkit’s own attributes are left out in their order, w
   assert.equal(await lost(100), 'originPublishTime deliveredAfter fencingToken dedupId');
 });
 
-test('a dedupId that the publisher wrote is never left out', async () => {
+test("forward never drops the publisher's dedupId to make a message fit", async () => {
   const outgoing = await forwarded(message({ ...many(99), dedupId: 'mine' }));
   assert.equal(outgoing.attributes['dedupId'], 'mine');
   assert.equal(Object.keys(outgoing.attributes).length, 100);
   await assert.rejects(forwarded(message({ dedupId: 'mine' }), {}, 15), { code: 'LIMIT_EXCEEDED' });
 });
 
-test('bytes are counted as well as attributes', async () => {
+test("forward omits the toolkit's attributes if they would exceed the byte limit", async () => {
   const full = await forwarded(message({ a: 'b' }, { data: Buffer.alloc(9_999_998) }));
   assert.deepEqual(full.attributes, { a: 'b' });
   const nearly = await forwarded(message({ a: 'b' }, { data: Buffer.alloc(9_999_950) }));
@@ -175,7 +175,7 @@ test('bytes are counted as well as attributes', async () => {
   assert.deepEqual(setting.attributes, { a: 'b' });
 });
 
-test('B27: what no topic would take is a permanent error before anything is published', async () => {
+test('B27: forward throws PermanentError for a message that is invalid or exceeds a Pub/Sub limit', async () => {
   const bad: [Message, RegExp][] = [
     [message({}, { data: Buffer.alloc(10_000_001) }), /10000001 bytes/],
     [message({ a: 'é'.repeat(513) }), /"a" has 1026 bytes/],
@@ -190,14 +190,14 @@ test('B27: what no topic would take is a permanent error before anything is publ
   await assert.rejects(forward('out')(message({ delay: 'soon' }), context()), { code: 'INVALID_ATTRIBUTE' });
 });
 
-test('a stream’s key that does not fit is left out: the message carries its sequence', async () => {
+test('forward omits the ordering key of an ordered message if the key would exceed the byte limit', async () => {
   const stream = { sequence: '1', sequenceKey: 's' };
   const outgoing = await forwarded(message(stream, { data: Buffer.alloc(9_999_979) }));
   assert.deepEqual(outgoing.attributes, stream);
   assert.ok(!('orderingKey' in outgoing));
 });
 
-test('a schedule key is refused and not passed on: no record of schedules is kept', async () => {
+test('forward rejects a message that has a scheduleKey with SCHEDULE_KEY_UNSUPPORTED', async () => {
   const scheduled: Attributes[] = [{ scheduleKey: 'a' }, { scheduleKey: 'a', cancel: 'true' }];
   for (const attributes of scheduled) {
     await assert.rejects(

@@ -1,6 +1,6 @@
 /**
- * Native ordering keys are healthy again by themselves: Google's own client refuses a key after a failure until a program
- * calls `resumePublishing`, and what is published meanwhile is lost or out of order.
+ * Tests that an ordering key recovers from a failed publish automatically. Google's client rejects the key until the
+ * program calls `resumePublishing`, and messages published in the meantime are lost or reordered.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -12,7 +12,7 @@ import { batching } from './batching.ts';
 
 type Fate = Readonly<{ afterMs: number; how: 'taken' | 'refused' | 'reply lost' | 'never answered' }>;
 
-/** A topic that remembers what it has taken, request by request, each with a fate of its key. */
+/** Creates a fake topic that records accepted messages. `fates` scripts the result of each request, by ordering key. */
 function setUp(fates: Readonly<Record<string, readonly Fate[]>>, timeoutMs = 60_000) {
   const clock = virtualClock();
   const taken: string[] = [];
@@ -43,7 +43,7 @@ function setUp(fates: Readonly<Record<string, readonly Fate[]>>, timeoutMs = 60_
 }
 const textOf = ({ data }: OutgoingMessage): string => Buffer.from(data).toString();
 
-test('a key that failed is free once what waited behind it is answered; later ones go after it', async () => {
+test('a failed publish rejects the queued messages of its ordering key, and the key is then usable again', async () => {
   const { clock, taken, send, mostOutstanding } = setUp({ a: [{ afterMs: 1_000, how: 'refused' }] });
   const statuses: string[] = [];
   const follow = (text: string): Promise<unknown> =>
@@ -62,7 +62,7 @@ test('a key that failed is free once what waited behind it is answered; later on
   assert.equal(mostOutstanding(), 1);
 });
 
-test('a caller that publishes again as soon as it is rejected keeps its order', async () => {
+test('messages of one failed batch stay in order if their callers retry immediately', async () => {
   const { clock, taken, send, mostOutstanding } = setUp({
     a: [
       { afterMs: 500, how: 'refused' },
@@ -74,7 +74,7 @@ test('a caller that publishes again as soon as it is rejected keeps its order', 
       try {
         return void (await send('a', text));
       } catch {
-        // Again.
+        // Retry.
       }
     }
     throw new Error(`${text} was never taken`);
@@ -84,7 +84,7 @@ test('a caller that publishes again as soon as it is rejected keeps its order', 
   assert.equal(mostOutstanding(), 1);
 });
 
-test('a caller that publishes again as soon as it is rejected keeps its order, also with others waiting behind it', async () => {
+test('messages queued after a failed request stay in order if their callers retry immediately', async () => {
   for (const how of ['refused', 'reply lost'] as const) {
     const { clock, taken, send, mostOutstanding } = setUp({ a: [{ afterMs: 500, how }] });
     const attempts = new Map<string, number>();
@@ -94,7 +94,7 @@ test('a caller that publishes again as soon as it is rejected keeps its order, a
         try {
           return void (await send('a', text));
         } catch {
-          // Again.
+          // Retry.
         }
       }
       throw new Error(`${text} was never taken`);
@@ -112,7 +112,7 @@ test('a caller that publishes again as soon as it is rejected keeps its order, a
   }
 });
 
-test('a key that fails, or whose server is silent, holds no other key', async () => {
+test('an ordering key whose request gets no response does not block other keys', async () => {
   const { clock, taken, send } = setUp({ a: [{ afterMs: 0, how: 'never answered' }] }, 20_000);
   const stuck = send('a', 'a1').catch(() => 'rejected');
   const behind = send('a', 'a2').catch(() => 'rejected');
@@ -124,7 +124,7 @@ test('a key that fails, or whose server is silent, holds no other key', async ()
   assert.deepEqual(taken.slice(-1), ['a3']);
 });
 
-test('after an unknown outcome nothing of the key goes before that publish is over', async () => {
+test('a message is not sent while an earlier publish with its ordering key has an unknown result', async () => {
   const { clock, taken, send } = setUp({ a: [{ afterMs: 5_000, how: 'reply lost' }] });
   const first = send('a', 'a1').catch(() => 'unknown');
   await clock.advance(1_000);
@@ -136,7 +136,7 @@ test('after an unknown outcome nothing of the key goes before that publish is ov
   assert.deepEqual(taken, ['a1', 'a1', 'a2']);
 });
 
-test('a publish that is answered late is over before what comes after its failure is sent', async () => {
+test('after a publish times out, later messages with its ordering key wait until its request ends', async () => {
   const { clock, taken, send, mostOutstanding } = setUp(
     {
       a: [

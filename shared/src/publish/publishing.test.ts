@@ -32,7 +32,7 @@ const run = (
   input = message,
 ): Promise<Outcome> => compose(handler, [publishing(publisher)])(input, context(parts));
 
-test('publishes in order, then answers without anything left to publish', async () => {
+test('publishing sends the returned messages in order and removes them from the outcome', async () => {
   const publisher = memoryPublisher();
   const outcome = await run(publisher, async () => ack('handled', [out('a'), out('b'), out('c')]));
   assert.deepEqual(outcome, { kind: 'ack', reason: 'handled' });
@@ -42,14 +42,14 @@ test('publishes in order, then answers without anything left to publish', async 
   );
 });
 
-test('other outcomes pass, and publish nothing', async () => {
+test('publishing passes on an outcome without messages and publishes nothing', async () => {
   const publisher = memoryPublisher();
   assert.deepEqual(await run(publisher, async () => ack('duplicate')), { kind: 'ack', reason: 'duplicate' });
   assert.equal((await run(publisher, async () => retry(new Error('x')))).kind, 'retry');
   assert.equal(publisher.published.length, 0);
 });
 
-test('B52: waits for every publish before it answers', async () => {
+test('B52: publishing returns the outcome only after the publish is confirmed', async () => {
   let confirm = (): void => {};
   const publisher: Publisher = { publish: () => new Promise((resolve) => (confirm = () => resolve('1'))) };
   let answered = false;
@@ -60,7 +60,7 @@ test('B52: waits for every publish before it answers', async () => {
   await answer;
 });
 
-test('a publish that may succeed later is a retry, and what follows is not published', async () => {
+test('a transient publish failure causes a retry and stops the remaining publishes', async () => {
   const publisher = memoryPublisher();
   publisher.failOn(2, 'refused');
   const outcome = await run(publisher, async () => ack('handled', [out('a'), out('b'), out('c')]));
@@ -68,12 +68,12 @@ test('a publish that may succeed later is a retry, and what follows is not publi
   assert.equal(publisher.published.length, 1);
 });
 
-test('a publish that can never succeed is a dead letter', async () => {
+test('a permanent publish failure causes a dead letter', async () => {
   const outcome = await run(memoryPublisher(), async () => ack('handled', [out('a', { goog: 'x' })]));
   assert.equal(outcome.kind, 'deadLetter');
 });
 
-test('B10: a rerun makes the same messages under the same names', async () => {
+test('B10: a rerun of the handler publishes its messages with the same dedupIds', async () => {
   const publisher = memoryPublisher();
   publisher.failOn(2, 'reply lost');
   const handler: Handler = async () => ack('handled', [out('a'), out('b')]);
@@ -86,7 +86,7 @@ test('B10: a rerun makes the same messages under the same names', async () => {
   assert.match(ids[0] ?? '', /^[A-Za-z0-9_-]{43}$/);
 });
 
-test('B08: names differ by consumer, source, input and position', async () => {
+test('B08: generated dedupIds differ by consumer, source, incoming message and position', async () => {
   const publisher = memoryPublisher();
   const handler: Handler = async () => ack('handled', [out('a'), out('a')]);
   const own = (dedupId: string): Message => ({ ...message, attributes: { dedupId } });
@@ -99,7 +99,7 @@ test('B08: names differ by consumer, source, input and position', async () => {
   assert.equal(new Set(publisher.published.map(({ attributes }) => attributes['dedupId'])).size, 12);
 });
 
-test('a dedupId counts for the input whatever message ID brings it', async () => {
+test('incoming messages with the same dedupId but different IDs produce the same outgoing dedupId', async () => {
   const publisher = memoryPublisher();
   const handler: Handler = async () => ack('handled', [out('a')]);
   for (const id of ['1', '2'])
@@ -108,7 +108,7 @@ test('a dedupId counts for the input whatever message ID brings it', async () =>
   assert.equal(first?.attributes['dedupId'], second?.attributes['dedupId']);
 });
 
-test('a name that the handler gave stays, and its objects are not written to', async () => {
+test("publishing keeps a dedupId set by the handler and does not modify the handler's messages", async () => {
   const publisher = memoryPublisher();
   const given = out('a', { dedupId: 'mine' });
   const plain = out('b');
@@ -117,7 +117,7 @@ test('a name that the handler gave stays, and its objects are not written to', a
   assert.deepEqual(plain.attributes, {});
 });
 
-test('without room the message goes unnamed, with a warning', async () => {
+test('a message with 100 attributes is published without a dedupId, and a warning is logged', async () => {
   const publisher = memoryPublisher();
   const lines: string[] = [];
   const log = { ...silent, warn: (text: string) => lines.push(text) };
@@ -127,7 +127,7 @@ test('without room the message goes unnamed, with a warning', async () => {
   assert.equal(lines.length, 1);
 });
 
-test('nothing is published once the lease is lost', async () => {
+test('publishing sends nothing after the lease is lost', async () => {
   const publisher = memoryPublisher();
   const controller = new AbortController();
   const lost = leaseLost('gone');
@@ -143,7 +143,7 @@ test('nothing is published once the lease is lost', async () => {
   assert.deepEqual(outcome, { kind: 'retry', error: lost });
 });
 
-test('an invalid message is a permanent error that names the field: another try would not help', async () => {
+test('an invalid outgoing message causes a dead letter whose error names the field', async () => {
   const bad: [unknown, RegExp][] = [
     [undefined, /The message is of type undefined/],
     [{ topic: 't', data: Buffer.from('x') }, /attributes is of type undefined/],

@@ -19,7 +19,7 @@ import { publishing } from './publishing.ts';
 import { schemaOf } from './schema.ts';
 
 const TOPIC = 'projects/p/topics/out';
-/** As Pub/Sub writes it. */
+/** The schema attributes that Pub/Sub writes. */
 const SERVICE = {
   googclient_schemaencoding: 'BINARY',
   googclient_schemaname: 'projects/p/schemas/orders',
@@ -62,14 +62,14 @@ const schemaIn = (attributes: Attributes = {}): Attributes =>
 const many = (count: number): Attributes =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`k${index}`, 'v']));
 
-test("the schema that Google's client reads of a message is the one that is read here", () => {
+test("schemaOf reads Pub/Sub's schema attributes and reports the same encoding as Google's client", () => {
   assert.equal(Schema.metadataFromMessage(SERVICE).encoding, schemaOf({ attributes: SERVICE })?.encoding);
   assert.deepEqual(schemaOf({ attributes: SERVICE }), SCHEMA);
   assert.equal(schemaOf({ attributes: { tenant: 'a' } }), undefined);
   assert.equal(schemaOf({ attributes: { sourceSchemaName: 'x' } }), undefined);
 });
 
-test('a forwarded message carries its schema under names that may be published', async () => {
+test("forward copies Pub/Sub's reserved schema attributes to sourceSchema attributes", async () => {
   const { run, target } = world();
   await run({ ...SERVICE, tenant: 'a' });
   const [out] = target.published;
@@ -77,7 +77,7 @@ test('a forwarded message carries its schema under names that may be published',
   assert.deepEqual(schemaOf(out!), SCHEMA);
 });
 
-test('forwarded again it keeps its schema, and the one of a later topic takes its place', async () => {
+test('a second forward keeps the sourceSchema attributes unless Pub/Sub wrote a newer schema', async () => {
   const { run, target } = world();
   await run({ ...OURS });
   await run({ ...OURS, ...SERVICE, googclient_schemarevisionid: 'newer' });
@@ -85,7 +85,7 @@ test('forwarded again it keeps its schema, and the one of a later topic takes it
   assert.deepEqual(schemaOf(target.published[1]!), { ...SCHEMA, revisionId: 'newer' });
 });
 
-test('the schema goes through a delay, a pause of a handler and a dead letter', async () => {
+test('the schema attributes are kept through a delay, a delayed retry and a dead letter', async () => {
   const { clock, run, target, dead } = world();
   await run({ ...SERVICE, delay: '60' });
   await clock.advance(61_000);
@@ -97,7 +97,7 @@ test('the schema goes through a delay, a pause of a handler and a dead letter', 
   assert.deepEqual(schemaOf(dead.published[0]!), SCHEMA);
 });
 
-test('without room the schema goes as a whole, before the identity, and nothing of the publisher’s', async () => {
+test('if attributes do not fit, forward drops all schema attributes together before it drops dedupId', async () => {
   const { run, target } = world();
   const kept = async (count: number): Promise<string> => {
     await run({ ...many(count), ...SERVICE });

@@ -5,14 +5,14 @@ import { untilStopped } from './until-stopped.ts';
 
 const message: OutgoingMessage = { topic: 'projects/p/topics/t', data: new Uint8Array(), attributes: {} };
 
-test('a confirmed message is confirmed, and a refused one refused', async () => {
+test('untilStopped passes on the result or error of the wrapped publisher', async () => {
   const { signal } = new AbortController();
   assert.equal(await untilStopped({ publish: async () => '7' }, signal).publish(message), '7');
   const refuses = untilStopped({ publish: async () => Promise.reject(new Error('no')) }, signal);
   await assert.rejects(refuses.publish(message), /no/);
 });
 
-test('a publish that is not confirmed when the process ends is rejected, and none begins after that', async () => {
+test('untilStopped rejects pending and new publishes with PUBLISH_STOPPED after the signal aborts', async () => {
   const end = new AbortController();
   let calls = 0;
   const publisher = untilStopped(

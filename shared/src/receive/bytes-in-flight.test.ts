@@ -18,7 +18,7 @@ const room = (limit: number, lines?: string[]) =>
     capability: 'delivery',
   });
 
-/** A request that holds what it could take until the test releases it. */
+/** Starts a request that tries to reserve each of `bytes` and holds its reservations until the test calls `end`. */
 function request(of: ReturnType<typeof room>, ...bytes: number[]) {
   let end = (): void => undefined;
   const held = new Promise<void>((resolve) => (end = resolve));
@@ -36,7 +36,7 @@ function request(of: ReturnType<typeof room>, ...bytes: number[]) {
   };
 }
 
-test('what fits is taken, what does not is refused, and what is done makes room', async () => {
+test('take returns false over the byte limit, and succeeds again after another request ends', async () => {
   const of = room(100);
   const [first, second] = [request(of, 60), request(of, 40)];
   assert.deepEqual([first.took, second.took, request(of, 1).took], [[true], [true], [false]]);
@@ -44,7 +44,7 @@ test('what fits is taken, what does not is refused, and what is done makes room'
   assert.deepEqual([request(of, 60).took, request(of, 1).took], [[true], [false]]);
 });
 
-test('one alone is taken whatever its size, in parts as well, and keeps the others out', async () => {
+test('the only active request may exceed the byte limit, and other requests are then rejected', async () => {
   const of = room(100);
   const large = request(of, 90, 90);
   assert.deepEqual([large.took, request(of, 1).took], [[true, true], [false]]);
@@ -52,7 +52,7 @@ test('one alone is taken whatever its size, in parts as well, and keeps the othe
   assert.deepEqual(request(of, 1).took, [true]);
 });
 
-test('one that is refused a second part keeps its first, and gives it back', async () => {
+test('a request whose second reservation is rejected releases its first reservation when it ends', async () => {
   const of = room(100);
   const other = request(of, 50);
   const parts = request(of, 40, 40);
@@ -62,7 +62,7 @@ test('one that is refused a second part keeps its first, and gives it back', asy
   await other.end();
 });
 
-test('work that fails gives back what it took', async () => {
+test('a request that throws releases its reserved bytes', async () => {
   const of = room(100);
   const failing = of.during(async () => {
     of.take(100);
@@ -73,7 +73,7 @@ test('work that fails gives back what it took', async () => {
   assert.deepEqual([whole.took, more.took], [[true], [false]]);
 });
 
-test('a burst of refusals is one line of the log, with the event that an alert waits for', () => {
+test('a burst of rejected requests logs a single memory_full line', () => {
   const lines: string[] = [];
   const of = room(10, lines);
   request(of, 10);
@@ -82,7 +82,7 @@ test('a burst of refusals is one line of the log, with the event that an alert w
   assert.match(lines[0] ?? '', /"event":"memory_full","bytes":10,"inFlightBytes":10,"acceptedBytes":10/);
 });
 
-test('a payload that does not fit is not loaded, and is asked for again later', async () => {
+test('payloadsThatFit rejects with MEMORY_FULL until the payload fits in the byte limit', async () => {
   const payloads = memoryPayloads({ clock: virtualClock() });
   const ref = await payloads.put('owner', Buffer.alloc(50), 0);
   const of = room(100);
@@ -96,13 +96,16 @@ test('a payload that does not fit is not loaded, and is asked for again later', 
   assert.equal((await of.during(() => fits.get(ref))).length, 50);
 });
 
-test('the memory of a default instance has room for five of the largest messages, and the smallest for one', () => {
+test('bytesFor allows 70 MiB in flight with 512 MiB of memory, and 14 MiB with 128 MiB', () => {
   const mebibyte = 1_048_576;
   assert.equal(Math.floor(bytesFor(512 * mebibyte) / mebibyte), 70);
   assert.equal(bytesFor(128 * mebibyte), 14 * mebibyte);
 });
 
-/** Number 1, with a body of one byte, hosts three held messages of 2 MiB. Answers whether a request fitted beside each. */
+/**
+ * Delivers sequence 1 in a one-byte request, which then runs three held messages of 2 MiB each. Returns whether another
+ * request fit during each handler run.
+ */
 async function fitsBesideHeld(limit: number): Promise<boolean[]> {
   const clock = virtualClock();
   const of = room(limit);
@@ -124,15 +127,15 @@ async function fitsBesideHeld(limit: number): Promise<boolean[]> {
   return fitted;
 }
 
-test('the payload of a held message is given back when the message has run', async () => {
+test("a held message's payload bytes are released after its handler has run", async () => {
   assert.deepEqual(await fitsBesideHeld(3 << 20), [true, true, true, true]);
 });
 
-test('a held message above the limit runs where its host is alone, and keeps others out', async () => {
+test('a held message over the byte limit runs if no other request is active, and blocks new requests', async () => {
   assert.deepEqual(await fitsBesideHeld(100), [true, false, false, false]);
 });
 
-test('work that outlives its request takes nothing, for nothing would give it back', async () => {
+test('take reserves no bytes if it is called after its request has ended', async () => {
   const of = room(100);
   const ended = Promise.withResolvers<void>();
   const { late } = await of.during(async () => ({ late: ended.promise.then(() => of.take(100)) }));

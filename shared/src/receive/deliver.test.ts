@@ -21,7 +21,7 @@ const options: DeliverOptions = { consumer: 'c', clock, log: silent, handlerTime
 const codeOf = (outcome: Outcome): unknown =>
   outcome.kind !== 'ack' && (outcome.error as { code?: string }).code;
 
-test('gives the handler its context, and its outcome back', async () => {
+test("deliver passes the context to the handler and returns the handler's outcome", async () => {
   let seen: Context | undefined;
   const handler: Handler = async (_, context) => {
     seen = context;
@@ -36,7 +36,7 @@ test('gives the handler its context, and its outcome back', async () => {
   assert.equal(clock.pending(), 0, 'a timer was left');
 });
 
-test('a delivery for a receiver that has stopped already is not begun', async () => {
+test('deliver does not call the handler if the stop signal is already aborted', async () => {
   const stop = new AbortController();
   stop.abort();
   let runs = 0;
@@ -49,13 +49,13 @@ test('a delivery for a receiver that has stopped already is not begun', async ()
   assert.equal(clock.pending(), 0, 'a timer was left');
 });
 
-test('a configured source wins over the one as delivered', async () => {
+test("the source option overrides the message's subscription", async () => {
   const handler: Handler = async (_, { source }) => Promise.reject(new PermanentError('SEEN', source));
   const outcome = await deliver(handler, message, { ...options, source: 'mine' });
   assert.equal(outcome.kind === 'deadLetter' && (outcome.error as Error).message, 'mine');
 });
 
-test('B08: a source is never guessed: without one the message waits, and the log says what to set', async () => {
+test('B08: a message without a source is retried with SOURCE_UNKNOWN', async () => {
   const { subscription, ...rest } = message;
   assert.ok(subscription);
   const outcome = await deliver(async () => ack(), rest, options);
@@ -63,7 +63,7 @@ test('B08: a source is never guessed: without one the message waits, and the log
   assert.equal(codeOf(outcome), 'SOURCE_UNKNOWN');
 });
 
-test('whatever is thrown becomes an outcome', async () => {
+test('deliver converts an error thrown by the handler to an outcome', async () => {
   const permanent = await deliver(
     async () => Promise.reject(new PermanentError('NO', 'no')),
     message,
@@ -80,7 +80,7 @@ test('whatever is thrown becomes an outcome', async () => {
   assert.equal(sync.kind, 'retry');
 });
 
-test('B53: a handler that ignores its signal is over at the deadline, and its late answer is ignored', async () => {
+test('B53: deliver times out a handler that ignores its signal, and only logs the late outcome', async () => {
   const lines: string[] = [];
   const log: Log = { ...silent, warn: (text, fields) => lines.push(`${text} ${JSON.stringify(fields)}`) };
   let signal: AbortSignal | undefined;
@@ -100,7 +100,7 @@ test('B53: a handler that ignores its signal is over at the deadline, and its la
   assert.match(lines[0] ?? '', /after its deadline.*"messageId":"42".*"outcome":"ack"/);
 });
 
-test('a handler that heeds its signal ends with it', async () => {
+test('a handler that throws when its signal aborts ends with HANDLER_TIMEOUT', async () => {
   const heeds: Handler = async (_, { signal }) => {
     await sleep(clock, 3_600_000, signal);
     throw signal.reason;
@@ -111,7 +111,7 @@ test('a handler that heeds its signal ends with it', async () => {
   assert.equal(clock.pending(), 0);
 });
 
-test('a delivery that is stopped is over at once, and leaves nothing behind', async () => {
+test('the stop signal ends a running delivery immediately and cancels its timer', async () => {
   const stop = new AbortController();
   let signal: AbortSignal | undefined;
   const handler: Handler = (_, context) => {
@@ -125,14 +125,14 @@ test('a delivery that is stopped is over at once, and leaves nothing behind', as
   assert.equal(clock.pending(), 0);
 });
 
-test('what is not published is not done: it is delivered again, and the error says what is missing', async () => {
+test('an ack that still has unpublished messages becomes a retry with NOT_PUBLISHED', async () => {
   const left = { topic: 't', data: Buffer.from('x'), attributes: {} };
   const outcome = await deliver(async () => ack('handled', [left]), message, options);
   assert.equal(outcome.kind, 'retry');
   assert.equal(codeOf(outcome), 'NOT_PUBLISHED');
 });
 
-test('a handler that throws late what has no text ends nothing else', async () => {
+test('deliver only logs a warning if a timed-out handler throws a value that cannot be stringified', async () => {
   const warnings: string[] = [];
   const log: Log = { ...silent, warn: (text, fields) => warnings.push(`${text} ${fields?.['error']}`) };
   const own = virtualClock();

@@ -19,18 +19,18 @@ const push = fetchHandler(async () => ack(), {
 const post = (body: string | ReadableStream, headers = {}): Request =>
   new Request('http://127.0.0.1/', { method: 'POST', body, headers, duplex: 'half' });
 
-test('a body at the limit is handled, and one more byte gets 413', async () => {
+test('fetchHandler accepts a body of exactly maxBodyBytes and returns 413 for one more byte', async () => {
   assert.equal((await push(post(BODY))).status, 204);
   assert.equal((await push(post(`${BODY} `))).status, 413);
 });
 
-test('a declared length over the limit is rejected unread', async () => {
+test('fetchHandler returns 413 without reading the body if content-length exceeds the limit', async () => {
   const request = post(BODY, { 'content-length': '1000' });
   assert.equal((await push(request)).status, 413);
   assert.equal(request.bodyUsed, false);
 });
 
-test('a long body without a length is not read past the limit', async () => {
+test('fetchHandler stops reading a body without content-length when it exceeds the limit', async () => {
   let chunks = 0;
   const body = new ReadableStream({
     pull: (stream) => ((chunks += 1) > 1_000 ? stream.close() : stream.enqueue(new Uint8Array(50))),
@@ -39,7 +39,7 @@ test('a long body without a length is not read past the limit', async () => {
   assert.ok(chunks < 10, `${chunks} chunks were read`);
 });
 
-test('a stalled body gets 408, and a broken one 400', async () => {
+test('fetchHandler returns 408 for a stalled body and 400 for a body stream that fails', async () => {
   const stalled = push(post(new ReadableStream()));
   await setImmediate();
   await clock.advance(60_000);
@@ -48,7 +48,7 @@ test('a stalled body gets 408, and a broken one 400', async () => {
   assert.equal((await push(post(broken))).status, 400);
 });
 
-test('a consumed body and a wrapper in place of the Request are explained', async () => {
+test('fetchHandler explains the mistake if the body was already read or the argument is not a Request', async () => {
   const request = post(BODY);
   await request.text();
   assert.match(await (await push(request)).text(), /already read/);

@@ -5,7 +5,7 @@ import { googleKeys, type KeyReader, keptKeys } from './google-keys.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Google's keys as a test serves them, on a time of the test's. */
+/** Creates a key cache with a fake key server and a manual clock. */
 function world() {
   const state = { time: 0, reads: 0, isReachable: true, served: { k1: 'one' } as Record<string, string> };
   const read: KeyReader = async () => {
@@ -17,7 +17,7 @@ function world() {
   return { state, keys: keptKeys(read, () => state.time) };
 }
 
-test("a stranger's token while the address is away takes no key from those that are known", async () => {
+test('a failed fetch for an unknown key ID does not evict the cached keys', async () => {
   const { state, keys } = world();
   assert.deepEqual(await keys('k1'), { k1: 'one' });
   state.isReachable = false;
@@ -27,7 +27,7 @@ test("a stranger's token while the address is away takes no key from those that 
   assert.equal(state.reads, 2);
 });
 
-test('a failed reading is not repeated for each request, and the pause grows up to a minute', async () => {
+test('failed key fetches are retried with exponential backoff of up to one minute', async () => {
   const { state, keys } = world();
   state.isReachable = false;
   const begun: number[] = [];
@@ -44,7 +44,7 @@ test('a failed reading is not repeated for each request, and the pause grows up 
   assert.deepEqual(await keys('k1'), { k1: 'one' });
 });
 
-test('keys whose time is over count on while no others can be read, for a day', async () => {
+test('expired keys stay valid for one more day while the key server is unreachable', async () => {
   const { state, keys } = world();
   await keys('k1');
   state.isReachable = false;
@@ -64,7 +64,7 @@ test('keys whose time is over count on while no others can be read, for a day', 
   );
 });
 
-test('tokens that need one reading share it, whether it succeeds or not', async () => {
+test('concurrent key lookups share one fetch, whether it succeeds or fails', async () => {
   const { state, keys } = world();
   await Promise.all(Array.from({ length: 20 }, () => keys('k1')));
   assert.equal(state.reads, 1);
@@ -87,7 +87,7 @@ async function serving(t: TestContext, status: () => number): Promise<string> {
   return `http://127.0.0.1:${address.port}/certs`;
 }
 
-test("the keys come over HTTP with their reply's time, and each reading is a new one", async (t) => {
+test('googleKeys fetches the keys and their max-age over HTTP on every call', async (t) => {
   let status = 200;
   const read = googleKeys(await serving(t, () => status));
   assert.deepEqual(await read(), { certificates: { k1: 'one' }, maxAgeMs: 120_000 });

@@ -52,7 +52,7 @@ function setUp(handler: Handler = async () => ack(), parts: Partial<HttpEndpoint
 const json = (response: HttpResponse): Record<string, string> =>
   JSON.parse(response.body) as Record<string, string>;
 
-test('an outcome that is safe is answered 204, any other 503 with a line that names the code and the message', async () => {
+test('httpEndpoint returns 204 for an ack or a published dead letter, and otherwise logs and returns 503', async () => {
   const error = new TransientError('BUSY', 'busy');
   const answers: [ReturnType<typeof ack>, number][] = [
     [ack(), 204],
@@ -70,13 +70,13 @@ test('an outcome that is safe is answered 204, any other 503 with a line that na
   }
 });
 
-test('a handler that throws asks for another delivery', async () => {
+test('httpEndpoint returns 503 if the handler throws', async () => {
   const { endpoint, publisher } = setUp(async () => Promise.reject(new PermanentError('NO', 'no')));
   assert.equal((await endpoint(post(BODY))).status, 503);
   assert.equal(publisher.published.length, 0);
 });
 
-test('a handler that returns nothing is answered 503 with one line each time, and nothing is dead-lettered', async () => {
+test('httpEndpoint returns 503 and logs NO_OUTCOME each time the handler returns no outcome', async () => {
   const { endpoint, lines, publisher, handled } = setUp(async () => undefined as never);
   for (let request = 1; request <= 5; request += 1) {
     const response = await endpoint(post(BODY));
@@ -94,13 +94,13 @@ test('a handler that returns nothing is answered 503 with one line each time, an
   assert.equal(publisher.published.length, 0);
 });
 
-test('B53: a handler past its deadline is answered 503 at the deadline', async () => {
+test('B53: httpEndpoint returns 503 as soon as the handler exceeds handlerTimeout', async () => {
   const { endpoint, clock } = setUp(() => new Promise(() => {}));
   const response = await clock.until(endpoint(post(BODY)));
   assert.deepEqual([response.status, clock.monotonic()], [503, 60_000]);
 });
 
-test('a delivery that cannot be read is dead-lettered as it came, and then acknowledged', async () => {
+test('a malformed delivery is dead-lettered unchanged and then acknowledged', async () => {
   const { endpoint, publisher, handled } = setUp();
   const raw = Buffer.from('{"message":{"data":"aGVsbG8="},"note":"Łódź"}');
   const response = await endpoint(post(raw));
@@ -116,7 +116,7 @@ test('a delivery that cannot be read is dead-lettered as it came, and then ackno
   assert.equal(deadLetter.attributes['contentType'], 'application/json');
 });
 
-test('what an unwrapped push or a CloudEvent says in headers is kept with the dead letter', async () => {
+test('the dead letter of a malformed delivery keeps its attribute headers and CloudEvent headers', async () => {
   const { endpoint, publisher } = setUp();
   await endpoint(
     post('x', { 'x-goog-pubsub-publish-time': 't', tenant: 'a', long: 'x'.repeat(1_025), host: 'h' }),
@@ -133,7 +133,7 @@ test('what an unwrapped push or a CloudEvent says in headers is kept with the de
   assert.equal(second['ce-type'], 'other');
 });
 
-test('B18: a dead letter that is not published leaves the delivery where it is', async () => {
+test('B18: a malformed delivery gets 503 if its dead letter cannot be published', async () => {
   const { endpoint, publisher, lines } = setUp();
   publisher.failOn(1, 'refused');
   const response = await endpoint(post({ message: {} }));
@@ -146,7 +146,7 @@ test('B18: a dead letter that is not published leaves the delivery where it is',
   assert.equal((await without.endpoint(post({ message: {} }))).status, 503);
 });
 
-test('B40: headers that name the caller prove nothing here: the message and its treatment are the same', async () => {
+test('B40: headers that claim a caller identity do not change how a request is handled', async () => {
   const { endpoint, handled } = setUp();
   await endpoint(post(BODY));
   const spoofed = {
@@ -162,7 +162,7 @@ test('B40: headers that name the caller prove nothing here: the message and its 
   assert.equal((await endpoint(post('{', spoofed))).status, 400);
 });
 
-test('a body that no dead letter can hold stays in its subscription, with a reason', async () => {
+test('a malformed body that is too large to dead-letter gets 503, and LIMIT_EXCEEDED is logged', async () => {
   const { endpoint, lines } = setUp();
   const response = await endpoint(
     post(Buffer.concat([Buffer.from('{"message":{}}'), Buffer.alloc(10_000_001, ' ')])),
@@ -171,7 +171,7 @@ test('a body that no dead letter can hold stays in its subscription, with a reas
   assert.match(lines.join('\n'), /LIMIT_EXCEEDED/);
 });
 
-test('a request that is no delivery is refused with 400, and nothing is published', async () => {
+test('a request that is not a Pub/Sub push gets 400, and nothing is published', async () => {
   for (const body of ['', '{"x":1}', 'hello', '[]']) {
     const { endpoint, publisher, lines, handled } = setUp();
     const response = await endpoint(post(body));
@@ -182,7 +182,7 @@ test('a request that is no delivery is refused with 400, and nothing is publishe
   }
 });
 
-test('another method than POST is refused with 405', async () => {
+test('a request with a method other than POST gets 405', async () => {
   const { endpoint, publisher } = setUp();
   for (const method of ['GET', 'HEAD', 'PUT', 'DELETE', 'OPTIONS']) {
     const response = await endpoint({ method, headers: {}, rawBody: new Uint8Array() });
@@ -192,7 +192,7 @@ test('another method than POST is refused with 405', async () => {
   assert.equal(publisher.published.length, 0);
 });
 
-test('no log line holds the payload', async () => {
+test('httpEndpoint never logs the payload', async () => {
   const { endpoint, lines } = setUp(async () => retry(new Error('no')));
   await endpoint(post(BODY));
   await endpoint(post({ message: { messageId: '1', data: 'c2VjcmV0!' } }));
@@ -201,7 +201,7 @@ test('no log line holds the payload', async () => {
   assert.doesNotMatch(lines.join('\n'), /secret|c2VjcmV0|aGVsbG8|hello/);
 });
 
-test('options are checked when the endpoint is made', () => {
+test('httpEndpoint validates its options when it is created', () => {
   for (const consumer of ['', undefined, 5, 'half \ud800']) {
     assert.throws(() => setUp(undefined, { consumer: consumer as string }), refusal('consumer'));
   }

@@ -23,7 +23,7 @@ const deadLetters = deadLettering(memoryPublisher(), 'dead-letters');
 const once = dedup(memoryClaims({ clock }), { clock });
 const quick = dedup(memoryClaims({ clock }), { clock, minimumHandlerTime: '500ms' });
 
-/** A subscription object that no server serves. */
+/** A fake subscription that is not connected to a server. */
 const subscription = (): Subscription =>
   Object.assign(new EventEmitter(), {
     name: 'projects/p/subscriptions/s',
@@ -58,7 +58,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 
 for (const [receiver, open] of Object.entries(RECEIVERS)) {
   for (const [name, handler] of Object.entries(HANDLERS)) {
-    test(`${receiver} with ${name} does not start with less time than that keeps for a handler`, () => {
+    test(`${receiver} with ${name} rejects a handlerTimeout that does not exceed minimumHandlerTime`, () => {
       for (const timeout of ['1s', '5s'] as const) {
         assert.throws(
           () => open(handler, timeout),
@@ -74,7 +74,7 @@ for (const [receiver, open] of Object.entries(RECEIVERS)) {
     });
   }
 
-  test(`${receiver} without such a part takes any time but none`, () => {
+  test(`${receiver} accepts a short handlerTimeout if no middleware needs more time, but rejects 0s`, () => {
     open(done, '1ms');
     open(compose(done, [deadLetters]), '1ms');
     open(compose(done, [quick]), '501ms');

@@ -35,7 +35,7 @@ const wrapped = (publishTime: unknown, attributes = {}) => ({
 const pubsub = { '@type': 'type.googleapis.com/google.pubsub.v1.PubsubMessage', data: 'aGk=' };
 const unwrapped = { 'x-goog-pubsub-message-id': '42', 'x-goog-pubsub-subscription-name': SUBSCRIPTION };
 
-/** The same publish time through every endpoint. */
+/** Builds a request with the given publish time, in each supported request format. */
 const endpoints: Readonly<Record<string, (time: string | undefined) => object>> = {
   push: (time) => post(wrapped(time)),
   'push, snake case': (time) => post({ message: { message_id: '42', publish_time: time } }),
@@ -49,14 +49,14 @@ const endpoints: Readonly<Record<string, (time: string | undefined) => object>> 
 const NOT_SET = [undefined, '', '1970-01-01T00:00:00Z', '1970-01-01T00:00:00.000Z', '0001-01-01T00:00:00Z'];
 
 for (const [name, request] of Object.entries(endpoints)) {
-  test(`${name}: a publish time that is absent, empty or a default is the time of arrival`, () => {
+  test(`${name}: a missing, empty or zero publish time is replaced by the arrival time`, () => {
     for (const time of NOT_SET) {
       const { publishTime, assumedPublishTime } = readPush(request(time) as never, NOW);
       assert.deepEqual([publishTime.getTime(), assumedPublishTime], [NOW, 'not set'], String(time));
     }
   });
 
-  test(`${name}: a publish time up to a day ahead is kept, one beyond counts as absent`, () => {
+  test(`${name}: a publish time more than a day in the future is replaced by the arrival time`, () => {
     const kept = readPush(request(iso(NOW + DAY_MS)) as never, NOW);
     assert.deepEqual([kept.publishTime.getTime(), kept.assumedPublishTime], [NOW + DAY_MS, undefined]);
     const beyond = readPush(request(iso(NOW + DAY_MS + 1)) as never, NOW);
@@ -64,7 +64,7 @@ for (const [name, request] of Object.entries(endpoints)) {
   });
 }
 
-test('the time of an event stands in for the publish time of its message, where it is one', () => {
+test("a CloudEvent's time replaces a missing publish time if the event has a time", () => {
   const headers = { ...EVENT, 'ce-time': iso(NOW - 5_000) };
   const { publishTime, assumedPublishTime } = readPush(post(wrapped('1970-01-01T00:00:00Z'), headers), NOW);
   assert.deepEqual([publishTime.getTime(), assumedPublishTime], [NOW - 5_000, undefined]);
@@ -72,9 +72,9 @@ test('the time of an event stands in for the publish time of its message, where 
   assert.deepEqual([neither.publishTime.getTime(), neither.assumedPublishTime], [NOW, 'not set']);
 });
 
-test('pull: a publish time that the server did not send is the time of arrival', () => {
+test('toMessage uses the arrival time if a pulled message has no publish time', () => {
   const pulled = (time: string | null | undefined) => {
-    // As the client makes its own kind of Date of what came.
+    // Imitates the client's Date subclass, which has sub-millisecond precision.
     const finer = { getMicroseconds: () => 0, getNanoseconds: () => 0 };
     const publishTime = Object.assign(new Date(time as string), finer);
     const received = { id: '42', data: Buffer.from('hi'), attributes: {}, publishTime };
@@ -88,7 +88,7 @@ test('pull: a publish time that the server did not send is the time of arrival',
   assert.deepEqual([sent.publishTime.getTime(), sent.assumedPublishTime], [NOW - 1_000, undefined]);
 });
 
-test('what is no time at all is refused as before', () => {
+test('a malformed publish time is rejected with INVALID_BODY', () => {
   assert.throws(() => readPush(post(wrapped('yesterday')), NOW), { code: 'INVALID_BODY' });
 });
 
@@ -110,7 +110,7 @@ function world() {
   return { clock, tasks, target, dead, warnings, endpoint };
 }
 
-test('a delay counts from the arrival where the publish time is the epoch, and the log says so', async () => {
+test('if the publish time is the Unix epoch, a delay counts from the arrival and a warning is logged', async () => {
   const { endpoint, tasks, warnings, target } = world();
   assert.equal((await endpoint(post(wrapped('1970-01-01T00:00:00Z', { delay: '3600' })))).status, 204);
   assert.equal(target.published.length, 0, 'delivered at once');
@@ -120,13 +120,13 @@ test('a delay counts from the arrival where the publish time is the epoch, and t
   assert.equal(attributes['originPublishTime'], undefined);
 });
 
-test('a deliverAt 80 days ahead is scheduled where the publish time is the epoch', async () => {
+test('a deliverAt 80 days ahead is scheduled even if the publish time is the Unix epoch', async () => {
   const { endpoint, tasks, dead } = world();
   await endpoint(post(wrapped('1970-01-01T00:00:00Z', { deliverAt: iso(NOW + 80 * DAY_MS) })));
   assert.deepEqual([dead.published.length, tasks.created.length], [0, 1]);
 });
 
-test('an assumed publish time is handed on by nothing, and stays assumed while the message is stored', async () => {
+test('an assumed publish time is not forwarded as originPublishTime, and stays marked when stored', async () => {
   const { endpoint, target } = world();
   const attributes = { originPublishTime: '1970-01-01T00:00:00Z' };
   await endpoint(post(wrapped('', attributes)));
@@ -137,7 +137,7 @@ test('an assumed publish time is handed on by nothing, and stays assumed while t
   assert.deepEqual(decodeMessage(encodeMessage(message)), message);
 });
 
-test('a dead letter does not name an assumed publish time', async () => {
+test('a dead letter has no originPublishTime if the publish time was assumed', async () => {
   const { endpoint, dead } = world();
   await endpoint(post(wrapped('', { delay: 'soon' })));
   assert.equal(dead.published[0]?.attributes['originPublishTime'], undefined);
