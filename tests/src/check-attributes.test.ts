@@ -38,7 +38,7 @@ const MISSPELT = [
   'Cancel',
 ];
 
-test('a misspelt attribute is passed on as it is, with a warning that names it', async () => {
+test('passes a misspelled attribute through unchanged and logs a warning that names it', async () => {
   for (const name of MISSPELT) {
     const { deliver, passed, names } = world({ applied: ['later', 'inOrder'] });
     assert.deepEqual(await deliver({ [name]: 'x' }), ack());
@@ -46,7 +46,7 @@ test('a misspelt attribute is passed on as it is, with a warning that names it',
   }
 });
 
-test('attributes of the contract, and the publisher’s own, are not mentioned', async () => {
+test("does not warn about valid library attributes or the publisher's custom attributes", async () => {
   const { deliver, names } = world({ applied: ['later', 'inOrder'] });
   await deliver({ dedupId: 'a', delay: '5', tenant: 'x', relay: '1', deduplicationId: 'y', sequences: '1' });
   await deliver({ sequence: '1', sequenceKey: 'k', sequenceEpoch: 'e', 'ce-id': '1' });
@@ -54,7 +54,7 @@ test('attributes of the contract, and the publisher’s own, are not mentioned',
   assert.deepEqual(names(), []);
 });
 
-test('an option that no stage applies is passed on with a warning, one that was applied before is not mentioned', async () => {
+test('warns about an attribute that no stage applies, unless an earlier function applied it', async () => {
   const { deliver, passed, names } = world();
   for (const attributes of [
     { delay: '60' },
@@ -69,14 +69,14 @@ test('an option that no stage applies is passed on with a warning, one that was 
   assert.deepEqual(names(), ['delay', 'deliverAt', 'sequence']);
 });
 
-test('a message without a sequence is mentioned where every message should have one', async () => {
+test('warns about a message without a sequence if expectsSequence is set', async () => {
   const { deliver, names } = world({ applied: ['inOrder'], expectsSequence: true });
   await deliver({ sequence: '1' });
   await deliver({ tenant: 'a' });
   assert.deepEqual(names(), ['sequence']);
 });
 
-test('there is one warning a minute for each name, however many messages come', async () => {
+test('logs at most one warning per minute for each attribute name', async () => {
   const { clock, deliver, names } = world();
   for (let second = 0; second < 119; second += 1) {
     await deliver({ dedupID: 'x', Delay: '1' });
@@ -85,7 +85,7 @@ test('there is one warning a minute for each name, however many messages come', 
   assert.deepEqual(names(), ['dedupID', 'Delay', 'dedupID', 'Delay']);
 });
 
-test('each is counted, by the attribute that was meant and never by the name that was written', async (t) => {
+test('the metric labels a suspicious attribute with its intended name, not its misspelling', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const { deliver } = world({ applied: ['inOrder'], expectsSequence: true });
@@ -103,7 +103,7 @@ test('each is counted, by the attribute that was meant and never by the name tha
   ]);
 });
 
-test('strict: such messages are dead letters that name the attribute, and nothing else is', async () => {
+test('strict mode dead-letters only messages with a suspicious attribute, and names the attribute', async () => {
   const { deliver, passed, names } = world({ strict: true, expectsSequence: true, applied: ['inOrder'] });
   for (const [attributes, text] of [
     [{ dedupID: 'x', sequence: '1' }, /dedupID.*Did you mean "dedupId"/],
@@ -119,7 +119,7 @@ test('strict: such messages are dead letters that name the attribute, and nothin
   assert.deepEqual([passed.length, names()], [1, []]);
 });
 
-test('a sequence that is expected and not applied is refused at the start: each message would be suspicious', () => {
+test('checkAttributes throws if expectsSequence is set but inOrder is not applied', () => {
   assert.throws(
     () => checkAttributes({ applied: ['later'], expectsSequence: true }),
     refusal(

@@ -1,6 +1,4 @@
-/**
- * The command as a process, on the local stack's servers.
- */
+/** Runs the command-line tool as a process against the local stack's servers. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, before, suite, test } from 'node:test';
@@ -34,7 +32,7 @@ const messageOf = (number: number): Message => ({
 const BIN = fileURLToPath(new URL('../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const PROJECT = 'demo-project';
 
-suite('the command on the local stack', () => {
+suite('the streams command on the local stack', () => {
   let stack: Awaited<ReturnType<typeof startStack>>;
   let env: NodeJS.ProcessEnv;
   before(async () => {
@@ -59,7 +57,7 @@ suite('the command on the local stack', () => {
       });
     });
 
-  test('shows, resumes and skips a blocked stream, with its dead letter', async () => {
+  test('lists and resumes a blocked stream, then skips its message and publishes a dead letter', async () => {
     const firestore = new Firestore({ projectId: PROJECT });
     const pubsub = new PubSub({ projectId: PROJECT });
     const [topic] = await pubsub.createTopic('dead-letters');
@@ -116,7 +114,7 @@ suite('the command on the local stack', () => {
     await firestore.terminate();
   });
 
-  test('an error is one line, with an exit code that tells a wrong command from a failed one', async () => {
+  test('prints a one-line error, and exits with 1 for a failure and 2 for a usage error', async () => {
     const unknown = await run('streams', 'inspect', 'unknown', '--source', 's');
     assert.deepEqual([unknown.code, unknown.out], [1, '']);
     assert.match(unknown.err, /^error: .*\(STREAM_UNKNOWN\)\n$/);
@@ -125,7 +123,7 @@ suite('the command on the local stack', () => {
   });
 });
 
-test('an unreachable Firestore is one line as well, without what its client prints when it is closed', async () => {
+test('prints only a one-line error if Firestore is unreachable', async () => {
   const env = {
     PATH: process.env['PATH'],
     METADATA_SERVER_DETECTION: 'none',
@@ -142,7 +140,7 @@ test('an unreachable Firestore is one line as well, without what its client prin
   assert.match(err, /^error: Firestore did not respond .*\(STORE_UNAVAILABLE\)\n$/);
 });
 
-test('a command line is refused by the name of what is wrong', () => {
+test('an invalid streams command line is rejected with an error that names the problem', () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', CONSUMER: 'c' };
   const refused: [readonly string[], RegExp][] = [
     [[], /^Missing command/],
@@ -175,7 +173,7 @@ test('a command line is refused by the name of what is wrong', () => {
   assert.throws(() => readCommandLine(['streams', 'list'], { CONSUMER: 'p' }), /GOOGLE_CLOUD_PROJECT/);
 });
 
-test('the environment names the streams, and options come before it', () => {
+test('streams reads its settings from environment variables, and flags override them', () => {
   const environment = {
     GOOGLE_CLOUD_PROJECT: 'p',
     CONSUMER: 'c',
@@ -202,7 +200,7 @@ test('the environment names the streams, and options come before it', () => {
   assert.deepEqual([other.collection, other.consumer, other.database], ['y', 'd', 'db']);
 });
 
-test('an empty list says so, and a page names the next one', async () => {
+test('streams list prints "no streams" if empty, and a page token if there are more pages', async () => {
   const clock = systemClock();
   const store = memoryStreams({ clock });
   const streams = orderedDelivery(store);

@@ -1,4 +1,4 @@
-/** The steps of a run. Whatever happens in them, the project is deleted afterwards. */
+/** The steps of an acceptance run. The project is deleted afterwards, even if a step fails. */
 import { once } from 'node:events';
 import { tallyOf } from '#shared/desk/actions/diagnosis.ts';
 import { diagnose, type Diagnosis, hasPassed } from '#shared/desk/diagnosis/doctor.ts';
@@ -69,7 +69,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
   });
   if (isCreated) {
     await step('deploy', async () => {
-      // A first deployment must succeed. If a second attempt does, the later steps can still run.
+      // The step fails unless the first deployment succeeds. A second attempt still lets the later steps run.
       let firstError: unknown;
       const { description, doctorError } = await deployment.apply().catch(async (error: unknown) => {
         firstError = error;
@@ -119,7 +119,10 @@ async function waitForDoctor({ desk }: Clients, { signal, print }: Run): Promise
   return `Every function handled a probe. Checks: ${list()}\n${await probeFunctions(desk)}`;
 }
 
-/** The demo's events reach neither the saga function nor Desk's worker. No program runs for the subscriber. */
+/**
+ * Probes each function, because the demo's events reach neither the saga function nor Desk's worker. Skips the
+ * subscriber, which has no running program.
+ */
 async function probeFunctions(desk: Clients['desk']): Promise<string> {
   const actor = { name: 'acceptance run', how: 'command line', role: 'operator' } as const;
   const functions = desk.description.functions.filter(({ kind }) => kind !== 'subscriber');
@@ -139,7 +142,7 @@ async function checkTraffic(
 ): Promise<string> {
   const redeploy = async (): Promise<void> => {
     await deployment.redeployPipeline();
-    // The stand-in runs no code, so the local stack replaces the process.
+    // The fake Google APIs run no function code, so the local stack restarts the function's process instead.
     await clients.stack?.functions.kill('pipeline');
     await clients.stack?.functions.start('pipeline');
   };

@@ -7,7 +7,7 @@ type Operation = Readonly<{ name: string; done?: boolean; error?: { code?: numbe
 type Project = Readonly<{ labels?: Readonly<Record<string, string>> }>;
 
 const MANAGER = 'cloudresourcemanager/v1';
-/** These need no billing. `deploy` enables all other APIs, as it does for a user. */
+/** These APIs need no billing account. `deploy` enables all other APIs, as it does for a user. */
 const FIRST_APIS = ['cloudbilling', 'cloudresourcemanager', 'serviceusage'];
 const LABEL = 'acceptance-run';
 
@@ -48,7 +48,8 @@ export class ScratchProject {
     const { error } = await this.#finish('serviceusage/v1', enabling);
     if (error !== undefined) throw new Error(`Cannot enable ${serviceIds.join(', ')}: ${error.message}`);
 
-    // The Billing API must be enabled in the project that pays the quota, and only this project is ours to change.
+    // The Billing API must be enabled in the quota project. The run may change only its own project, so that is the
+    // quota project.
     const { billingEnabled } = await this.#callWhenReady<{ billingEnabled?: boolean }>(
       'PUT',
       `cloudbilling/v1/projects/${this.id}/billingInfo`,
@@ -57,7 +58,7 @@ export class ScratchProject {
       this.id,
     );
     if (billingEnabled !== true) throw new Error(`The billing account ${billingAccount} is closed.`);
-    // `deploy` starts with this call, and does not wait for a new project.
+    // Waits until the project is readable, because `deploy` starts with the same call and does not retry it.
     await this.#callWhenReady('GET', `${MANAGER}/projects/${this.id}`, undefined, signal, this.id);
   }
 

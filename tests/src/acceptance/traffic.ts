@@ -1,4 +1,6 @@
-/** Publishes the demo's events while one function is redeployed, and judges the deliveries with the demo's checker. */
+/**
+ * Publishes the demo's events while one function is redeployed, and verifies the deliveries with the demo's checker.
+ */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from 'pubsub-guarantees';
@@ -17,7 +19,7 @@ import { MINUTE_MS, poll } from './poll.ts';
 export type Traffic = Readonly<{ report: Report; arrivals: readonly Arrival[] }>;
 
 const EVENTS = join(import.meta.dirname, '../../../examples/events.ndjson');
-/** A deployment takes minutes, and the events only seconds. This pace keeps them coming for eight minutes. */
+/** A deployment takes minutes, but the events take only seconds. This interval spreads them over eight minutes. */
 const SLOW_INTERVAL_MS = 3_000;
 /** Longer than a lease plus the subscriptions' longest backoff. */
 const MAX_DELIVERY_MS = 15 * MINUTE_MS;
@@ -56,7 +58,7 @@ export async function runTraffic(
     await publish(events.slice(0, half));
     const rest = events.slice(half).map((event) => ({ ...event, afterMs: 0 }));
     const redeployed = redeploy().then(() => true);
-    // The last events always go to the new instances.
+    // Holds back the last 20 events, so that they always go to the new instances.
     while (rest.length > 20 && !(await Promise.race([redeployed, sleep(SLOW_INTERVAL_MS, false)]))) {
       await publish(rest.splice(0, 1));
     }

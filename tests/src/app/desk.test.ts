@@ -24,7 +24,8 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
     for (const name of Object.keys(dev.environment)) delete process.env[name];
   });
   const site = `${dev.environment['LOCAL_STACK_CONTROL']}/desk`;
-  // The example uses this config's topic, and has the attributes that billing's other stages need.
+  // The example on the publish page uses this config's topic, and includes the attributes that billing's `once` and
+  // `inOrder` need.
   assert.match(
     await (await fetch(`${site}/publish?example=later`)).text(),
     /selected>orders<.*dedupId=example-\w+\nsequenceKey=example-\w+\nsequence=1\ndelay=3888000/s,
@@ -94,7 +95,7 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
 });
 
 test("Desk shows a failing handler's error, an unread return subscription and the project's database", async (t) => {
-  // Nothing listens at this address. Desk's attempt to connect shows that it has the variable.
+  // Nothing listens at this address. Desk's failed connection proves that it received the variable.
   const DATABASE_URL = 'postgresql://127.0.0.1:1/shop';
   const dev = await startDev('subscribers:\n  billing: { topic: orders }\n  unread: { topic: other }\n', {
     DATABASE_URL,

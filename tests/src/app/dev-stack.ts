@@ -1,4 +1,4 @@
-/** Runs `pubsub-guarantees dev` in a temporary folder, and programs against it. */
+/** Runs `pubsub-guarantees dev` in a temporary folder, and starts test programs that connect to it. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -32,7 +32,7 @@ const { dev, pubsub } = await startSuite(
   (await readFile(join(EXAMPLE, 'pubsub-guarantees.yaml'), 'utf8')) + SUBSCRIBERS,
 );
 
-test('a message that one subscriber delays reaches the other exactly as often as without the delay', async (t) => {
+test('delaying a message for one subscriber sends no extra copy to another subscriber', async (t) => {
   const app = open(t);
   const seen = { delaying: [] as unknown[], bystander: [] as unknown[] };
   let isPaused = false;
@@ -72,7 +72,7 @@ test('the schedules example delivers only the reminder of the unpaid invoice, af
   assert.deepEqual(seen, ['18']);
 });
 
-test('delays follow the clock of the stack, also if they are published right after a move', async (t) => {
+test("a delay follows the stack's clock, even if published right after the clock advances", async (t) => {
   const app = open(t);
   const seen: { body: string; atMs: number }[] = [];
   app.subscribe('reminders', (message, { now }) => seen.push({ body: message.json(), atMs: now() }));
@@ -91,7 +91,7 @@ test('delays follow the clock of the stack, also if they are published right aft
   assert.deepEqual(app.problems, []);
 });
 
-test('a returned message shares its claims, schedules and payloads with the main subscription', async (t) => {
+test('deduplication, cancellation and large payloads work for messages from the return topic', async (t) => {
   const app = open(t);
   const seen: string[] = [];
   app.subscribe('reminders', (message) => seen.push(message.json()));
@@ -109,7 +109,7 @@ test('a returned message shares its claims, schedules and payloads with the main
   assert.deepEqual(seen.toSorted(), ['kept', 'once', large]);
 });
 
-test('returning acknowledges, throwing retries, and bad data or PermanentError dead-letters', async (t) => {
+test('a handler that returns acks, one that throws retries, and a PermanentError dead-letters', async (t) => {
   const app = open(t);
   const calls: string[] = [];
   app.subscribe('outcomes', (message) => {
@@ -136,7 +136,7 @@ test('returning acknowledges, throwing retries, and bad data or PermanentError d
   assert.deepEqual(calls.toSorted(), [...expected, '{broken'].toSorted());
 });
 
-test('a stream retries a failed message by itself, and onPoison skips one that its schema rejects', async (t) => {
+test("a stream retries a failed message, and onPoison: 'skip' skips a message that fails the schema", async (t) => {
   const app = open(t);
   const calls: number[] = [];
   const validate = (value: unknown) =>
@@ -169,7 +169,7 @@ test('a duplicate, a delay and a shuffled stream survive a SIGKILL inside the ha
   await app.publish('killed', 'reminder', { delay: '1h' });
   await Promise.all([5, 3, 2, 5].map(publishStep));
   await until(() => first.lines().includes('order'), first.stderr);
-  // The duplicate is acknowledged, or rescheduled if it met the first delivery's claim.
+  // The duplicate is acknowledged, or rescheduled if the first delivery still held the claim.
   await until(async () => (await stackState()).unacked === 0, 'all are acknowledged', 25);
   await publishStep(1);
   await until(() => first.lines().includes('stalled in step 3'), first.stderr);
@@ -180,7 +180,7 @@ test('a duplicate, a delay and a shuffled stream survive a SIGKILL inside the ha
   const second = dev.run(PROGRAM, 'subscribe', 'killed');
   await app.publish('killed', 'order', { dedupId: 'order' });
   await Promise.all([4, 2].map(publishStep));
-  // The dead process's leases expire.
+  // Advances the clock until the killed process's leases have expired.
   await dev.advance('5m');
   await until(() => second.lines().includes('step 5'), second.stderr);
   assert.deepEqual(second.lines(), ['step 3', 'step 4', 'step 5']);
@@ -204,7 +204,7 @@ test('a publish-only script exits by itself, and SIGTERM waits for the running h
   await settled();
 });
 
-test('under dev the default log is readable, with a whole stack and no deprecated event', async (t) => {
+test('the default log under dev is plain text with full stack traces and no deprecated events', async (t) => {
   const written = t.mock.method(console, 'error', () => {});
   const log = (): string => written.mock.calls.map((call) => call.arguments[0]).join('\n');
   const app = guarantees();
@@ -231,7 +231,7 @@ test('a publish to a missing topic says where to declare it', async (t) => {
   });
 });
 
-test('options in code replace the variable, and close leaves the given clients open', async (t) => {
+test("options in code work without PUBSUB_GUARANTEES, and close() leaves the caller's clients open", async (t) => {
   const firestore = new Firestore({ projectId: 'demo-project' });
   t.after(() => firestore.terminate());
   const billing = { subscription: 'existing', deadLetterTopic: 'existing-dead-letters', once: true };

@@ -1,4 +1,6 @@
-/** Look up explains why a message has not reached a subscriber of the config file, under `pubsub-guarantees dev`. */
+/**
+ * Desk's lookup explains why a message has not reached a subscriber of the config file, under `pubsub-guarantees dev`.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { guarantees, PermanentError } from 'pubsub-guarantees/app';
@@ -30,7 +32,7 @@ for (const name of ['billing', 'mailer', 'ledger']) {
 const desk = `${dev.environment['LOCAL_STACK_CONTROL']}/desk`;
 const read = async (path: string): Promise<string> => (await fetch(`${desk}/${path}`)).text();
 
-/** Waits for the verdict, and returns the page. */
+/** Waits until the lookup's summary matches `expected`, and returns the HTML page. */
 async function lookUp(q: string, expected: RegExp): Promise<string> {
   const path = `lookup?q=${encodeURIComponent(q)}`;
   let text = '';
@@ -57,7 +59,7 @@ async function applyPlan(path: string, input: object): Promise<void> {
   await post('plans/apply', { id: JSON.parse(await post(path, input)).id, reason: 'test' });
 }
 
-test('a duplicate: reports when the first copy was handled', async () => {
+test('lookup of a duplicate reports when the first copy was handled', async () => {
   const first = await app.publish('orders', 'paid', { dedupId: 'order-1' });
   const handled = /^Done at billing: it was first handled at 20.* UTC\. Later copies .* leave no record/;
   await lookUp('order-1', handled);
@@ -68,7 +70,7 @@ test('a duplicate: reports when the first copy was handled', async () => {
   await lookUp(await app.publish('orders', 'unnamed'), handled);
 });
 
-test('a gap: names the missing number, by any identifier', async () => {
+test('lookup of a held message names the missing sequence number, for any kind of identifier', async () => {
   const entry = (sequence: number) =>
     app.publish('entries', 'entry', { sequenceKey: 'c7', sequence, dedupId: `entry-${sequence}` });
   await entry(1);
@@ -89,7 +91,7 @@ test('a gap: names the missing number, by any identifier', async () => {
   assert.match(await read('streams/list?consumer=archive'), /stopped streams.*ledger: waiting/s);
 });
 
-test('a dead letter: shows the error and a link, and later the retry', async () => {
+test('lookup of a dead letter shows the error and a link, and later shows the retry', async () => {
   await app.publish('orders', 'bad', { dedupId: 'order-2' });
   const failed = /^Dead-lettered by billing: it failed with DECLINED: The card was declined/;
   const page = await lookUp('order-2', failed);
@@ -109,7 +111,7 @@ test('a dead letter: shows the error and a link, and later the retry', async () 
   );
 });
 
-test('a delay: reports the due time, with or without a scheduleKey', async () => {
+test('lookup of a delayed message reports the due time, with or without a scheduleKey', async () => {
   const deliverAt = new Date(Date.now() + 3_600_000);
   const time = deliverAt.toISOString().slice(0, 19).replace('T', ' ');
   const delayed = new RegExp(`^Waiting at mailer: it is delayed until ${time} UTC`);
@@ -125,7 +127,7 @@ test('a delay: reports the due time, with or without a scheduleKey', async () =>
   for (const q of [unnamed, 'mail-1', 'mail-3']) await lookUp(q, /^Done at mailer: it was first handled/);
 });
 
-test('an unknown identifier: lists the limits of the search', async () => {
+test('lookup of an unknown identifier explains the limits of the search', async () => {
   assert.match(await lookUp('nothing', /^Desk found no record/), /expire after 8d/);
   assert.match(await read('api/v1/lookup?q=a&dedupId=b'), /INVALID_OPTION.*given with dedupId/);
 });

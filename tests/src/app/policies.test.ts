@@ -28,7 +28,7 @@ subscribers:
 
 const { dev } = await startSuite(CONFIG);
 
-test('selectors deduplicate and delay by the body, and a return is not delayed again', async (t) => {
+test('selectors read the dedupId and delay from the body, and the delay applies only once', async (t) => {
   const app = open(t);
   const seen: string[] = [];
   app.subscribe('selecting', (message) => seen.push(message.text()));
@@ -47,7 +47,7 @@ test('selectors deduplicate and delay by the body, and a return is not delayed a
   assert.deepEqual(seen.toSorted(), [second, first]);
 });
 
-test('selectors order each stream of a composite key', async (t) => {
+test('selectors order messages separately for each composite sequence key', async (t) => {
   const app = open(t);
   const seen: Record<string, number[]> = { 1: [], 2: [] };
   app.subscribe('ordering', (message) => {
@@ -75,7 +75,7 @@ test('an old message expires, and a delayed message ages from its due time', asy
   assert.deepEqual(seen, ['delayed']);
 });
 
-test('debounce delivers the last message of a burst, and no other subscriber sees its return', async (t) => {
+test('debounce delivers only the last message of a burst and does not affect other subscribers', async (t) => {
   const app = open(t);
   const seen = { debouncing: [] as number[], bystander: [] as number[] };
   for (const [name, edits] of Object.entries(seen)) {
@@ -93,7 +93,7 @@ test('debounce delivers the last message of a burst, and no other subscriber see
   assert.deepEqual(app.problems, []);
 });
 
-test('newest wins skips older and repeated versions', async (t) => {
+test('the latest option skips older and repeated versions', async (t) => {
   const app = open(t);
   const seen: number[] = [];
   app.subscribe('newest', (message) => seen.push(message.json<{ version: number }>().version));
@@ -117,10 +117,10 @@ test('a selector in code can be a function', async (t) => {
   assert.deepEqual(seen, ['1,tea', '2,tea']);
 });
 
-/** No test waits this long, so a batch that starts has not waited for `maxWait`. */
+/** No test waits 20 minutes, so `maxWait` cannot be the reason that a batch starts. */
 const PATIENT = { batch: { maxMessages: 10, maxWait: '20m' }, handlerTimeout: '60m' } as const;
 
-test('a batch starts when it fills the concurrency, and each message has its own outcome', async (t) => {
+test('a batch starts when its size reaches the concurrency limit, and each message has its own outcome', async (t) => {
   const app = open(t);
   const sizes: number[] = [];
   app.subscribe(
@@ -140,7 +140,7 @@ test('a batch starts when it fills the concurrency, and each message has its own
   assert.deepEqual(sizes, [3]);
 });
 
-test('close runs the open batch and acknowledges it', async (t) => {
+test('close() handles a partly filled batch and acknowledges its messages', async (t) => {
   const app = open(t);
   const batches: number[][] = [];
   let validated = 0;
@@ -159,7 +159,7 @@ test('close runs the open batch and acknowledges it', async (t) => {
   await settled();
 });
 
-test('an ordering key causes one warning', async (t) => {
+test('messages with an orderingKey log only one warning', async (t) => {
   const app = open(t);
   app.subscribe('keyed', () => {});
   for (const step of [1, 2]) await app.publish('keyed', step, { orderingKey: 'row-7' });

@@ -1,6 +1,6 @@
 /**
- * `publish` publishes one message and does not close. `subscribe NAME [BODY]` prints each body that it handles, and
- * stays in the handler of BODY until SIGUSR2.
+ * A test program with two modes. `publish` publishes one message and never calls `close()`. `subscribe NAME [BODY]`
+ * prints each body that it handles, and blocks in the handler for BODY until SIGUSR2.
  */
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';

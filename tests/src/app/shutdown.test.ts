@@ -79,7 +79,7 @@ async function shutDown(
   if (outage !== undefined) await failCalls(...outage);
   const signalledMs = performance.now();
   program.kill(signal);
-  // The open batch runs as soon as the shutdown has begun.
+  // The partly filled batch runs as soon as the shutdown begins.
   await until(() => started('batched') === 3, describe);
   const stepsAtShutdown = started('step');
   await until(() => program.hasEnded() || /^closed$/m.test(program.output.stdout), describe);
@@ -94,7 +94,7 @@ async function shutDown(
     app.subscribe(name, (message) => done.push(message.json<string>()));
   let polls = 0;
   const isComplete = async (): Promise<boolean> => {
-    // A message that was nacked, or whose lease ended, returns after the subscription's backoff.
+    // A message that was nacked, or whose lease expired, is redelivered after the subscription's backoff.
     if ((polls += 1) % 20 === 0) await dev.advance('1m');
     return [...steps, ...others].every((body) => done.includes(body)) && (await stackState()).unacked === 0;
   };
@@ -105,7 +105,7 @@ async function shutDown(
 const FIRESTORE_DOWN = ['firestore', ['Commit', 'BatchGetDocuments', 'RunQuery']] as const;
 const PUBSUB_DOWN = ['pubsub', ['Publish', 'Acknowledge', 'ModifyAckDeadline']] as const;
 
-test('SIGTERM ends the process and loses nothing', (t) =>
+test('SIGTERM ends the process without losing a message', (t) =>
   shutDown(t, 'healthy', { signal: 'SIGTERM', end: 'SIGTERM' }));
 
 test('SIGTERM ends the process while Firestore is down', (t) =>
@@ -123,6 +123,6 @@ test('close() resolves while Pub/Sub is down', (t) =>
 const skip =
   spawnSync('unshare', [...UNSHARE, 'true']).status !== 0 && 'unshare cannot create a PID namespace';
 
-test("SIGTERM ends a container's first process", { skip }, (t) =>
+test('SIGTERM ends a process that runs as PID 1 in a container', { skip }, (t) =>
   shutDown(t, 'first-process', { signal: 'SIGTERM', isFirstProcess: true, end: 143 }),
 );

@@ -1,6 +1,7 @@
 /**
- * Stays alive like a server, and drains until SIGUSR2. The arguments add other listeners: `own-sigint`, `raises-again`,
- * `second-copy` of the library, and `signal-exit-3` or `signal-exit-4`, which follow that package's protocol.
+ * Stays alive like a server. After a shutdown signal, it drains until SIGUSR2. The arguments add other signal
+ * listeners: `own-sigint`, `raises-again`, `second-copy` (of the library), and `signal-exit-3` or `signal-exit-4`,
+ * which imitate the signal-exit package.
  */
 import { once } from 'node:events';
 import type * as Drain from '#shared/async/drain-on-sigterm.ts';

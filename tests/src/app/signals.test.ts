@@ -1,4 +1,4 @@
-/** Who ends a real process after SIGTERM and SIGINT. */
+/** Tests how a real process ends after SIGTERM and SIGINT, with and without other signal listeners. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ async function signalled(t: TestContext, signal: NodeJS.Signals, ...parts: reado
   t.after(() => child.kill('SIGKILL'));
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
-  // On a slow machine, the fallback exit with the signal's code can precede signal-exit's listener.
+  // On a slow machine, the fallback exit with code 143 can happen before signal-exit's listener runs.
   const ended = once(child, 'close').then(
     ([code, by]) => (code === 143 ? 'SIGTERM' : (by ?? code)) as unknown,
   );
@@ -25,7 +25,7 @@ async function signalled(t: TestContext, signal: NodeJS.Signals, ...parts: reado
 }
 
 for (const version of ['signal-exit-3', 'signal-exit-4']) {
-  test(`SIGTERM ends the process beside ${version}`, async (t) => {
+  test(`SIGTERM drains and ends a process that also uses ${version}`, async (t) => {
     const { child, result } = await signalled(t, 'SIGTERM', version);
     child.kill('SIGUSR2');
     assert.deepEqual(await result(), ['SIGTERM', 'draining', 'drained']);
@@ -38,7 +38,7 @@ test('SIGTERM ends the process after two copies of the library have drained', as
   assert.deepEqual(await result(), ['SIGTERM', 'draining', 'draining', 'drained', 'drained']);
 });
 
-test('SIGINT drains, and its forwarded copy is ignored', async (t) => {
+test('SIGINT drains the process and ignores a second SIGINT in the same tick', async (t) => {
   const { child, result } = await signalled(t, 'SIGINT', 'forwarded');
   child.kill('SIGUSR2');
   assert.deepEqual(await result(), ['SIGINT', 'draining', 'drained']);
@@ -50,7 +50,7 @@ test('a later SIGINT ends the process without waiting for the drain', async (t) 
   assert.deepEqual(await result(), ['SIGINT', 'draining']);
 });
 
-test("SIGINT is left to the program's own listener", async (t) => {
+test('SIGINT does not start a drain if the program has its own SIGINT listener', async (t) => {
   const { child, result } = await signalled(t, 'SIGINT', 'own-sigint');
   child.kill('SIGKILL');
   assert.deepEqual(await result(), ['SIGKILL', 'own']);

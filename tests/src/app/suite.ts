@@ -1,4 +1,4 @@
-/** One `dev` stack for all tests of a file, and the waits that they share. */
+/** Starts one `dev` stack for all tests of a file, and provides helpers that wait for the stack's state. */
 import { after, type TestContext } from 'node:test';
 import { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Guarantees, guarantees, type GuaranteesOptions } from 'pubsub-guarantees/app';

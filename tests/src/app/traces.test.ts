@@ -29,7 +29,7 @@ const inRequest = (work: () => Promise<unknown>): Promise<string> =>
     return span.spanContext().traceId;
   });
 
-test('one trace covers a request, the outbox, a delay, a subscriber and a saga, and the sweeps add none', async (t) => {
+test('one trace covers a request, the outbox, a delay, a subscriber and a saga, with no other spans', async (t) => {
   const app = open(t);
   const definition = defineSaga<number>('fulfil', { version: 1 })
     .compensable('reserve', { topic: 'stock', do: (id) => id, undo: (id) => id })
@@ -68,7 +68,7 @@ test('one trace covers a request, the outbox, a delay, a subscriber and a saga, 
   );
 });
 
-test('a publish carries the active span, unless the message has its own context or is nearly full', async (t) => {
+test('publish adds a traceparent unless the message has its own or is near the attribute limit', async (t) => {
   const app = open(t);
   const received = new Map<unknown, string | undefined>();
   app.subscribe('plain', (message) => received.set(message.json(), message.attributes['traceparent']));
@@ -85,7 +85,7 @@ test('a publish carries the active span, unless the message has its own context 
   assert.deepEqual([received.get('own'), received.get('full')], [own, undefined]);
 });
 
-test('a repeat from another trace is a duplicate, not a conflict', async (t) => {
+test('a message republished in another trace is a duplicate, not a conflict', async (t) => {
   const app = open(t);
   const seen: unknown[] = [];
   app.subscribe('orders', (message) => seen.push(message.json()));

@@ -30,7 +30,7 @@ export async function startBroker(own: Own) {
     message.ack();
   });
 
-  // Takes the place of Cloud Tasks and the republisher, which this run does not disturb.
+  // These timers replace Cloud Tasks and the republisher, because the chaos run injects no faults into either.
   const pending = new Set<NodeJS.Timeout>();
   own({ close: async () => pending.forEach(clearTimeout) });
   own(timers).on('message', (message: Message) => {

@@ -1,4 +1,4 @@
-/** The servers and worker processes of a chaos run. Each worker reaches each database through a network of its own. */
+/** The servers and worker processes of a chaos run. Each worker connects to each database through its own proxy. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { MongoClient } from 'mongodb';
 import { migrateInbox } from '#shared/dedup/postgres-inbox/index.ts';
@@ -29,17 +29,17 @@ export type WorkerProcess = Readonly<{
   role: Role;
   networks: readonly Network[];
   current(): ChildProcess;
-  /** SIGKILL, and a new process. */
+  /** Kills the process with SIGKILL and starts a new process. */
   replace(): Promise<void>;
 }>;
 
 const ROLES: readonly Role[] = ['plain', 'plain', 'plain', 'canary'];
-/** After so many leases a server notices that the client of a silent connection is gone. */
+/** After this many lease periods, a server detects that the client of a silent connection is gone. */
 const KEEP_ALIVE_LEASES = 4;
 
 export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTask, 'leaseMs' | 'verbose'>) {
   const postgres = await startPostgresPair(own);
-  // Two leases, as with the defaults of both.
+  // The transaction lifetime is two lease periods, the same ratio as with the default settings.
   const lifetime = `--setParameter=transactionLifetimeLimitSeconds=${Math.ceil(leaseMs / 500)}`;
   const mongodb = own(await startMongodb([lifetime]));
   const broker = await startBroker(own);
@@ -98,7 +98,7 @@ export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTa
 
   const count = async (from: string): Promise<number> =>
     (await postgres.query<{ n: number }>(`select count(*)::integer as n from ${from}`))[0]?.n ?? NaN;
-  /** Of the workers, as the servers see them. */
+  /** Counts the workers' connections, as reported by the database servers. */
   const countConnections = async () => ({
     postgres: await count(`pg_stat_activity
       where backend_type = 'client backend' and application_name <> 'producer' and pid <> pg_backend_pid()`),

@@ -1,6 +1,6 @@
 /**
- * Finds out who held the leases that a dead job lost. The runs come from the databases (a trigger in Postgres, the oplog in
- * MongoDB), because a worker may die or miss the response before it knows of its claim.
+ * Finds the workers that held a dead job's expired leases. The runs come from the databases (a trigger in Postgres, the
+ * oplog in MongoDB), because a worker may die or miss the response before it learns of its claim.
  */
 import type { Db } from 'mongodb';
 import type { JobDocument } from '#shared/jobs/mongodb/documents.ts';
@@ -42,7 +42,10 @@ export async function readMongodbRuns(db: Db, id: string): Promise<StoredRun[]> 
   });
 }
 
-/** Of the runs of a job that died as CRASHED, oldest first. The last run with each count of crashes is the one that raised it. */
+/**
+ * Returns the runs whose lease expired, given all runs of a job that died as CRASHED, oldest first. For each crash
+ * count, the last run with that count is the run that incremented it.
+ */
 export const lapsedRuns = (runs: readonly StoredRun[]): StoredRun[] =>
   Array.from(
     { length: (runs.at(-1)?.crashes ?? -1) + 1 },

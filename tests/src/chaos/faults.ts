@@ -1,4 +1,4 @@
-/** The faults of a chaos run. The seed decides their order, times, victims and lengths. Faults may overlap. */
+/** The faults of a chaos run. The seed decides their order, times, targets and durations. Faults may overlap. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import type { Cluster } from './cluster.ts';
@@ -66,7 +66,7 @@ export async function injectFaults(
         return mongodb.restart();
     }
   };
-  // A server that is restarting must be back before the caller closes it.
+  // Waits for every fault, because a restarting server must be running again before the caller closes it.
   for (const result of await Promise.allSettled([
     ...plan.map(inject),
     sleep(durationMs, undefined, { signal }),

@@ -1,4 +1,6 @@
-/** Judges a chaos run only by what the databases hold and what the subscriber received. */
+/**
+ * Checks the result of a chaos run, using only the databases' contents and the messages that the subscriber received.
+ */
 import { MOST_CRASHES } from '#shared/jobs/job.ts';
 import { hasMessage, hasSaga, isChargeRejected } from './workload.ts';
 
@@ -10,7 +12,7 @@ export type ProcessFault = HeldRun & Readonly<{ kind: string }>;
 export type Death = Readonly<{
   id: string;
   reason: string;
-  /** The runs whose lease lapsed, oldest first. */
+  /** The runs whose lease expired, oldest first. */
   lapses: readonly (HeldRun & Readonly<{ fault: ProcessFault | undefined }>)[];
 }>;
 
@@ -39,7 +41,7 @@ export type Evidence = Readonly<{
   exits: readonly string[];
 }>;
 
-/** Gives each run a fault that hit its process during the run. No fault explains two runs. */
+/** Assigns to each run a fault that hit its process during the run. Each fault is assigned at most once. */
 export function attributeFaults(runs: readonly HeldRun[], faults: readonly ProcessFault[]): Death['lapses'] {
   const unused = new Set(faults.toSorted((one, other) => one.untilMs - other.untilMs));
   return runs.map((run) => {
@@ -51,7 +53,7 @@ export function attributeFaults(runs: readonly HeldRun[], faults: readonly Proce
   });
 }
 
-/** The store must give up a job whose runs were hit by three separate faults. Any other death is a violation. */
+/** The store must mark a job as dead if three separate faults hit its runs. Any other dead job is a violation. */
 export const isExpectedDeath = ({ lapses }: Death): boolean =>
   lapses.length === MOST_CRASHES && lapses.every(({ fault }) => fault !== undefined);
 
@@ -64,7 +66,7 @@ export function describeDeath({ reason, lapses }: Death): string {
   return [reason, ...runs].join('; ');
 }
 
-/** The violations of each check. Work is complete once all are empty, apart from `connections`. */
+/** Returns the violations of each check. Work is complete when every list except `connections` is empty. */
 export function judge(evidence: Evidence) {
   const { submitted, baseline, silentConnections, messages, sagas, exits } = evidence;
   const jobs = Array.from({ length: submitted }, (_, index) => index + 1);

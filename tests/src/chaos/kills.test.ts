@@ -1,4 +1,4 @@
-/** A short chaos run with every kind of fault. `npm run chaos` is the long one. */
+/** A short chaos run with every kind of fault. `npm run chaos` starts the long run. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hasMongod } from '../servers/mongodb-server.ts';

@@ -39,15 +39,15 @@ export async function startNetwork(targetPort: () => number, keepAliveMs: number
   };
   return {
     port: (proxy.address() as AddressInfo).port,
-    /** Calls `isChosen` for the open connections. */
+    /** Silences each open connection for which `isChosen` returns true. */
     silence,
-    /** Silences all connections, also new ones, until the returned function is called. */
+    /** Silences all current and new connections until the returned function is called. */
     cut(): () => void {
       outages += 1;
       silence(() => true);
       return () => void (outages -= 1);
     },
-    /** The start of the last request on each silent connection, which shows who left it open. */
+    /** Returns the start of the last request on each silent connection, which identifies the code that left it open. */
     listSilent: (): string[] =>
       [...links]
         .filter(({ isSilent }) => isSilent)

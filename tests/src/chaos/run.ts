@@ -12,7 +12,10 @@ process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 export type ChaosOptions = FaultOptions &
   Readonly<{
-    /** After the last fault: the time for all work to complete and all connections to return to their baseline. */
+    /**
+     * The time allowed after the last fault for all work to complete and for connection counts to return to their
+     * baseline.
+     */
     recoveryMs: number;
   }>;
 
@@ -41,7 +44,8 @@ export async function runChaos(options: ChaosOptions, signal: AbortSignal) {
       if (isComplete) completedMs ??= elapsedMs;
       if (connections.length === 0 && elapsedMs >= options.recoveryMs / 2) atBaseline = evidence;
       if ((isComplete && connections.length === 0) || elapsedMs >= options.recoveryMs) {
-        // Counts vary from second to second. A run that fails for its work must not report a leak because of one last sample.
+        // Connection counts vary from second to second. If the work is incomplete, the last sample alone must not also
+        // report a leak.
         const judged = isComplete ? evidence : withConnectionsOf(atBaseline ?? evidence, evidence);
         return { faults, evidence: judged, completedMs, elapsedMs, relaunched };
       }
@@ -59,7 +63,10 @@ const withConnectionsOf = (sample: Evidence, evidence: Evidence): Evidence => ({
   mongodb: { ...evidence.mongodb, connections: sample.mongodb.connections },
 });
 
-/** Does what an operator would do, so that these jobs too must have their effect exactly once. Returns their descriptions. */
+/**
+ * Relaunches the expected dead jobs, as an operator would, so that their effects must also happen exactly once. Returns
+ * their descriptions.
+ */
 async function relaunchExpectedDeaths({ stores }: Cluster, evidence: Evidence): Promise<string[]> {
   const descriptions: string[] = [];
   for (const name of ['postgres', 'mongodb'] as const) {
@@ -72,8 +79,9 @@ async function relaunchExpectedDeaths({ stores }: Cluster, evidence: Evidence): 
 }
 
 /**
- * The highest count of idle workers, whose pools grow whenever polls and maintenance overlap. A pool closes a connection after one
- * idle lease, so the first lease is skipped: it has the connections of the start, and not yet all of the MongoDB driver's monitors.
+ * Returns the highest connection count of the idle workers, whose pools grow whenever polls and maintenance overlap.
+ * Skips the first lease period: it still includes the startup connections, which a pool closes after one idle lease
+ * period, and lacks some of the MongoDB driver's monitor connections.
  */
 async function measureBaseline(
   cluster: Cluster,

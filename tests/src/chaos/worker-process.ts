@@ -36,7 +36,7 @@ const log = verbose ? consoleLog() : silent;
 const callTimeout = leases(0.25);
 process.once('disconnect', () => process.exit());
 
-// The pool has no timeouts of its own. The MongoDB client has those that `mongodbJobs` recommends.
+// The pool sets no connection or query timeouts. The MongoDB client uses the timeouts that `mongodbJobs` recommends.
 const pool = new pg.Pool({ ...postgres, max: 20, idleTimeoutMillis: leaseMs }).on('error', () => {});
 const db = new MongoClient(mongodbUrl(mongodbPort), {
   socketTimeoutMS: leaseMs,

@@ -1,6 +1,6 @@
 /**
- * The work of a chaos run. Jobs are numbered, and each writes one effect in its own transaction. A Postgres job also adds an
- * ordered message to the outbox, and every fourth one starts a saga.
+ * The work of a chaos run. Jobs are numbered, and each writes one effect in its own transaction. A Postgres job also
+ * adds an ordered message to the outbox, and every fourth job starts a saga.
  */
 import type { NewJob } from '#shared/jobs/index.ts';
 import { defineSaga } from '#shared/sagas/index.ts';
@@ -8,8 +8,8 @@ import { defineSaga } from '#shared/sagas/index.ts';
 export const PROJECT = 'demo-chaos';
 
 /**
- * Jobs of the role `canary` have a single attempt, and their worker is never killed, stopped or cut off alone. One of them dies if
- * an outage or a failover is counted as a crash or an attempt.
+ * Jobs with the role `canary` have a single attempt, and no fault targets their worker individually. So a canary job
+ * dies only if an outage or a failover is wrongly counted as a crash or an attempt.
  */
 export type Role = 'plain' | 'canary';
 
@@ -18,7 +18,7 @@ export type WorkerTask = Readonly<{
   postgres: Readonly<{ host: string; port: number; user: string; database: string }>;
   mongodbPort: number;
   pubsub: string;
-  /** All other timeouts are derived from it. */
+  /** The lease duration. All other timeouts are derived from it. */
   leaseMs: number;
   verbose: boolean;
 }>;

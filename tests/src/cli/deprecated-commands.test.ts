@@ -47,7 +47,7 @@ async function deliver(consumer: string, source: string, number: number): Promis
   );
 }
 
-/** Returns the output of a command without starting a process, which takes a second. */
+/** Returns the output of a command. Runs it in this process, because starting a process takes a second. */
 async function orders(command: string, more: Readonly<Record<string, string>> = {}): Promise<string> {
   const line = readCommandLine<StreamsLine>(['orders', ...command.split(' ')], { ...env, ...more });
   return outputOf(await runStreams(streams, line, line.command), line.json);

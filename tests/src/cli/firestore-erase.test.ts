@@ -1,4 +1,6 @@
-/** The command `erase` as a process, on the local stack's Firestore, for a record that the middleware itself made. */
+/**
+ * Runs the `erase` command as a process on the local stack's Firestore, with records that the real middleware created.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, before, suite, test } from 'node:test';
@@ -51,7 +53,7 @@ suite('erase', () => {
       });
     });
 
-  /** How often the handler has run after this delivery. */
+  /** The total number of handler runs, which `deliver` returns. */
   let runs = 0;
   const deliver = async (attributes: Readonly<Record<string, string>>, id = '7'): Promise<number> => {
     const clock = systemClock();
@@ -76,7 +78,7 @@ suite('erase', () => {
     ['a dedupId', { dedupId: 'anna@example.com' }, '1', ['--dedup-id', 'anna@example.com']],
     ['a message ID', {}, '77', ['--message-id', '77']],
   ] as const) {
-    test(`the record of ${title} is shown, erased, and then gone`, async () => {
+    test(`erase previews the claim for ${title} with --dry-run, and deletes it otherwise`, async () => {
       const first = await deliver(attributes, id);
       assert.equal(await deliver(attributes, id), first, 'a duplicate ran');
       const dry = await run(...option, '--dry-run');
@@ -90,7 +92,7 @@ suite('erase', () => {
     });
   }
 
-  test('a key of newest wins accepts an older version after it is erased', async () => {
+  test('latest accepts an older version after erase --latest-key', async () => {
     const stage = latest(firestoreLatest(firestore), { key: () => 'anna', version: 'body:' });
     const handler = compose(async () => ack(), [stage]);
     const send = (text: string) =>
@@ -104,7 +106,7 @@ suite('erase', () => {
     assert.deepEqual(await send('2'), ack());
   });
 
-  test('a record that a handler may be working on is left alone', async () => {
+  test('erase fails with IN_PROGRESS if a handler may still hold the claim', async () => {
     const claims = firestoreClaims(firestore);
     const line = readCommandLine<EraseLine>(
       ['erase', '--dedup-id', 'busy', '--consumer', 'orders-once', '--subscription', SOURCE],
@@ -124,7 +126,7 @@ suite('erase', () => {
     assert.match(err, /is claimed, so a handler may still be running.*\(IN_PROGRESS\)/);
   });
 
-  test('a line that names no identity is refused', () => {
+  test('erase rejects a command line that does not identify exactly one record', () => {
     const read = (...args: string[]) => readCommandLine(['erase', ...args], { GOOGLE_CLOUD_PROJECT: 'p' });
     const whose = ['--consumer', 'c', '--subscription', 'some-sub'];
     for (const [args, says] of [

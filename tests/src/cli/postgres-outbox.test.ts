@@ -160,7 +160,7 @@ test('the relay names the grant that its role lacks', { skip }, async (t) => {
   assert.match(output, /outbox migrate .*--grant ROLE/);
 });
 
-test('a command that selects Firestore beside DATABASE_URL names --url', async (t) => {
+test('an outbox command that uses Firestore suggests --url if DATABASE_URL is set', async (t) => {
   const firestore = await startFirestore({ clock: systemClock() });
   t.after(() => firestore.close());
   const env = {
@@ -173,7 +173,7 @@ test('a command that selects Firestore beside DATABASE_URL names --url', async (
   assert.match(stderr, /in Firestore. For Postgres, pass --url/);
 });
 
-test('a project selects Firestore unless --url or --schema is given', () => {
+test('outbox commands use Firestore if a project is set, unless --url or --schema is given', () => {
   const both = { GOOGLE_CLOUD_PROJECT: 'shop', DATABASE_URL: 'postgresql://localhost/shop' };
   const read = (line: string) => readCommandLine<{ schema?: string }>(`outbox ${line}`.split(' '), both);
   assert.deepEqual(

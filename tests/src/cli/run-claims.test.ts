@@ -1,4 +1,4 @@
-/** The commands of `claims` on a real Postgres: as a process once, and by their function. */
+/** Tests the `claims` commands on a real Postgres. One runs as a child process, and the rest run in this process. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';

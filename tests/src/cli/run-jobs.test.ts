@@ -1,6 +1,6 @@
 /**
- * The commands of `jobs` on a real Postgres: as processes where the process matters, and by their function where only
- * what they do and print does.
+ * Tests the `jobs` commands on a real Postgres. A command runs as a child process if process behavior matters, and in
+ * this process if only its effect and output matter.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
@@ -28,9 +28,9 @@ const SOURCE = pathToFileURL(fileURLToPath(new URL('../../../shared/src/', impor
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {
-  test('the commands of jobs', { skip: 'no postgres on this machine' }, () => {});
+  test('the jobs commands', { skip: 'no postgres on this machine' }, () => {});
 } else {
-  suite('the commands of jobs', () => {
+  suite('the jobs commands', () => {
     let server: RunningPostgres;
     let pool: ReturnType<typeof poolOf>;
     let store: JobStore<PostgresTransaction>;
@@ -71,7 +71,7 @@ if (binaries === undefined) {
     const textOf = async (...args: string[]): Promise<string> => (await run(...args)).lines.join('\n');
     const enqueued = async (...jobs: readonly NewJob[]): Promise<readonly string[]> =>
       (await store.submit(jobs)).map((one) => ('id' in one ? one.id : one.first));
-    /** Runs the next job of the role, which ends so. */
+    /** Claims the role's next job and settles it with `ending`. */
     const worked = async (role: string, ending: Ending): Promise<void> => {
       const claim = {
         roles: [{ role, leaseMs: 30_000 }],
@@ -85,7 +85,7 @@ if (binaries === undefined) {
       await store.exchange('tester', (call += 1), { renew: [], settle });
     };
 
-    test('a database without tables is said in one line, and migrate makes them', async () => {
+    test('jobs list reports missing tables in one line, and jobs migrate creates them', async () => {
       const early = await command('list');
       assert.deepEqual([early.code, early.out], [1, '']);
       assert.match(early.err, /^error: Postgres: .* \(STORE_NOT_MIGRATED\)\n$/);
@@ -103,7 +103,7 @@ if (binaries === undefined) {
       ]);
     });
 
-    test('migrate makes the tables of outbox, inbox and sagas too, any number of times', async () => {
+    test('jobs migrate --also creates the outbox, inbox and saga tables, and can be repeated', async () => {
       for (let time = 0; time < 2; time += 1) {
         const { object } = await run('migrate', '--also', 'outbox,inbox,sagas');
         assert.deepEqual(object, { migrated: true });
@@ -118,7 +118,7 @@ if (binaries === undefined) {
       );
     });
 
-    test('list shows what has not ended, newest first, by role and state and in pages', async () => {
+    test('jobs list shows unfinished jobs newest first, with role and state filters and pagination', async () => {
       assert.deepEqual((await run('list')).lines, ['no jobs']);
       const [first = '', second = '', third = ''] = await enqueued(
         { role: 'lists', kind: 'a', payload: 1 },
@@ -155,7 +155,7 @@ if (binaries === undefined) {
       assert.match(await textOf('list', '--role', 'lists'), / 1\/3 .* GATEWAY_DOWN: no\\nanswer$/);
     });
 
-    test('show has a job in each of its states, and its ends', async () => {
+    test("jobs show prints a job's details while it is ready, running and cancelled", async () => {
       const [id = ''] = await enqueued({
         role: 'shows',
         kind: 'scene',
@@ -193,7 +193,7 @@ if (binaries === undefined) {
       });
     });
 
-    test('dead jobs are shown with their reason, run again or are discarded', async () => {
+    test('jobs dead lists dead jobs with their reasons, and relaunch and discard remove them from the list', async () => {
       assert.deepEqual((await run('dead')).lines, ['no dead jobs']);
       const [one = '', other = ''] = await enqueued(
         { role: 'dies', kind: 'pdf', payload: { page: 1 } },
@@ -221,8 +221,8 @@ if (binaries === undefined) {
       assert.equal((await textOf('cancel', one)).split(':')[0], 'cancelled');
     });
 
-    test('health is exit code 1 where there is a problem, and tidy says what it deleted', async () => {
-      // How long a start took depends on what else the machine does.
+    test('jobs health exits with 1 if there is a problem, and jobs tidy reports its deletions', async () => {
+      // Uses a high threshold, because the pick-up latency depends on the machine's load.
       const patient = ['--pick-up-p95', '1h'];
       const calm = await run('health', ...patient);
       assert.deepEqual([calm.exitCode, calm.lines[0]], [0, 'ok']);
@@ -246,7 +246,7 @@ if (binaries === undefined) {
       assert.deepEqual((await run('tidy')).lines, ['Deleted keys: 1. Deleted log rows: 0.']);
     });
 
-    test('work runs the handlers of a module, and ends with SIGTERM and exit code 0', async (t) => {
+    test("jobs work runs a module's handlers, and exits with 0 on SIGTERM", async (t) => {
       const module = join(folder, 'handlers.mjs');
       await writeFile(
         module,
@@ -298,7 +298,7 @@ if (binaries === undefined) {
       assert.equal(out, 'The worker has stopped. Its jobs have finished or were returned to the queue.\n');
     });
 
-    test('without the package pg the command says that it needs it', async () => {
+    test('a jobs command tells the user to install pg if the package is missing', async () => {
       const hook = `import { registerHooks } from 'node:module';
         registerHooks({ resolve(name, context, next) {
           if (name === 'pg') throw Object.assign(new Error('no pg'), { code: 'ERR_MODULE_NOT_FOUND' });
@@ -315,7 +315,7 @@ if (binaries === undefined) {
       );
     });
 
-    test('a module that exports no roles is refused by its name', async () => {
+    test('jobs work rejects a module that exports no roles, and names the module', async () => {
       const module = join(folder, 'empty.mjs');
       await writeFile(module, 'export const other = 1;');
       const { code, err } = await command('work', module);

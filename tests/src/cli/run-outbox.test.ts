@@ -1,6 +1,4 @@
-/**
- * The commands of `outbox` as a process, on the local stack's Firestore.
- */
+/** Runs the `outbox` commands as processes on the local stack's Firestore. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, before, suite, test } from 'node:test';
@@ -51,7 +49,7 @@ suite('outbox commands', () => {
       });
     });
 
-  test('shows, resumes, skips and puts back what is blocked or failed', async () => {
+  test('lists, resumes and skips a blocked stream, and reopens a failed row', async () => {
     const places = { rows: 'mine-outbox-rows', streams: 'mine-outbox-streams', counters: 'mine-counters' };
     const store = firestoreOutbox(firestore, { ...places, scope: 'shop' });
     const published: string[] = [];
@@ -70,7 +68,7 @@ suite('outbox commands', () => {
         (await box.reserve(transaction, sequenceKey === undefined ? {} : { sequenceKey })).add(message(text)),
       );
     }
-    /** What the process would print, without starting one: each start takes a second. */
+    /** Returns a command's output. Runs it in this process, because starting a process takes a second. */
     const printed = async (command: OutboxCommand): Promise<string> =>
       (await runOutbox(store, command)).lines.join('\n');
     const look = { kind: 'list', limit: 5 } as const;
@@ -116,7 +114,7 @@ suite('outbox commands', () => {
     assert.match(unknown.err, /^error: .*\(STREAM_UNKNOWN\)\n$/);
   });
 
-  test('the ID of a row may begin with a hyphen, also before options', () => {
+  test('outbox reopen accepts a row ID that begins with a hyphen, even before a flag', () => {
     for (const row of [`-${'a'.repeat(42)}`, `--${'b'.repeat(41)}`]) {
       const line = readCommandLine<OutboxLine>(['outbox', 'reopen', row, '--json'], {
         GOOGLE_CLOUD_PROJECT: PROJECT,
@@ -126,7 +124,7 @@ suite('outbox commands', () => {
     }
   });
 
-  test('a wrong command line is one line with exit code 2, and --help has every command', async () => {
+  test('a usage error prints one line and exits with 2, and --help lists the commands', async () => {
     const wrong = await run('skip', 'k');
     assert.deepEqual([wrong.code, wrong.out, wrong.err.split('\n').length], [2, '', 2]);
     const { code, out } = await run('--help');
@@ -136,7 +134,7 @@ suite('outbox commands', () => {
   });
 });
 
-test('a command line is refused by the name of what is wrong', () => {
+test('an invalid outbox command line is rejected with an error that names the problem', () => {
   const refused: [readonly string[], RegExp][] = [
     [['outbox'], /Commands: relay, list, resume, skip, reopen, migrate/],
     [['outbox', 'list', 'k'], /Expected: outbox list/],
@@ -158,7 +156,7 @@ test('a command line is refused by the name of what is wrong', () => {
   }
 });
 
-test('the environment names the collections, and options come before it', () => {
+test('outbox reads its collection names from environment variables, and flags override them', () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', COLLECTION_PREFIX: 'x', COUNTER_SCOPE: 's' };
   const line = readCommandLine<OutboxLine>(['outbox', 'list'], environment);
   const { rows, streams, counters, scope } = line;

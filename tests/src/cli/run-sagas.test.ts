@@ -1,6 +1,6 @@
 /**
- * The commands of `sagas` as a process, on the local stack's servers, with an orchestrator that answers them. Each call is
- * made twice, because an operator may not see the first answer.
+ * Runs the `sagas` commands as processes on the local stack's servers, with an orchestrator that responds to them. Each
+ * call is made twice, because an operator may miss the first response.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -25,7 +25,7 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 const PROJECT = 'demo-project';
 const TOPIC = `projects/${PROJECT}/topics/saga`;
 
-/** Nothing answers its commands: the test sends the replies. */
+/** No participant handles this saga's commands. The test sends the replies itself. */
 const trip = defineSaga<{ city: string }>('trip', { version: 1 })
   .compensable('hotel', { topic: 'steps', do: (data) => data, undo: () => ({}), replyTimeout: '1h' })
   .pivot('flight', { topic: 'steps', do: (data) => data, replyTimeout: '1h' })
@@ -102,7 +102,7 @@ suite('sagas on the local stack', () => {
   const reply = (id: string, step: string, sagaOutcome: string, more: Record<string, string> = {}) =>
     publish('trip', id, { sagaAction: 'do', sagaStep: step, sagaAttempt: '1', sagaOutcome, ...more });
 
-  test('list and inspect show what is there; an unknown saga is one line', async () => {
+  test('sagas list and inspect show a running saga, and an unknown saga gives a one-line error', async () => {
     await start('t1');
     await seen('t1', 'hotel', 'doing');
     const list = await run('list', '--state', 'running', '--version', '1');
@@ -124,7 +124,7 @@ suite('sagas on the local stack', () => {
     });
   });
 
-  test('cancel says what is certain, and says it again for the same call', async () => {
+  test('sagas cancel prints its result, and prints the same result for a repeated --call ID', async () => {
     await start('t2');
     await seen('t2', 'hotel', 'doing');
     const first = await run('cancel', 'trip', 't2', '--call', 'c1');
@@ -134,7 +134,7 @@ suite('sagas on the local stack', () => {
     assert.equal((await run('cancel', 'trip', 'none', '--call', 'c2', '--wait', '1s')).code, 1);
   });
 
-  test('retry sends again, settle accepts parked instances alone, and each call has one answer', async () => {
+  test('sagas retry and settle unblock a parked saga, and are idempotent for each --call ID', async () => {
     await start('t3');
     await seen('t3', 'hotel', 'doing');
     const settle = (call: string) =>
@@ -178,7 +178,7 @@ suite('sagas on the local stack', () => {
   });
 });
 
-test('a wrong command line is one line that names the option and what is accepted', () => {
+test("an invalid sagas command line is rejected with the option's name and the expected values", () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', CONSUMER: 'trips' };
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [['sagas'], /Commands: list, inspect, cancel, retry, settle/],
@@ -214,7 +214,7 @@ test('a wrong command line is one line that names the option and what is accepte
   assert.throws(() => readCommandLine(['sagas', 'list'], { GOOGLE_CLOUD_PROJECT: 'p' }), /--consumer/);
 });
 
-test('the environment names the orchestrator, its topic and its collection', () => {
+test('sagas reads the consumer, topic and collection from environment variables', () => {
   const environment = {
     GOOGLE_CLOUD_PROJECT: 'p',
     CONSUMER: 'c',

@@ -34,7 +34,7 @@ async function startProject(t: TestContext) {
     const output = { out: '', err: '' };
     child.stdout.setEncoding('utf8').on('data', (text: string) => (output.out += text));
     child.stderr.setEncoding('utf8').on('data', (text: string) => (output.err += text));
-    // A command that fails stops reading.
+    // Ignores write errors, because a command that fails stops reading its input.
     child.stdin.on('error', () => {}).end(input);
     const ended = once(child, 'close').then(([code]) => ({ code: code as number | null, ...output }));
     return { child, output, ended };
@@ -63,7 +63,7 @@ async function startProject(t: TestContext) {
   };
 }
 
-test('tail prints what publish sends, and leaves no subscription behind', async (t) => {
+test('tail prints published messages and leaves no subscription behind', async (t) => {
   const project = await startProject(t);
   const [json, plain, piped, killed] = await Promise.all([
     project.tail('--json'),

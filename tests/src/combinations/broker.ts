@@ -1,4 +1,7 @@
-/** Pub/Sub in virtual time, with a topology's subscriptions. It reorders, repeats and gives up deliveries. */
+/**
+ * Simulates Pub/Sub in virtual time, with a topology's subscriptions. It reorders, duplicates and dead-letters
+ * messages.
+ */
 import type { Subscription, Topology } from '../../../emulator/src/config-file/index.ts';
 import { checkOutgoing, type Message, type OutgoingMessage } from '#shared/core/message.ts';
 import type { World } from './world.ts';

@@ -1,6 +1,6 @@
 /**
- * Generates the cases from the config model: every pair of options on one consumer, and every chain of a function and
- * a subscriber with one option each. An option brings the keys that it requires.
+ * Generates the cases from the config model: every pair of options on one consumer, and every chain of a function and a
+ * subscriber with one option each. The keys that an option requires are added automatically.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,7 +33,7 @@ export type Consumer = SubscriberOptions &
     subscriptions: readonly string[];
   }>;
 
-/** `consumers` is in the order in which a message passes them. */
+/** `consumers` is in the order in which a message passes through them. */
 export type Case = Readonly<{
   name: string;
   file: object;
@@ -65,7 +65,7 @@ const parentOf = (path: string): string => path.split('.')[0] ?? path;
 const requiredKeysOf = (path: string): readonly string[] =>
   [...KEYS].flatMap(([each, { required }]) => (required && parentOf(each) === path ? [each] : []));
 
-/** An option is a key that is not required. A map counts only if it has required keys, which it then stands for. */
+/** The paths of all optional keys. A map is listed only if it has required keys, and then represents those keys. */
 const OPTIONS = [...KEYS].flatMap(([path, { keys, required }]) =>
   required || (keys && requiredKeysOf(path).length === 0) ? [] : [path],
 );
@@ -94,7 +94,10 @@ function entryOf(options: readonly string[]): SubscriberOptions {
 
 type Choice = Readonly<{ kind: string; options: readonly string[] }>;
 
-/** Adds the first exception of each broken rule, such as `once` for `select.dedupId`, and the map of each inner key. */
+/**
+ * Completes the options. Adds the parent map of each nested key, and the first option that satisfies each violated
+ * rule, such as `once` for `select.dedupId`.
+ */
 function choose(kind: string, wanted: readonly string[]): Choice {
   const options = OPTIONS.filter((option) => wanted.some((path) => [path, parentOf(path)].includes(option)));
   const consumer = { kind, ...entryOf(options) };
@@ -112,7 +115,10 @@ const subsets = (items: readonly string[], size: number): readonly (readonly str
   ),
 ];
 
-/** The loader requires a subscriber behind an ordering function to keep the order, or to be independent of it. */
+/**
+ * Chooses a subscriber that follows a function. After an ordering function, the loader requires it to keep the order or
+ * not to depend on it.
+ */
 function behind(kind: string, options: readonly string[]): Choice {
   const isOrdered = ORDERING.some((each) => each === kind);
   const needsOrder =
@@ -178,7 +184,7 @@ export type Cases = Readonly<{
   rejected: readonly string[];
 }>;
 
-/** Loads the config file of each case whose name `isWanted`. `rejected` has the loader's errors. */
+/** Loads the config file of each case whose name passes `isWanted`. `rejected` contains the loader's errors. */
 export function generateCases(isWanted: (name: string) => boolean = () => true): Cases {
   const cases = { accepted: [] as Case[], warned: [] as Case[], rejected: [] as string[] };
   const folder = mkdtempSync(join(tmpdir(), 'combinations-'));

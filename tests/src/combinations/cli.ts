@@ -20,7 +20,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
   },
 });
-// The stack traces of planted faults would take much of the time.
+// Capturing stack traces for injected faults would take much of the run time.
 Error.stackTraceLimit = 0;
 
 const { accepted, warned, rejected } = generateCases((name) =>

@@ -1,4 +1,4 @@
-/** One consumer's part of a schedule, and the times and orders that the manual defines for its messages. */
+/** The events of one consumer in a schedule, and the times and orderings that the manual defines for its messages. */
 import { millisecondsOf } from '#shared/config/index.ts';
 import type { Consumer } from './cases.ts';
 import type { Change, Traffic } from './traffic.ts';
@@ -8,7 +8,7 @@ export type Observed = Readonly<{
   consumers: readonly Consumer[];
   traffic: Traffic;
   facts: readonly Fact[];
-  /** When the faults and all of their consequences had ended. */
+  /** The time at which the faults and all of their consequences had ended. */
   quietMs: number;
   hasEnded: boolean;
 }>;
@@ -16,7 +16,7 @@ export type Observed = Readonly<{
 /** Whether `change` is certainly older than `other`, which has the same key. */
 export type Order = (change: Change, other: Change) => boolean;
 
-/** Above every message ID of a schedule, so that a time and an ID make one number. */
+/** Larger than every message ID of a schedule, so that a time and an ID can be combined into one sortable number. */
 const IDS_PER_MS = 100_000;
 
 const selectsDueTime = ({ select }: Consumer): boolean => (select?.delay ?? select?.deliverAt) !== undefined;
@@ -28,7 +28,7 @@ export class History {
   readonly observed: Observed;
   /** The changes that reached the consumer's topic. */
   readonly inputs: readonly Change[];
-  /** This consumer and the one in front of it. */
+  /** This consumer and its upstream consumer, if any. */
   readonly #path: readonly Consumer[];
 
   constructor(observed: Observed, consumer: Consumer) {
@@ -58,20 +58,23 @@ export class History {
     return Math.min(...publishMs) + (this.#appliesDelay() ? delayMs : 0);
   }
 
-  /** The earliest time from which any copy's age counts. */
+  /** Returns the earliest possible start time for the age of any copy of the change. */
   firstAgeStartMs(change: Change): number {
     const { isTimingAttribute } = this.observed.traffic;
     return isTimingAttribute ? Math.min(...change.publishMs) + change.delayMs : this.dueMs(change);
   }
 
-  /** The latest time from which the age of a copy can count at `atMs`. Desk's retry gives a fresh age, and the wait of a burst does not count. */
+  /**
+   * Returns the latest possible start time for the age of a copy, as of `atMs`. Desk's retry resets the age, and the
+   * debounce wait is excluded.
+   */
   lastAgeStartMs(change: Change, atMs: number): number {
     const isRelative = this.observed.traffic.timing === 'delay' && change.delayMs > 0;
     const delayMs = this.firstAgeStartMs(change) - Math.min(...change.publishMs);
     const starts = [
       ...this.#copies(change),
       ...this.#path.flatMap((each) => this.facts('resent', change, each)),
-      // A `delay` counts from the publish on the topic of the consumer that applies it.
+      // A `delay` starts when the message is published to the topic of the consumer that applies the delay.
       ...(isRelative && this.consumer.later ? this.facts('published', change) : []),
     ];
     const waitsMs = this.#path.reduce((sum, { debounce }) => sum + millisecondsOf(debounce?.wait ?? '0s'), 0);
@@ -88,7 +91,10 @@ export class History {
     return Math.max(...this.#ranks(change, isByDueTime)) < Math.min(...this.#ranks(other, isByDueTime));
   }
 
-  /** A copy that overtakes its original cannot be told from it, so a change can have the rank of any such copy. */
+  /**
+   * Returns the possible ranks of a change. A copy that overtakes its original is indistinguishable from it, so the
+   * rank of any such copy is possible.
+   */
   #ranks(change: Change, isByDueTime: boolean): readonly number[] {
     const [head] = this.#path;
     const [known] = this.facts('acked', change);
@@ -96,7 +102,7 @@ export class History {
     const mayCount = ({ detail: id }: Fact): boolean =>
       !known || deliveries.some((delivery) => delivery.detail === id && this.isBefore(delivery, known));
     const copies = this.#copies(change);
-    // Pub/Sub's own dead letter does not name the first message ID.
+    // A message that Pub/Sub itself dead-letters does not keep its original message ID.
     const hasLostId = this.facts('dead letter', change, head).some(({ detail }) => detail === GIVEN_UP);
     return (hasLostId ? copies : copies.filter(mayCount)).flatMap(({ atMs, detail: id }) => {
       const dueMs = this.observed.traffic.timing === 'delay' ? atMs + change.delayMs : this.dueMs(change);

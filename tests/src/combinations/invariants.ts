@@ -1,6 +1,6 @@
 /**
- * The promises of docs/policies.md, docs/deduplication.md, docs/ordering.md and docs/desk.md, checked for each consumer
- * of a case. A function's handler is its publish to the target topic.
+ * Checks the guarantees of docs/policies.md, docs/deduplication.md, docs/ordering.md and docs/desk.md for each consumer
+ * of a case. For a function, the publish to the target topic counts as the handler.
  */
 import { millisecondsOf } from '#shared/config/index.ts';
 import { byVersion, GIVEN_UP, History, type Observed, type Order } from './history.ts';
@@ -10,9 +10,9 @@ import type { Fact } from './world.ts';
 /** The code of the handler's permanent failure. */
 export const HANDLER_ERROR = 'REJECTED';
 
-/** The longest latency of one request. A function's publish reaches its topic that much after it started. */
+/** The longest latency of one request. A function's publish can reach its topic this long after it started. */
 const REQUEST_MS = 3_000;
-/** A fault this close to a run may have kept its success from being recorded. */
+/** A fault within this time of a handler run may have prevented its success from being recorded. */
 const RECORDING_MS = 10_000;
 
 type Breach = readonly [change: Change, text: string];
@@ -47,14 +47,17 @@ export function findViolations(observed: Observed): readonly Violation[] {
   return violations;
 }
 
-/** If a case has versions, its user expects the newest version to win, also in a burst. A stream's order is kept too. */
+/**
+ * Returns the order within a debounce burst. If the case has versions or a stream, the newest version must win.
+ * Otherwise the due time decides.
+ */
 function burstOrder(history: History): Order {
   const { consumers, traffic } = history.observed;
   const isStream = traffic.isNumbered && consumers[0]?.inOrder === true;
   return isStream || consumers.some(({ latest }) => latest) ? byVersion : history.byDueTime;
 }
 
-/** The orders by which the consumer may drop a message for a newer one. */
+/** Returns the orderings under which the consumer may drop a message in favor of a newer message. */
 function dropOrders(history: History): readonly Order[] {
   const { consumer, observed } = history;
   return [
@@ -74,8 +77,9 @@ const isDroppedAsExpired = (history: History, change: Change): boolean =>
   history.facts('acked', change).some((fact) => fact.detail === 'expired' && isOldAt(history, change, fact));
 
 /**
- * Returns the inputs that neither completed nor have an excuse. A message may give way to a newer one only if that one
- * is accounted for, so the final message or newest version of a key has no such excuse.
+ * Returns the inputs that did not complete and do not satisfy `hasExcuse`. A newer message excuses an older message
+ * only if the newer message is itself accounted for. So the final message or newest version of a key is never excused
+ * in that way.
  */
 function unaccounted(history: History, hasExcuse: (change: Change) => boolean): readonly Change[] {
   const orders = dropOrders(history);
@@ -105,7 +109,7 @@ function nothingIsLost(history: History): readonly Breach[] {
   return lost(history).map((change) => [change, 'never completed, and is not a dead letter']);
 }
 
-/** Desk leaves a tie between two schedules to the operator. */
+/** Ignores ties between two schedules, because Desk lets the operator decide them. */
 function deadLettersAreDelivered(history: History): readonly Breach[] {
   const lastClass = (change: Change) => history.facts('predicted', change).at(-1)?.detail;
   return unaccounted(history, (change) => lastClass(change) === 'tied')
@@ -113,7 +117,10 @@ function deadLettersAreDelivered(history: History): readonly Breach[] {
     .map((change) => [change, `never completed. The last dry run said ${lastClass(change)}`]);
 }
 
-/** Without other traffic for its key, a message that Desk promises to deliver starts or returns as a dead letter. */
+/**
+ * If Desk predicts that a message will be delivered, and its key has no other traffic, the message must start or be
+ * dead-lettered again.
+ */
 function* predictionsHold(history: History): Iterable<Breach> {
   const { facts, quietMs } = history.observed;
   const { once, inOrder } = history.consumer;
@@ -126,7 +133,7 @@ function* predictionsHold(history: History): Iterable<Breach> {
       const since = facts.filter(({ atMs }) => atMs >= resent.atMs);
       if (since.some((fact) => fact.kind === 'resent' && siblings.some(({ id }) => id === fact.change)))
         continue;
-      // A stream that has lost a success needs the message to advance, and `once` then skips the handler.
+      // If a stream failed to record a success, it needs the message again to advance. `once` then skips the handler.
       if (once && inOrder && history.facts('completed', change).length > 0) continue;
       const results = [...history.facts('started', change), ...history.facts('dead letter', change)];
       if (!results.some((fact) => history.isBefore(resent, fact)))
@@ -142,7 +149,7 @@ function* deadLettersHaveCauses(history: History): Iterable<Breach> {
       const { detail: reason } = letter;
       if (reason === HANDLER_ERROR || reason === GIVEN_UP) continue;
       if (reason === 'EXPIRED' && isOldAt(history, change, letter)) continue;
-      // A copy of a message that its stream has skipped.
+      // This is a copy of a message that its stream has already skipped.
       if (reason === 'LATE_ARRIVAL' && letters[0]?.detail !== reason) continue;
       yield [change, `is a dead letter with the reason ${reason}`];
     }
@@ -171,7 +178,10 @@ function* olderNeverFollows(history: History): Iterable<Breach> {
   }
 }
 
-/** A number starts after each lower number has completed or left the stream. Desk sends late messages unordered. */
+/**
+ * A sequence number may start only after each lower number has completed or left the stream. Desk resends late messages
+ * unordered.
+ */
 function* streamsKeepOrder(history: History): Iterable<Breach> {
   const { consumers, traffic } = history.observed;
   if (!seesNumbers(history.consumer) || !traffic.isNumbered) return;
@@ -187,7 +197,7 @@ function* streamsKeepOrder(history: History): Iterable<Breach> {
         ...history.facts('completed', other),
         ...history.facts('dead letter', other).filter(({ detail }) => detail !== GIVEN_UP),
       ];
-      // A drop leaves no trace if its process crashes before the ack.
+      // A dropped message is not recorded if its process crashes before the ack.
       const mayBeDropped = history.consumer.expire?.onExpired === 'ack' && isOldAt(history, other, start);
       const hasEnded = mayBeDropped || ends.some((end) => history.isBefore(end, start));
       if (other.sequence < change.sequence && !hasEnded)
@@ -226,7 +236,7 @@ function* nothingStartsExpired(history: History): Iterable<Breach> {
   }
 }
 
-/** Newest wins also promises this, because a completed version is a duplicate. */
+/** Also applies to `latest`, which treats a completed version as a duplicate. */
 function* repeatsHaveCauses(history: History): Iterable<Breach> {
   const { once, latest } = history.consumer;
   if (!once && !latest) return;

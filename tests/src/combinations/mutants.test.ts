@@ -1,4 +1,4 @@
-/** Each mutant hides from one stage what another stage knows about a message: its age, version, identity or route. */
+/** Each mutant hides one property of a message from a stage that needs it: its age, version, identity or route. */
 import fc from 'fast-check';
 import { ATTRIBUTE, without } from '#shared/core/attributes.ts';
 import type { Entry } from '#shared/schedules/entry.ts';

@@ -15,7 +15,7 @@ import type { Broker } from './broker.ts';
 import { changeIdOf } from './traffic.ts';
 import type { World } from './world.ts';
 
-/** The options that Desk advises for a late message and for a delay. */
+/** The options that Desk recommends for retrying late and delayed messages. */
 const RETRY_ALL = { from: '2000-01-01 00:00:00 UTC', unordered: true, delay: 'original' };
 const CLAIM_RETENTION_MS = 8 * 86_400_000;
 
@@ -41,7 +41,7 @@ export function startDesk(world: World, broker: Broker, description: Description
   };
   const publisher: Desk['publisher'] = { publish: async (message) => broker.publish(message, 'Desk') };
   const records = memoryRecords(clock);
-  // A retry uses no other port.
+  // These are the only ports that Desk's retry uses.
   const ports = {
     description,
     clock,

@@ -28,7 +28,7 @@ export type Played = Readonly<{ traffic: Traffic; facts: readonly Fact[]; violat
 
 const STEP_MS = 10_000;
 const FAULTS_MS = 150_000;
-/** After a crash, a stream rests until its lease has expired and a sweep has run. */
+/** After a crash, a stream is idle until its lease has expired and a sweep has run. */
 const STREAM_IDLE_MS = 160_000;
 const MAX_MS = 3_600_000;
 const MAX_RETRY_ROUNDS = 6;
@@ -50,7 +50,7 @@ export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<P
     const world = createWorld(seed);
     const { clock, random, stores, facts } = world;
     const traffic = drawTraffic(consumers, random);
-    // Pub/Sub's own dead letter has a new message ID, so only a `dedupId` can identify it.
+    // A message that Pub/Sub itself dead-letters gets a new message ID, so only a `dedupId` can identify it.
     const broker = new Broker(world, topology, traffic.hasDedupIds);
     recordPublishes(world, broker, consumers);
     const retryDeadLetters = startDesk(world, broker, description);
@@ -133,7 +133,10 @@ function recordPublishes({ record }: World, broker: Broker, consumers: readonly 
   });
 }
 
-/** The subscriber's handler takes up to three seconds, and fails as often as the traffic says. */
+/**
+ * Creates the subscriber's handlers. Each run takes up to three seconds, and fails as listed in the change's
+ * `failures`.
+ */
 function handlers({ record, random }: World, { changes }: Traffic) {
   const failures = new Map(changes.map((change) => [change.id, [...change.failures]]));
   return (consumer: Consumer, { name, process, clock }: Instance): AppHandler =>

@@ -35,7 +35,7 @@ export function subscriberProgram({ app }: Topology, name: string) {
       payloads: () => instance.payloads,
       assertSharedWithRepublisher() {},
     };
-    // The class Runtime creates Google's clients, so this object has only its fields.
+    // A real `Runtime` would create Google's clients, so a plain object with the same fields replaces it.
     const transport = { ...instance.publisher, queue: () => instance.tasks };
     const runtime = { settings, clock, log: silent, background, stores, transport } as unknown as Runtime;
     // With `block`, a permanent failure would leave no dead letter for Desk to retry.

@@ -10,7 +10,9 @@ import { generateCases } from './cases.ts';
 const SEARCH = new URL('./search.ts', import.meta.url).href;
 const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 2);
 
-/** A sample that misses one of these has stopped exercising a route. */
+/**
+ * The sampled schedules must produce each of these facts. A missing fact means that a code path is no longer tested.
+ */
 const EXPECTED_FACTS = [
   'acked: duplicate',
   'acked: expired',
@@ -41,7 +43,7 @@ test('only the cases that the config model rejects or warns about are skipped', 
   );
 });
 
-test('every accepted pair and chain keeps its promises in random schedules', async () => {
+test('every accepted option pair and consumer chain keeps its guarantees in random schedules', async () => {
   const { failure, deaths: counts } = await searchInThreads(SEARCH, { seed: 0, numRuns: SCHEDULES });
   if (failure !== undefined) assert.fail(failure);
   assert.deepEqual(

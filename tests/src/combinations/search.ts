@@ -32,7 +32,7 @@ export function describeFailure(chosen: Case, seed: number, { traffic, facts, vi
   ].join('\n');
 }
 
-/** Stops at the first failure. `deaths` counts each kind of fact, to show that the schedules reach it. */
+/** Stops at the first failure. `deaths` counts each kind of fact, to show that the schedules produce it. */
 async function searchAllCases(runs: Runs): Promise<Searched> {
   const counts: Record<string, number> = {};
   for (const chosen of generateCases().accepted) {

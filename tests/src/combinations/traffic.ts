@@ -1,4 +1,4 @@
-/** Draws the messages of one schedule, in a form that every consumer of the case accepts. */
+/** Generates the random messages of one schedule, in a form that every consumer of the case accepts. */
 import type { Attributes, OutgoingMessage } from '#shared/core/message.ts';
 import type { Random } from '#shared/testing/engine/random.ts';
 import { START_MS } from '#shared/testing/virtual-clock.ts';
@@ -73,14 +73,17 @@ type Form = Omit<Traffic, 'changes' | 'encode'>;
 
 const TIMING = ['delay', 'deliverAt', 'scheduleKey'];
 
-/** The numbers of delayed messages are only in their bodies. */
+/**
+ * Whether the consumer reads sequence numbers. Delayed messages carry their numbers only in the body, so they need a
+ * selector.
+ */
 export const seesNumbers = (consumer: Consumer): boolean =>
   selects(consumer, 'sequence') || (consumer.inOrder === true && !selects(consumer, ...TIMING));
 
 /** A selector makes its value mandatory. A message cannot have both a sequence number and a due time. */
 function drawForm(consumers: readonly Consumer[], random: Random): Form {
   const isSelected = (...fields: readonly string[]) => consumers.some((each) => selects(each, ...fields));
-  // With `onMissing: continue`, one consumer can have selectors for both.
+  // With `onMissing: continue`, one consumer can have selectors for both a sequence number and a due time.
   const hasEither = consumers.some((each) => selects(each, 'sequence') && selects(each, ...TIMING));
   const mayNumber = hasEither || (consumers.some(({ inOrder }) => inOrder) && !isSelected(...TIMING));
   const isNumbered =
@@ -117,7 +120,7 @@ function encode(consumers: readonly Consumer[], form: Form, change: Change, isSe
   const ordering = consumers.find(seesNumbers);
   const identifying = consumers.find((each) => each.once || each.inOrder || each.debounce);
   const hasSequence = form.isNumbered && isMissedBy(ordering, 'sequence');
-  // A consumer in front would reject a `sequenceKey` without `sequence`, and a `sequence` without any key.
+  // An upstream consumer would reject a `sequenceKey` without `sequence`, and a `sequence` without any key.
   const hasSequenceKey =
     form.isNumbered && isMissedBy(ordering, 'sequenceKey') && (hasSequence || ordering === first);
   const isTimed = form.isTimingAttribute || !isSelectable;

@@ -30,7 +30,7 @@ after(async () => {
   await Promise.all(servers.map((server) => server.close()));
 });
 
-test('each deprecated option reaches the current option that replaces it', async () => {
+test('each deprecated option is validated as the current option that replaces it', async () => {
   const value = 'bad' as never;
   const redis = new Redis({ lazyConnect: true });
   const queue = { queue: 'projects/p/locations/l/queues/q', target: { appEngine: {} } } as const;
@@ -52,7 +52,7 @@ test('each deprecated option reaches the current option that replaces it', async
   }
 });
 
-test('the eviction checks time out on a clock that is passed by itself', async () => {
+test('the Redis eviction checks accept a clock as the second argument and time out on it', async () => {
   const unresponsive = {
     info: () => new Promise(() => undefined),
     config: () => new Promise(() => undefined),
@@ -80,7 +80,7 @@ test('an inbox with an outbox name keeps its rows in NAME-rows', async () => {
   });
 });
 
-test('deprecated names and methods work', async () => {
+test('deprecated exports and methods still work', async () => {
   const { signal } = new AbortController();
   assert.deepEqual(await firestorePayloads(firestore).sweep(signal), { removed: 0, failed: 0 });
   assert.deepEqual(await firestoreOutbox(firestore).troubled(10), { streams: [], rows: [] });

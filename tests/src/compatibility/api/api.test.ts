@@ -1,4 +1,4 @@
-/** Every part of every release's API is still there. Additions pass. cli.ts records a release. */
+/** Checks that every part of every released API still exists. Additions are allowed. cli.ts records a release. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { before, describe, it } from 'node:test';
@@ -40,12 +40,13 @@ describe('the released APIs', () => {
     found = await findBreaks();
   });
 
-  it('are recorded', () => assert.ok(releases.length >= 3, `tests/releases has only ${releases.join(', ')}`));
+  it('at least three releases are recorded', () =>
+    assert.ok(releases.length >= 3, `tests/releases has only ${releases.join(', ')}`));
 
-  if (skipsDeployScript) it('include the flags of deploy/gcloud.sh', { skip: 'needs bash 4.4' });
+  if (skipsDeployScript) it('the flags of deploy/gcloud.sh still exist', { skip: 'needs bash 4.4' });
 
   for (const release of releases) {
-    it(`have lost nothing since ${release}`, () => {
+    it(`the API has no breaking change since ${release}`, () => {
       const excepted = EXCEPTIONS.filter((one) => one.release === release).flatMap(({ breaks }) => breaks);
       const unexpected = [...(found.get(release) ?? [])]
         .filter(([name]) => !excepted.includes(name))
@@ -57,7 +58,7 @@ describe('the released APIs', () => {
     });
   }
 
-  it('need every listed exception', () => {
+  it('every listed exception matches an actual breaking change', () => {
     const stale = EXCEPTIONS.flatMap(({ release, breaks }) =>
       breaks.filter((name) => !found.get(release)?.has(name)),
     );

@@ -1,4 +1,7 @@
-/** Runs command lines against a checkout, to find which it accepts and which variables its services read. */
+/**
+ * Runs command lines against a checkout, to find which lines it accepts and which environment variables its services
+ * read.
+ */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -42,7 +45,10 @@ function parseLine(text: string): Line {
   return { text, env: { ...ENVIRONMENT, ...env }, program: words[start] ?? '', args: words.slice(start + 1) };
 }
 
-/** The control of a line. A program that treats both alike has not looked at its flags. */
+/**
+ * Returns the line with an unknown flag added, as a control. A program that treats both lines alike has not parsed its
+ * flags.
+ */
 function withUnknownFlag(line: Line): Line {
   const index = line.args.findIndex((word) => /^--?\w/.test(word));
   return { ...line, args: line.args.toSpliced(index < 0 ? line.args.length : index, 0, UNKNOWN_FLAG) };
@@ -133,7 +139,7 @@ function sagaModule(root: string): string {
 /** Yields `run LINE` for each accepted line, and `reads SERVICE NAME` for each variable that a service read. */
 export async function probeCommands(root: string, texts: readonly string[]): Promise<Probed> {
   const folder = mkdtempSync(join(tmpdir(), 'api-commands-'));
-  // The files that the command lines name.
+  // Creates the files that the command lines refer to.
   writeFileSync(join(folder, 'empty.json'), '{}');
   writeFileSync(join(folder, 'empty.mjs'), 'export default [];');
   writeFileSync(join(folder, 'sagas.mjs'), sagaModule(root));

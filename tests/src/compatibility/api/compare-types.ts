@@ -1,6 +1,7 @@
 /**
- * Finds where a type has been narrowed. Plain assignability is not enough: it accepts a dropped option and rejects an
- * added error code. So this module walks both types member by member, and the compiler judges the leaves.
+ * Finds breaking changes between two versions of a type. Plain assignability is not enough: it accepts a dropped option
+ * and rejects an added error code. So this module walks both types member by member, and uses the compiler only for the
+ * leaves.
  */
 import { isTypeAliasDeclaration } from 'typescript/unstable/ast/is';
 import {
@@ -63,7 +64,7 @@ const isForeign = (type: Type): boolean =>
 function releasedName(type: Type): string {
   const alias = type.getAliasSymbol();
   if (alias?.name === 'Readonly') {
-    // The compiler forgets the name in `type Name = Readonly<{ … }>`.
+    // The compiler does not keep the alias name of `type Name = Readonly<{ … }>`.
     const literal = type.getAliasTypeArguments()[0]?.getSymbol()?.declarations[0]?.resolve();
     const declaration = literal?.parent.parent;
     return declaration && isTypeAliasDeclaration(declaration) ? declaration.name.text : '';
@@ -92,7 +93,7 @@ export class TypeComparison {
       this.#depth += 1;
       found = [...new Map(this.#unions(before, after, flow))];
       this.#depth -= 1;
-      // A type that was replaced as a whole is named after the place that uses it.
+      // If a whole type was replaced, the break is named after the place that uses the type.
       found = found.flatMap((one) => (one[0] === ' changed' ? [one] : under(releasedName(before), [one])));
       this.#results.set(key, found);
     }
@@ -149,7 +150,7 @@ export class TypeComparison {
     ];
   }
 
-  /** Returns the property that tells a variant from the rest of its union, such as `kind: 'ack'`. */
+  /** Returns the discriminant property of a union variant, such as `kind: 'ack'`. */
   #tagOf(type: Type): Readonly<{ name: string; type: Type }> | undefined {
     if (isForeign(type)) return undefined;
     const tag = [...this.#propertiesOf(type)].find(([, property]) => property.type.isLiteralType());
