@@ -5,7 +5,7 @@ import { checkTimeouts, type Windows } from './timeout-conflicts.ts';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
-/** What the deploy module sets. */
+/** The settings that the deploy module uses. */
 const GOOD: Windows = {
   dedup: {},
   handlerTimeout: '60s',
@@ -25,13 +25,13 @@ const within = (subscription: Windows['subscription']): Windows => ({
   subscription: { ...GOOD.subscription, ...subscription },
 });
 
-test('windows that fit, and windows that are not known, are not mentioned', () => {
+test('checkTimeouts reports nothing for compatible or omitted settings', () => {
   assert.deepEqual(checkTimeouts(GOOD), []);
   assert.deepEqual(checkTimeouts({}), []);
   assert.deepEqual(checkTimeouts({ dedup: {} }), []);
 });
 
-test('each line says what, its value, the consequence and what to change', () => {
+test('a reported conflict is one line with the setting, its value, the consequence and the fix', () => {
   const [problem] = checkTimeouts({ ...GOOD, dedup: { retention: '10m' } });
   assert.deepEqual(problem, {
     code: 'RETENTION_TOO_SHORT',
@@ -49,7 +49,7 @@ const everything = () =>
     evictionPolicy: 'allkeys-lru',
   });
 
-test('a seek that brings back what has no record any more: by the topic’s retention, or by a snapshot', () => {
+test('checkTimeouts reports a seek that can replay messages older than the dedup retention', () => {
   assert.deepEqual(checkTimeouts(within({ topicRetentionMs: 31 * DAY })), [
     {
       code: 'SEEK_OUTLIVES_RECORDS',
@@ -67,14 +67,14 @@ test('a seek that brings back what has no record any more: by the topic’s rete
   });
   assert.deepEqual([problem?.code, others], ['SEEK_OUTLIVES_RECORDS', []]);
   assert.match(problem?.text ?? '', /as old as 7d \(there is a snapshot of the topic\)/);
-  // What comes back without a seek is said once.
+  // If ordinary redeliveries reach as far back as a seek, only one conflict is reported.
   const kept = within({ topicRetentionMs: 7 * DAY });
   assert.deepEqual(codes({ ...kept, dedup: { retention: '1h' } }), ['RETENTION_TOO_SHORT']);
   const { dedup: _, ...without } = within({ topicRetentionMs: 31 * DAY });
   assert.deepEqual(checkTimeouts(without), []);
 });
 
-test('everything at once is one line each', () => {
+test('checkTimeouts reports each of several simultaneous conflicts once', () => {
   assert.deepEqual(
     everything().map(({ code }) => code),
     [
@@ -90,14 +90,14 @@ test('everything at once is one line each', () => {
   );
 });
 
-test('B35: the retention is held against the subscription’s, and against the default where that is not known', () => {
+test("B35: the dedup retention is compared with the subscription's retention, or with its default", () => {
   assert.deepEqual(codes({ dedup: { retention: '6d' } }), ['RETENTION_TOO_SHORT']);
   assert.deepEqual(codes(within({ messageRetentionMs: 31 * DAY })), ['RETENTION_TOO_SHORT']);
   assert.deepEqual(codes({ ...within({ messageRetentionMs: 10 * MINUTE }), dedup: { retention: '1h' } }), []);
   assert.deepEqual(codes({ handlerTimeout: '60s' }), [], 'without de-duplication there is no record');
 });
 
-test('B53: an ack deadline below the handler’s time is reported for push, and not for pull, where it is extended', () => {
+test('B53: an ack deadline below the handler timeout is reported for push but not for pull', () => {
   const short = within({ ackDeadlineMs: 10_000 });
   assert.ok(codes(short).includes('ACK_DEADLINE_TOO_SHORT'));
   assert.deepEqual(codes({ ...short, deliveryType: 'pull' }), []);
@@ -105,7 +105,7 @@ test('B53: an ack deadline below the handler’s time is reported for push, and 
   assert.deepEqual(codes(unknownHandler), ['ACK_DEADLINE_TOO_SHORT']);
 });
 
-test('attempts that run out while a message is only being worked on', () => {
+test('checkTimeouts reports delivery attempts that can run out while a message is in progress', () => {
   const slow = within({ ackDeadlineMs: 10_000, maxDeliveryAttempts: 5 });
   assert.ok(codes({ ...slow, handlerTimeout: '540s' }).includes('DEAD_LETTERED_IN_PROGRESS'));
   assert.ok(!codes(within({ maxDeliveryAttempts: 5 })).includes('DEAD_LETTERED_IN_PROGRESS'));
@@ -116,13 +116,13 @@ test('attempts that run out while a message is only being worked on', () => {
   assert.ok(codes(impatient).includes('DEAD_LETTERED_IN_PROGRESS'));
 });
 
-test('attempts that run out in a short outage', () => {
+test('checkTimeouts reports delivery attempts that can run out during a short outage', () => {
   const { minimumBackoffMs: _none, ...atOnce } = GOOD.subscription ?? {};
   assert.deepEqual(codes({ ...GOOD, subscription: atOnce }), ['DEAD_LETTERED_IN_OUTAGE']);
   assert.deepEqual(codes(within({ maxDeliveryAttempts: 5 })), [], '10 + 20 + 40 + 80 s');
 });
 
-test('a delivery with hardly any time left to wait', () => {
+test('checkTimeouts reports a handler timeout that leaves almost no time to wait for a claim', () => {
   assert.deepEqual(codes({ dedup: { minimumHandlerTime: '9s' }, handlerTimeout: '10s' }), [
     'NO_TIME_TO_WAIT',
   ]);
@@ -132,11 +132,11 @@ test('a delivery with hardly any time left to wait', () => {
   );
 });
 
-test('B44: any policy that evicts is reported', () => {
+test('B44: checkTimeouts reports a Redis policy that evicts keys', () => {
   assert.deepEqual(codes({ evictionPolicy: 'volatile-lru' }), ['RECORDS_EVICTED']);
 });
 
-test('a value that is not a duration is refused', () => {
+test('checkTimeouts throws ConfigError for an invalid duration', () => {
   assert.throws(() => checkTimeouts({ handlerTimeout: 'soon' as never }), ConfigError);
   assert.throws(() => checkTimeouts({ dedup: { lease: '1.5s' } }), ConfigError);
 });

@@ -50,7 +50,7 @@ const carried = (queue: MemoryTasks, index = 0) => decodeDelayed(queue.created[i
 const codeOf = (outcome: Outcome): unknown =>
   outcome.kind === 'ack' ? outcome.reason : (outcome.error as { code?: unknown }).code;
 
-test('a message without a delay goes on at once, with its identity written', async () => {
+test('delay forwards a message without a delay immediately and sets its dedupId', async () => {
   const { deliver, message, passed, queue } = stage();
   assert.deepEqual(await deliver(message({ tenant: 'a' })), ack());
   assert.deepEqual(await deliver(message({ delay: '0', dedupId: 'mine' })), ack());
@@ -61,7 +61,7 @@ test('a message without a delay goes on at once, with its identity written', asy
   assert.equal(queue.calls(), 0);
 });
 
-test('a delay makes one task that carries the message, and the message is acknowledged as scheduled', async () => {
+test('delay stores a delayed message in one task and acknowledges it as scheduled', async () => {
   const { clock, deliver, message, passed, queue } = stage();
   const outcome = await deliver(message({ delay: '60', tenant: 'a' }, { orderingKey: 'k1' }));
   assert.deepEqual(outcome, ack('scheduled'));
@@ -81,7 +81,7 @@ test('a delay makes one task that carries the message, and the message is acknow
   });
 });
 
-test('the delay counts from the publish time, so a message that was slow to come waits the rest', async () => {
+test('a delay counts from the publish time, not from the time the message arrives', async () => {
   const { clock, deliver, message, queue } = stage();
   const given = message({ delay: '60' });
   await clock.advance(45_000);
@@ -89,21 +89,21 @@ test('the delay counts from the publish time, so a message that was slow to come
   assert.equal(queue.created[0]?.scheduleTimeMs, given.publishTime.getTime() + 60_000);
 });
 
-test('what was due before it was published goes on directly, without the mark of a delayed message', async () => {
+test('a message whose deliverAt precedes its publish time is forwarded without deliveredAfter', async () => {
   const { clock, deliver, message, passed, queue } = stage();
   await deliver(message({ deliverAt: new Date(clock.now() - 1).toISOString(), a: 'b' }));
   assert.deepEqual(passed[0]?.attributes, { a: 'b', dedupId: `${SOURCE}/7` });
   assert.equal(queue.calls(), 0);
 });
 
-test('L9 (a): a stage whose clock is 20 s fast still makes a task, for the very due time', async () => {
+test('L9 (a): delay creates a task for the exact due time even if its clock is 20 s fast', async () => {
   const { clock, deliver, message, passed, queue } = stage({ skewMs: 20_000 });
   await deliver(message({ delay: '10' }));
   assert.equal(passed.length, 0);
   assert.equal(queue.created[0]?.scheduleTimeMs, clock.now() + 10_000);
 });
 
-test('a stage whose clock is far ahead forwards nothing before its time: the queue decides', async () => {
+test('delay never forwards a message early, however far ahead its clock is', async () => {
   for (const skewMs of [31_000, 600_000, 86_400_000, 40 * 86_400_000]) {
     const { clock, deliver, message, passed, queue } = stage({ skewMs });
     const deliverAt = new Date(clock.now() + 10_000).toISOString();
@@ -117,7 +117,7 @@ test('a stage whose clock is far ahead forwards nothing before its time: the que
   }
 });
 
-test('what is overdue by the stage’s clock alone becomes a task, and by Pub/Sub’s too it goes on at once', async () => {
+test("an overdue message skips the queue only if it is also overdue by Pub/Sub's clock", async () => {
   const { clock, deliver, message, passed, queue } = stage();
   const waited = message({ delay: '10' });
   await clock.advance(3_600_000);
@@ -128,7 +128,7 @@ test('what is overdue by the stage’s clock alone becomes a task, and by Pub/Su
   assert.deepEqual([passed.length, queue.created.length], [2, 1]);
 });
 
-test('the arrival of a message without a publish time is no word of Pub/Sub’s', async () => {
+test("delay does not estimate Pub/Sub's clock from an assumed publish time", async () => {
   const { clock, deliver, message, passed, queue } = stage({ skewMs: 3_600_000 });
   const aheadOfTime = new Date(clock.now() + 3_600_000);
   await deliver(message({ dedupId: 'x' }, { publishTime: aheadOfTime, assumedPublishTime: 'not set' }));
@@ -136,13 +136,13 @@ test('the arrival of a message without a publish time is no word of Pub/Sub’s'
   assert.deepEqual([passed.length, queue.created.length], [1, 1]);
 });
 
-test('L2: the identity is the same on both ways, when the source message comes again after its due time', async () => {
+test('L2: a message redelivered after its due time is forwarded with the same dedupId as its task', async () => {
   const { clock, deliver, message, passed, queue } = stage();
   for (const attributes of [{ delay: '10' }, { delay: '10', dedupId: 'mine' }]) {
     const given = message(attributes);
     await deliver(given);
     await clock.advance(60_000);
-    // Pub/Sub's clock has come as far.
+    // A newer message shows that Pub/Sub's clock has also passed the due time.
     await deliver(message({ dedupId: 'another' }));
     await deliver(given);
   }
@@ -154,7 +154,7 @@ test('L2: the identity is the same on both ways, when the source message comes a
   );
 });
 
-test('L2: a message with all 100 attributes taken keeps the identity, and ours of less weight are dropped', async () => {
+test('L2: a delayed message with 100 attributes keeps dedupId and loses optional library attributes', async () => {
   const { deliver, message, queue, warnings } = stage();
   const theirs = Object.fromEntries(Array.from({ length: 99 }, (_, n) => [`a${n}`, 'x']));
   await deliver(message({ ...theirs, delay: '60', googclient_deliveryattempt: '3' }));
@@ -162,7 +162,7 @@ test('L2: a message with all 100 attributes taken keeps the identity, and ours o
   assert.equal(warnings.length, 1);
 });
 
-test('a message due now with 100 attributes goes on unchanged, with a warning', async () => {
+test('delay forwards a due message with 100 attributes unchanged and logs a warning', async () => {
   const { deliver, message, passed, warnings } = stage();
   const theirs = Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`a${n}`, 'x']));
   await deliver(message(theirs));
@@ -170,7 +170,7 @@ test('a message due now with 100 attributes goes on unchanged, with a warning', 
   assert.equal(warnings.length, 1);
 });
 
-test('B01: keys of the service are not carried, near misses are, and the given object stays as it was', async () => {
+test('B01: delay drops reserved goog attributes, keeps similar names and does not mutate the input', async () => {
   const { deliver, message, queue } = stage();
   const given = Object.freeze({
     delay: '60',
@@ -185,14 +185,14 @@ test('B01: keys of the service are not carried, near misses are, and the given o
   await deliver(message(given));
   const { attributes } = carried(queue).message;
   const { dedupId, deliveredAfter, originPublishTime, ...rest } = attributes;
-  // The trace goes on under its standard name.
+  // The trace context is kept under its standard attribute name.
   const { traceparent, ...theirs } = rest;
   assert.equal(traceparent, given.googclient_traceparent);
   assert.deepEqual(theirs, { tenant: 'a', xgoog: '1', 'go-og': '2' });
   assert.ok(dedupId && deliveredAfter && originPublishTime);
 });
 
-test('the first publish time is kept when a delayed message asks for a delay again', async () => {
+test('delay keeps originPublishTime when a message is delayed a second time', async () => {
   const { deliver, message, queue } = stage();
   await deliver(message({ delay: '60', originPublishTime: '2029-12-31T00:00:00Z', deliveredAfter: 'old' }));
   const { attributes } = carried(queue).message;
@@ -200,7 +200,7 @@ test('the first publish time is kept when a delayed message asks for a delay aga
   assert.equal(attributes['deliveredAfter'], '2030-01-01T00:01:00.000Z');
 });
 
-test('a scheduleKey is refused, with and without a time or cancel, and never ignored', async () => {
+test('delay without a ledger dead-letters every message that has a scheduleKey', async () => {
   const { deliver, message, passed, queue } = stage();
   for (const attributes of [
     { scheduleKey: 'k' },
@@ -214,14 +214,14 @@ test('a scheduleKey is refused, with and without a time or cancel, and never ign
   assert.equal(passed.length + queue.calls(), 0);
 });
 
-test('delay together with sequence is refused', async () => {
+test('a message with both delay and sequence is dead-lettered', async () => {
   const { deliver, message, passed, queue } = stage();
   const outcome = await deliver(message({ delay: '10', sequence: '1', sequenceKey: 'k' }));
   assert.equal(outcome.kind, 'deadLetter');
   assert.equal(passed.length + queue.calls(), 0);
 });
 
-test('B20 (a), B21: the task is stored and the reply lost: the message is retried and there is still one task', async () => {
+test("B20 (a), B21: a retry after the queue's response is lost creates no second task", async () => {
   const { deliver, message, queue } = stage();
   queue.failOn(1, 'reply lost');
   assert.equal((await deliver(message({ delay: '60' }))).kind, 'retry');
@@ -229,14 +229,14 @@ test('B20 (a), B21: the task is stored and the reply lost: the message is retrie
   assert.equal(queue.created.length, 1);
 });
 
-test('a queue that is down is a retry, never an acknowledgement', async () => {
+test('delay retries the message if the queue is down', async () => {
   const { deliver, message, queue } = stage();
   queue.failOn(1, 'refused');
   assert.equal((await deliver(message({ delay: '60' }))).kind, 'retry');
   assert.equal(queue.created.length, 0);
 });
 
-test('B20 (b): a redelivery whose task has run already is acknowledged and makes no second task', async () => {
+test('B20 (b): a redelivery whose task has already run is acknowledged without a second task', async () => {
   const { clock, deliver, message, queue } = stage();
   queue.dispatchTo(async () => ({ status: 204 }));
   const given = message({ delay: '60' });
@@ -247,14 +247,14 @@ test('B20 (b): a redelivery whose task has run already is acknowledged and makes
   assert.equal(queue.created.length, 1);
 });
 
-test('B20 (c), (d): the same business message delayed anew, and equal payloads in one second, are all scheduled', async () => {
+test('B20 (c), (d): messages with the same data and dedupId but different IDs each get a task', async () => {
   const { deliver, message, queue } = stage();
   const attributes = { deliverAt: '2030-01-01T01:00:00Z', dedupId: 'order-42' };
   for (const id of ['1', '2', '3']) await deliver(message(attributes, { id }));
   assert.equal(queue.created.length, 3);
 });
 
-test('B24: 80,000 bytes fit the default cap, and the cap counts what surrounds the data', async () => {
+test("B24: 80,000 bytes fit the default task size limit, which includes the task's metadata", async () => {
   for (const [size, kind] of [
     [76_799, 'ack'],
     [76_801, 'ack'],
@@ -278,14 +278,14 @@ test('B24: 80,000 bytes fit the default cap, and the cap counts what surrounds t
   }
 });
 
-test('B24: with the cap of 1 MB, 750,000 and 786,432 bytes fit', async () => {
+test('B24: 750,000 and 786,432 bytes fit a task size limit of 1 MB', async () => {
   for (const size of [750_000, 786_432]) {
     const { deliver, message } = stage({ maxTaskBytes: 1_048_576 });
     assert.deepEqual(await deliver(message({ delay: '60' }, { data: Buffer.alloc(size) })), ack('scheduled'));
   }
 });
 
-test('B24: what the queue adds to a body counts toward the cap', async () => {
+test("B24: the queue's overheadBytes count toward the task size limit", async () => {
   const { clock, queue } = stage();
   const tight = delay({ ...queue, overheadBytes: MAX_TASK_BYTES - 1 }, { clock, topic: TOPIC });
   const { message } = stage();
@@ -295,13 +295,13 @@ test('B24: what the queue adds to a body counts toward the cap', async () => {
   });
 });
 
-test('B29: an empty ordering key is none', async () => {
+test('B29: the task of a message without an ordering key has no orderingKey', async () => {
   const { deliver, message, queue } = stage();
   await deliver(message({ delay: '10' }));
   assert.equal('orderingKey' in carried(queue).message, false);
 });
 
-test('a cap below what the queue adds to each task, and ledgerFor without a ledger, are refused at the start', () => {
+test("delay throws if maxTaskBytes does not exceed the queue's overhead, or ledgerFor has no ledger", () => {
   const { clock, queue } = stage();
   const full = { ...queue, overheadBytes: 600 };
   const make = (maxTaskBytes: number) => () => delay(full, { clock, topic: TOPIC, maxTaskBytes });
@@ -313,7 +313,7 @@ test('a cap below what the queue adds to each task, and ledgerFor without a ledg
   );
 });
 
-test('a topic that is not a full name, and a cap that no queue takes, are refused at the start', () => {
+test('delay throws for a short topic name or an invalid maxTaskBytes', () => {
   const { clock, queue } = stage();
   assert.throws(() => delay(queue, { clock, topic: 'out' }), refusal('topic'));
   for (const maxTaskBytes of [0, -1, 1.5, NaN, 2_000_000]) {

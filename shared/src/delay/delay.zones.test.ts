@@ -13,7 +13,7 @@ import { delay } from './delay.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { LONGEST_HOP_MS } from '../tasks/timing.ts';
 
-/** Minutes west of Greenwich in January, to see that the zone really is in force. */
+/** Each zone's January offset in minutes west of Greenwich, used to verify that the zone took effect. */
 const ZONES = { UTC: 0, 'America/New_York': 300, 'Asia/Kolkata': -330 };
 const PUBLISHED = Date.UTC(2026, 0, 1, 12);
 const original = process.env['TZ'];
@@ -23,7 +23,7 @@ afterEach(() => {
   else process.env['TZ'] = original;
 });
 
-/** The outcome, and the schedule time if a task was made. */
+/** Returns the outcome, and the schedule time if a task was created. */
 async function deliver(attributes: Record<string, string>, skewMs = 0): Promise<readonly [Outcome, number?]> {
   const clock = virtualClock(PUBLISHED);
   const queue = memoryTasks({ clock });
@@ -39,7 +39,7 @@ async function deliver(attributes: Record<string, string>, skewMs = 0): Promise<
   return task === undefined ? [outcome] : [outcome, task.scheduleTimeMs];
 }
 
-/** What the publisher's helper makes of it. */
+/** Builds a message with the publisher-side helper `outgoing`. */
 const publish = (parts: MessageParts): OutgoingMessage =>
   outgoing('out', { data: 'x', ...parts }, { clock: { now: () => PUBLISHED } });
 
@@ -49,7 +49,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     assert.equal(new Date(Date.UTC(2026, 0, 1)).getTimezoneOffset(), offset);
   };
 
-  test(`B41: nonsense in delay and deliverAt goes to the dead letters, under TZ=${zone}`, async () => {
+  test(`B41: a message with an invalid delay or deliverAt is dead-lettered, with TZ=${zone}`, async () => {
     inZone();
     const delays = [
       '-1',
@@ -91,7 +91,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     assert.equal((await deliver({ delay: '60', deliverAt: '2026-03-29T02:30:00Z' }))[0].kind, 'deadLetter');
   });
 
-  test(`B41: the helper refuses numbers that are no delay, and a Date means its due time, under TZ=${zone}`, () => {
+  test(`B41: outgoing rejects invalid delays and converts a Date to deliverAt, with TZ=${zone}`, () => {
     inZone();
     for (const delay of [-1, -1_767_225_600_001, NaN, Infinity, 1_774_661_400_000, 315_360_001]) {
       assert.throws(() => publish({ delay }), PermanentError, String(delay));
@@ -108,7 +108,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     );
   });
 
-  test(`B41: what is legal means the same time, under TZ=${zone}`, async () => {
+  test(`B41: a valid delay or deliverAt gives the expected due time, with TZ=${zone}`, async () => {
     inZone();
     assert.deepEqual(await deliver({ delay: '0' }), [ack()]);
     assert.deepEqual(await deliver({}), [ack()]);
@@ -123,7 +123,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     ] as const) {
       assert.deepEqual(await deliver({ deliverAt: text }), [ack('scheduled'), instant], text);
     }
-    // Hours that a zone skips or has twice are ordinary times once the offset is written.
+    // With an explicit offset, an hour that daylight saving time skips or repeats is unambiguous.
     for (const text of ['2026-03-29T02:30:00+01:00', '2026-10-25T02:30:00Z']) {
       assert.deepEqual(
         await deliver({ deliverAt: text }),
@@ -133,9 +133,9 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     }
   });
 
-  test(`B22: 30 days and more are neither refused nor cut short to an early delivery, under TZ=${zone}`, async () => {
+  test(`B22: a delay of 30 days or more gets a first task at the longest hop, with TZ=${zone}`, async () => {
     inZone();
-    // Whatever the stage's clock says: the queue takes no more than 30 days from now by its own.
+    // The queue enforces its 30-day limit with its own clock, regardless of the middleware's clock.
     for (const skewMs of [0, 5_000, 20 * 3_600_000]) {
       for (const seconds of [2_591_999, 2_592_000, 2_592_001, 7_776_000, 315_360_000]) {
         const [outcome, scheduled] = await deliver({ delay: String(seconds) }, skewMs);

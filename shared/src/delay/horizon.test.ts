@@ -16,7 +16,7 @@ const HOP_S = 29.5 * DAY_S;
 
 type Skew = Readonly<{ stageMs?: number; republisherMs?: number }>;
 
-/** One message through stage, queue and republisher; the queue's clock is the true one. */
+/** Sends one message through the middleware, the queue and the republisher. The queue's clock is the correct one. */
 async function travel(attributes: Record<string, string>, skew: Skew = {}) {
   const clock = virtualClock();
   const skewed = (milliseconds = 0) => ({ ...clock, now: () => clock.now() + milliseconds });
@@ -30,9 +30,9 @@ async function travel(attributes: Record<string, string>, skew: Skew = {}) {
     { publisher, queue, deadLetters: (next) => next },
     { allowedTopics: [TOPIC], clock: skewed(skew.republisherMs), log: silent },
   );
-  // As Cloud Tasks says it: seconds with a fraction, later on a repeat.
+  // As in Cloud Tasks, the ETA of a retry is later than the task's schedule time.
   queue.dispatchTo(async (task, retryCount) => {
-    // A task that is never done would be tried for eleven years.
+    // Without this limit, a task that always fails would be retried for eleven years.
     if (retryCount > 100) return { status: 204 };
     return run({ body: task.body, retryCount, etaMs: task.scheduleTimeMs + retryCount * 1_000 });
   });
@@ -61,20 +61,21 @@ const HORIZONS = {
 const hops = (seconds: number): number => Math.ceil(seconds / HOP_S);
 
 for (const [name, seconds] of Object.entries(HORIZONS)) {
-  test(`B22: ${name} ahead: arrives once, at its due time, after the expected number of tasks`, async () => {
+  test(`B22: a message delayed by ${name} arrives once, on time, after the expected number of tasks`, async () => {
     const { arrivals, tasks } = await travel({ delay: String(seconds) });
     assert.deepEqual(arrivals, [seconds]);
     assert.equal(tasks, hops(seconds));
   });
 
-  test(`L9: ${name} ahead with clocks 20 s fast or slow: arrives once, never early`, async () => {
+  test(`L9: a message delayed by ${name} arrives once and never early if clocks are off by 20 s`, async () => {
     for (const stageMs of [-20_000, 20_000]) {
       for (const republisherMs of [-20_000, 20_000]) {
         const { arrivals, tasks } = await travel({ delay: String(seconds) }, { stageMs, republisherMs });
         assert.equal(arrivals.length, 1);
         const late = (arrivals[0] ?? 0) - seconds;
         assert.ok(late >= 0 && late <= 20, `${late} s late`);
-        // A slow republisher takes its final task for 20, 15 and 10 s early: three rests of 5 s, then a wait.
+        // To a republisher with a slow clock, the final task seems 20, 15 and then 10 s early. It sleeps 5 s and
+        // reschedules each time, and then waits for the due time.
         const rests = seconds > 0 && republisherMs < 0 ? 3 : 0;
         assert.ok(tasks <= hops(seconds) + rests + 1, `${tasks} tasks`);
       }
@@ -82,7 +83,7 @@ for (const [name, seconds] of Object.entries(HORIZONS)) {
   });
 }
 
-test('L9: one clock that is wrong by an hour, a day or a month makes nothing early', async () => {
+test('L9: no message arrives early if one clock is ahead by an hour, a day or a month', async () => {
   for (const skewMs of [3_600_000, DAY_S * 1_000, 31 * DAY_S * 1_000]) {
     for (const skew of [{ stageMs: skewMs }, { republisherMs: skewMs }]) {
       for (const seconds of [1, 60, 29 * DAY_S, 90 * DAY_S]) {
@@ -93,7 +94,7 @@ test('L9: one clock that is wrong by an hour, a day or a month makes nothing ear
   }
 });
 
-test('L9: every distance to the next hop, to the second, with a fast clock: never early', async () => {
+test('L9: a message due within 31 s of a hop boundary never arrives early despite clock skew', async () => {
   for (const beyond of [-31, -30, -22, -10, -5, -2, -1, 0, 1, 2, 5, 10, 22, 30, 31]) {
     for (const republisherMs of [-20_000, 0, 20_000]) {
       const seconds = HOP_S + beyond;
@@ -104,7 +105,7 @@ test('L9: every distance to the next hop, to the second, with a fast clock: neve
   }
 });
 
-test('B22: ten years and a second are refused, as a delay and as a due time', async () => {
+test('B22: a delay or deliverAt of ten years and one second is dead-lettered', async () => {
   const seconds = 3_650 * DAY_S + 1;
   const deliverAt = new Date(virtualClock().now() + seconds * 1_000).toISOString();
   for (const attributes of [{ delay: String(seconds) }, { deliverAt }]) {

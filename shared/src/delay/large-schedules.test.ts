@@ -1,6 +1,6 @@
 /**
- * Large messages that have an entry in the schedule ledger: each version of the entry has one payload, however often its
- * message is delivered, and the one that is replaced or withdrawn is marked as done, whichever side gets to it.
+ * Tests large messages that have an entry in the schedule ledger. Each version of an entry has one payload, however
+ * often its message is delivered. The middleware or the republisher marks a replaced or canceled payload as done.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -88,7 +88,7 @@ function world(wraps: Wraps = {}) {
   };
 }
 
-test('the payload of a replaced delivery is done, the current one is delivered', async () => {
+test('replacing a large schedule deletes the old payload and delivers the new payload', async () => {
   const { clock, payloads, target, message, deliver, dispatch, stored } = world();
   await deliver(message('1', { delay: String(10 * DAY_S) }));
   await clock.advance(1);
@@ -104,7 +104,7 @@ test('the payload of a replaced delivery is done, the current one is delivered',
   assert.equal(await stored(), 0);
 });
 
-test('two messages of equal content under one key: replacing the first does not end the payload of the second', async () => {
+test("replacing a schedule with identical content does not delete the new schedule's payload", async () => {
   const { clock, target, message, deliver, dispatch, stored } = world();
   await deliver(message('1', { delay: String(10 * DAY_S) }));
   await clock.advance(1);
@@ -116,7 +116,7 @@ test('two messages of equal content under one key: replacing the first does not 
   assert.equal(await stored(), 0);
 });
 
-test('five deliveries of 9 MB store it once, before the due time, while it fires and after it', async () => {
+test('a 9 MB message is stored once, even if it is redelivered before or after its due time', async () => {
   const { clock, payloads, target, message, deliver, dispatch, stored } = world();
   const given = message('1', { delay: String(10 * DAY_S) }, 9_000_000);
   for (let delivery = 0; delivery < 5; delivery += 1) {
@@ -133,7 +133,7 @@ test('five deliveries of 9 MB store it once, before the due time, while it fires
   assert.equal(await stored(), 0);
 });
 
-/** A ledger whose n-th write is lost, as when the process dies before it. */
+/** Wraps a ledger so that its n-th write fails, as if the process had crashed just before it. */
 const dying = (n: number) => {
   let writes = 0;
   return (ledger: Ledger): Ledger => ({
@@ -147,7 +147,7 @@ const dying = (n: number) => {
   });
 };
 
-test('a delivery that dies before the entry leaves what the next one finds, and nothing for 60 days', async () => {
+test('after a crash before the ledger write, the redelivery reuses the stored payload', async () => {
   const { clock, payloads, target, message, deliver, dispatch, stored } = world({ ledger: dying(1) });
   const given = message('1', { delay: String(10 * DAY_S) });
   assert.equal((await deliver(given)).kind, 'retry');
@@ -160,7 +160,7 @@ test('a delivery that dies before the entry leaves what the next one finds, and 
   assert.equal(await stored(), 0);
 });
 
-test('what such a delivery left is done when its message comes again and is stale', async () => {
+test('a payload left by a crashed delivery is deleted if the redelivery is stale', async () => {
   const { clock, payloads, message, deliver, stored } = world({ ledger: dying(1) });
   const given = message('1', { delay: String(10 * DAY_S) });
   assert.equal((await deliver(given)).kind, 'retry');
@@ -171,7 +171,7 @@ test('what such a delivery left is done when its message comes again and is stal
   assert.equal(await stored(), 0);
 });
 
-test('a delivery that the queue refused ends its own content and not that of the next one', async () => {
+test('the cleanup after a rejected task does not delete the payload of the next delivery', async () => {
   let refuses = true;
   const ending = Promise.withResolvers<void>();
   const slow = Promise.withResolvers<void>();
@@ -203,7 +203,7 @@ test('a delivery that the queue refused ends its own content and not that of the
   assert.equal(await stored(), 0);
 });
 
-test('a redelivery stores nothing that stays, and a cancel ends what was stored', async () => {
+test('a redelivery leaves no second payload, and a cancellation deletes the payload', async () => {
   const { clock, target, message, deliver, dispatch, stored } = world();
   const given = message('1', { delay: String(10 * DAY_S) });
   await deliver(given);
@@ -216,13 +216,13 @@ test('a redelivery stores nothing that stays, and a cancel ends what was stored'
   assert.equal(target.published.length, 0);
 });
 
-test('a replaced one whose payload was not marked, because the store was down: its task marks it', async () => {
+test('the task of a replaced schedule marks its payload as done if the replacement failed to', async () => {
   for (const days of [10, 40]) {
     const { clock, payloads, target, message, deliver, dispatch, stored } = world();
     await deliver(message('1', { delay: String(days * DAY_S) }));
     await clock.advance(1);
     const second = message('2', { delay: String(60 * DAY_S) }, 1_000);
-    // The call after the ones so far is the mark.
+    // The next call to the store is the one that marks the old payload as done.
     payloads.failOn(payloads.calls() + 1, 'refused');
     await deliver(second);
     await deliver(second);

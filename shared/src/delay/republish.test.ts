@@ -60,7 +60,7 @@ function republisher(options: Partial<RepublishOptions> = {}) {
   };
 }
 
-test('a final task is published at its due time, byte for byte, and answered 204', async () => {
+test("republish publishes a due task's message unchanged and returns 204", async () => {
   const { answer, delayed, published } = republisher();
   assert.deepEqual(await answer(delayed(), { etaMs: START }), { status: 204 });
   assert.deepEqual(published, [
@@ -72,7 +72,7 @@ test('a final task is published at its due time, byte for byte, and answered 204
   ]);
 });
 
-test('B29: the ordering key is published with the message, an empty one is none', async () => {
+test('B29: republish keeps the ordering key, and omits it if it is empty', async () => {
   const { answer, delayed, published } = republisher();
   const { message } = delayed();
   await answer(delayed({ message: { ...message, orderingKey: 'k1' } }));
@@ -81,7 +81,7 @@ test('B29: the ordering key is published with the message, an empty one is none'
   assert.equal('orderingKey' in published[1]!, false);
 });
 
-test('B01: keys of the service that are in a task are not published', async () => {
+test('B01: republish removes reserved goog attributes before it publishes', async () => {
   const { answer, delayed, published } = republisher();
   const attributes = {
     dedupId: 'd',
@@ -94,7 +94,7 @@ test('B01: keys of the service that are in a task are not published', async () =
   assert.deepEqual(published[0]?.attributes, { dedupId: 'd', xgoog: '1', 'go-og': '2' });
 });
 
-test('B21: the same task run twice publishes the same dedupId', async () => {
+test('B21: a task that runs twice publishes the same dedupId both times', async () => {
   const { answer, delayed, published } = republisher();
   await answer(delayed());
   await answer(delayed(), { retryCount: 1 });
@@ -104,7 +104,7 @@ test('B21: the same task run twice publishes the same dedupId', async () => {
   );
 });
 
-test('a final task that wakes up to 5 s early waits in the process and is not early', async () => {
+test('republish waits for the due time if a final task arrives up to 5 s early', async () => {
   const { answer, clock, delayed, published, queue } = republisher();
   const dueTimeMs = START + 4_999;
   assert.deepEqual(await answer(delayed({ dueTimeMs }), { etaMs: dueTimeMs }), { status: 204 });
@@ -113,7 +113,7 @@ test('a final task that wakes up to 5 s early waits in the process and is not ea
   assert.equal(queue.calls(), 0);
 });
 
-test('L9 (b): a final task that seems earlier rests for 5 s and makes the next hop', async () => {
+test('L9 (b): republish sleeps 5 s and creates a follow-up task if a final task is 20 s early', async () => {
   const { answer, clock, delayed, lines, published, queue } = republisher();
   const dueTimeMs = START + 20_000;
   const task = delayed({ dueTimeMs, hop: 3 });
@@ -126,7 +126,7 @@ test('L9 (b): a final task that seems earlier rests for 5 s and makes the next h
   assert.notEqual(queue.created[0]!.name, taskFor(task).name);
 });
 
-test('L9 (b): a hop that wakes within 30 s of the due time makes the final task and does not fire', async () => {
+test('L9 (b): an intermediate hop near or past the due time creates the final task without publishing', async () => {
   for (const untilDueMs of [22_000, 2_000, 0, -10_000, -86_400_000]) {
     const { answer, delayed, published, queue } = republisher();
     const dueTimeMs = START + untilDueMs;
@@ -137,7 +137,7 @@ test('L9 (b): a hop that wakes within 30 s of the due time makes the final task 
   }
 });
 
-test('B22: a hop far from the due time makes the next one 29.5 days ahead, once for two runs', async () => {
+test('B22: a hop far from the due time creates one follow-up task 29.5 days ahead, even if run twice', async () => {
   const { answer, clock, delayed, queue } = republisher();
   const task = delayed({ dueTimeMs: START + 90 * 86_400_000, scheduleTimeMs: START });
   await answer(task);
@@ -147,12 +147,12 @@ test('B22: a hop far from the due time makes the next one 29.5 days ahead, once 
   assert.equal(queue.created[0]?.scheduleTimeMs, START + 29.5 * 86_400_000);
 });
 
-test('B39: what can never succeed goes to the dead letters and is answered 200', async () => {
+test('B39: republish dead-letters a task that can never succeed and returns 200', async () => {
   const { delayed, run, published, dead, answer, publishWith } = republisher();
   const { message } = delayed();
   assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 200 });
   assert.deepEqual(await run({ body: Buffer.alloc(0) }), { status: 200 });
-  // One that checks nothing, as an emulator would.
+  // This publisher validates nothing, like an emulator.
   publishWith(async () => 'taken');
   const tooLong = { ...message, attributes: { a: 'é'.repeat(513) } };
   assert.deepEqual(await answer(delayed({ message: tooLong })), { status: 200 });
@@ -170,7 +170,7 @@ test('B39: what can never succeed goes to the dead letters and is answered 200',
   assert.notEqual(ids[0], ids[1]);
 });
 
-test('a dead letter of the republisher names the subscription that its message came through', async () => {
+test("a dead letter from the republisher names the message's original subscription", async () => {
   const { delayed, dead, answer, publishWith } = republisher();
   publishWith(() => Promise.reject(new PermanentError('TOPIC_NOT_FOUND', 'deleted')));
   const { message } = delayed();
@@ -179,7 +179,7 @@ test('a dead letter of the republisher names the subscription that its message c
   assert.deepEqual([deadLetterConsumer, deadLetterSource], ['republisher', 'projects/p/subscriptions/in']);
 });
 
-test('a topic that is not on the list is answered 403, and nothing is published anywhere', async () => {
+test('republish returns 403 and publishes nothing for a topic that is not in allowedTopics', async () => {
   const { answer, delayed, published, dead, lines } = republisher();
   for (const topic of ['projects/p/topics/other', 'out', `${TOPIC}/`, TOPIC.toUpperCase()]) {
     assert.deepEqual(await answer(delayed({ topic })), { status: 403 }, topic);
@@ -191,7 +191,7 @@ test('a topic that is not on the list is answered 403, and nothing is published 
   );
 });
 
-test('a topic that is not on the list does not lose a message to a queue that limits its attempts', async () => {
+test('a task for a topic that is not allowed is replaced before it runs out of attempts', async () => {
   const { answer, delayed, dead, queue } = republisher({ maxAttempts: 5 });
   const stray = delayed({ topic: 'projects/p/topics/other' });
   assert.deepEqual(await answer(stray, { retryCount: 2 }), { status: 403 });
@@ -199,14 +199,14 @@ test('a topic that is not on the list does not lose a message to a queue that li
   assert.deepEqual([dead.published.length, queue.created.length], [0, 1]);
 });
 
-test('a dead letter that cannot be published is answered 409, and the task stays', async () => {
+test('republish returns 409 if it cannot publish the dead letter', async () => {
   const { run, dead } = republisher();
   dead.failOn(1, 'refused');
   assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 409 });
   assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 200 });
 });
 
-test('a publish that fails, or whose reply is lost, is answered 409', async () => {
+test('republish returns 409 if the publish fails or its response is lost', async () => {
   const { answer, delayed, target, dead } = republisher();
   target.failOn(1, 'refused');
   target.failOn(2, 'reply lost');
@@ -216,14 +216,14 @@ test('a publish that fails, or whose reply is lost, is answered 409', async () =
   assert.equal(dead.published.length, 0);
 });
 
-test('a publish that hangs is answered 409 after its time limit', async () => {
+test('republish returns 409 after the publish timeout if the publish hangs', async () => {
   const { answer, clock, delayed, publishWith } = republisher();
   publishWith(() => new Promise(() => {}));
   assert.deepEqual(await answer(delayed()), { status: 409 });
   assert.equal(clock.now(), START + 30_000);
 });
 
-test('a next task that cannot be stored is answered 409, or goes to the dead letters when it never can', async () => {
+test('republish returns 409 if it cannot create the follow-up task', async () => {
   const { answer, delayed, queue } = republisher();
   queue.failOn(1, 'refused');
   const hop = delayed({ dueTimeMs: START + 40 * 86_400_000, scheduleTimeMs: START });
@@ -231,7 +231,7 @@ test('a next task that cannot be stored is answered 409, or goes to the dead let
   assert.deepEqual(await answer(hop), { status: 204 });
 });
 
-test('near the end of a queue that limits its attempts, a message that fails goes to the dead letters', async () => {
+test('near maxAttempts, republish dead-letters a message that causes its own failure', async () => {
   const { answer, delayed, dead, publishWith } = republisher({ maxAttempts: 5 });
   publishWith(() => Promise.reject(new TransientError('MINE', 'of the message')));
   assert.deepEqual(await answer(delayed(), { retryCount: 2 }), { status: 409 });
@@ -241,14 +241,14 @@ test('near the end of a queue that limits its attempts, a message that fails goe
   assert.deepEqual(await answer(delayed(), { retryCount: 4 }), { status: 200 });
 });
 
-test('near the end of a queue that limits its attempts, a topic that is away gives the message another task', async () => {
+test('near maxAttempts, republish replaces the task if Pub/Sub is unavailable', async () => {
   const { answer, clock, delayed, dead, publishWith, published, queue } = republisher({ maxAttempts: 5 });
   publishWith(() => Promise.reject(new TransientError('PUBSUB_UNAVAILABLE', 'down')));
   assert.deepEqual(await answer(delayed(), { retryCount: 2 }), { status: 409 });
   assert.deepEqual(await answer(delayed(), { retryCount: 3 }), { status: 204 });
   assert.deepEqual([dead.published.length, queue.created.length], [0, 1]);
   publishWith(undefined);
-  // The task that took its place, and the last one on the way, whose schedule time is the due time.
+  // Run the replacement task and then the final task, which is scheduled for the due time.
   for (let index = 0; index < queue.created.length; index += 1) {
     await clock.advance(60_000);
     const { body } = queue.created[index]!;
@@ -257,7 +257,7 @@ test('near the end of a queue that limits its attempts, a topic that is away giv
   assert.deepEqual([published.length, queue.created.length, dead.published.length], [1, 2, 0]);
 });
 
-test('near the end of a queue that takes no other task, what is in the way is a dead letter, not a loss', async () => {
+test('near maxAttempts, republish dead-letters the message if it cannot replace the task', async () => {
   const { answer, delayed, dead, publishWith, queue } = republisher({ maxAttempts: 5 });
   publishWith(() => Promise.reject(new TransientError('PUBSUB_UNAVAILABLE', 'down')));
   queue.failOn(1, 'refused');
@@ -265,7 +265,7 @@ test('near the end of a queue that takes no other task, what is in the way is a 
   assert.equal(dead.published[0]?.attributes['deadLetterReason'], 'PUBSUB_UNAVAILABLE');
 });
 
-test('a task that waits when the process stops is answered 503 at once', async () => {
+test('republish returns 503 immediately for a waiting task when the process stops', async () => {
   const stop = new AbortController();
   const { clock, delayed, run, published } = republisher({ stop: stop.signal });
   const waiting = run({ body: encodeDelayed(delayed({ dueTimeMs: START + 4_000 })) });
@@ -275,13 +275,13 @@ test('a task that waits when the process stops is answered 503 at once', async (
   assert.equal(published.length, 0);
 });
 
-test('no line of the log holds a payload or an attribute value', async () => {
+test('republish never logs message data or attribute values', async () => {
   const { answer, delayed, lines, run, publishWith } = republisher();
   const secret = { ...delayed().message, data: Buffer.from('PAYLOAD'), attributes: { a: 'SECRET' } };
   await answer(delayed({ message: secret }));
   await answer(delayed({ message: secret, topic: 'projects/p/topics/other' }));
   await answer(delayed({ message: secret, dueTimeMs: START + 86_400_000 }));
-  // What cannot be read or published goes to the dead letters, and is not quoted.
+  // Tasks that cannot be read or published are dead-lettered, and their content is not logged either.
   const long = { ...secret, attributes: { a: 'SECRET'.repeat(200) } };
   await answer(delayed({ message: long }));
   const cut = encodeDelayed(delayed({ message: secret })).toString('latin1');
@@ -298,17 +298,17 @@ test('no line of the log holds a payload or an attribute value', async () => {
   assert.doesNotMatch(lines.join('\n'), /SECRET|PAYLOAD/);
 });
 
-test('lateness is counted from the publish of a message whose due time was over by then', async () => {
+test('lateness counts from the publish time if the due time was earlier', async () => {
   const { answer, delayed, lines } = republisher();
   await answer(delayed({ dueTimeMs: 0 }));
   assert.match(lines[0]!, /"lateMs":60000\b/);
 });
 
-test('no allowed topic, and a limit that is not positive, are refused at the start', () => {
+test('republish throws for empty or invalid allowedTopics and for a maxAttempts of 0', () => {
   const { queue, target } = republisher();
   const ports = { publisher: target, queue, deadLetters: deadLettering(target, 'dead') };
   assert.throws(() => republish(ports, { allowedTopics: [] }), refusal('allowedTopics'));
-  // A task names its topic whole: a short name would allow nothing.
+  // Tasks use full topic names, so a short name would never match.
   assert.throws(() => republish(ports, { allowedTopics: [TOPIC, 'out'] }), refusal('allowedTopics[1]'));
   assert.throws(() => republish(ports, { allowedTopics: [TOPIC], maxAttempts: 0 }), refusal('maxAttempts'));
 });

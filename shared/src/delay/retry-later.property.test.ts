@@ -21,12 +21,12 @@ import { retryLater } from './retry-later.ts';
 const TOPIC = 'projects/p/topics/in';
 const REDELIVERY_MS = 10_000;
 
-/** One message: how often its handler asks for a pause, how long, and what goes wrong at which call. */
+/** The scenario for one message: the retry delays that its handler requests, and the fault injected into each call. */
 type Program = Readonly<{
   pauses: readonly number[];
   creates: readonly ('ok' | 'refused' | 'reply lost')[];
   publishes: readonly ('ok' | 'refused' | 'reply lost')[];
-  /** Of the n-th delivery: its acknowledgement arrives, is lost, or the process dies before the work and after it. */
+  /** For each delivery in turn: it is acknowledged, its ack is lost, or the process dies before handling it. */
   ends: readonly ('ok' | 'ack lost' | 'died before')[];
 }>;
 
@@ -111,14 +111,14 @@ async function check(program: Program, startMs?: number): Promise<void> {
   assert.equal(new Set(queue.created.map(({ name }) => name)).size, queue.created.length);
 }
 
-test('whatever fails and whenever: the effect comes once, nothing is left over, and nothing is a dead letter', async () => {
+test('under random faults, retryLater runs the effect once and leaves no task or dead letter', async () => {
   await fc.assert(
     fc.asyncProperty(programs, (program) => check(program)),
     { numRuns: 500 },
   );
 });
 
-test('the same holds if retry delays or the clock have fractions of a millisecond', async () => {
+test('retryLater survives random faults if delays and the clock have fractional milliseconds', async () => {
   const fraction = fc.constantFrom(0, 0.001, 0.5, 0.999);
   await fc.assert(
     fc.asyncProperty(programs, fraction, fraction, (program, ofPause, ofClock) =>

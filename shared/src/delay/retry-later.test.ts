@@ -24,7 +24,7 @@ const busy = new TransientError('BUSY', 'busy');
 
 type Run = Readonly<{ atMs: number; id: string; attributes: Record<string, string> }>;
 
-/** A topic, its subscription and a handler; the queue's tasks come back through the republisher to the topic. */
+/** Creates a topic, a subscription and a handler. The republisher publishes the queue's tasks back to the topic. */
 function world(
   answers: readonly Outcome[],
   options: Partial<RetryLaterOptions> & { around?: Middleware } = {},
@@ -84,7 +84,7 @@ function world(
   return { clock, queue, dead, runs, warnings, nacks: () => nacks, deliver, message };
 }
 
-test('a pause of ten minutes is kept to, three times, without one nack, and then the message is done', async () => {
+test('retryLater waits ten minutes before each of three retries and never nacks', async () => {
   const w = world([retry(busy, '10m'), retry(busy, '10m'), retry(busy, '10m')]);
   assert.deepEqual(await w.deliver(w.message({ tenant: 'a' })), ack('scheduled'));
   await w.clock.runToIdle();
@@ -107,7 +107,7 @@ test('a pause of ten minutes is kept to, three times, without one nack, and then
   assert.equal(new Set(w.queue.created.map(({ name }) => name)).size, 3);
 });
 
-test('without a pause, with one of no length, and for any other outcome nothing changes', async () => {
+test('retryLater passes through an ack, and a retry with no delay or a zero delay', async () => {
   for (const outcome of [retry(busy), retry(busy, '0s'), ack(), ack('stale')] as const) {
     const w = world([outcome]);
     assert.deepEqual(await w.deliver(w.message()), outcome);
@@ -115,7 +115,7 @@ test('without a pause, with one of no length, and for any other outcome nothing 
   }
 });
 
-test('an error that says when to come back is a pause as well', async () => {
+test('retryLater uses the retryAfterMs of an error as the delay', async () => {
   const w = world([retry(new TransientError('BUSY', 'busy', { retryAfterMs: 90_000 }))]);
   assert.deepEqual(await w.deliver(w.message()), ack('scheduled'));
   await w.clock.runToIdle();
@@ -125,7 +125,7 @@ test('an error that says when to come back is a pause as well', async () => {
   );
 });
 
-test('a queue that is down means a plain retry, and the claim is free for it', async () => {
+test('retryLater nacks and releases the claim if the queue is down', async () => {
   const w = world([retry(busy, '10m')]);
   w.queue.failOn(1, 'refused');
   const message = w.message();
@@ -137,7 +137,7 @@ test('a queue that is down means a plain retry, and the claim is free for it', a
   assert.deepEqual(await w.deliver(message), ack());
 });
 
-test('the reply is lost: the redelivery asks for a pause too, and meets the one task, although the due time is later', async () => {
+test("a redelivery after the queue's response is lost creates no second retry task", async () => {
   const w = world([retry(busy, '10m'), retry(busy, '10m')]);
   w.queue.failOn(1, 'reply lost');
   const message = w.message();
@@ -152,10 +152,10 @@ test('the reply is lost: the redelivery asks for a pause too, and meets the one 
   );
 });
 
-test('a crash after the task was stored: the redelivery succeeds, and what comes back is a duplicate', async () => {
+test('if a redelivery succeeds after the retry task was stored, the retry is dropped as a duplicate', async () => {
   const w = world([retry(busy, '10m')]);
   const message = w.message();
-  // The acknowledgement never arrives.
+  // The ack of this delivery is lost.
   await w.deliver(message);
   assert.deepEqual(await w.deliver(message), ack());
   await w.clock.runToIdle();
@@ -163,7 +163,7 @@ test('a crash after the task was stored: the redelivery succeeds, and what comes
   assert.equal(w.queue.pending(), 0);
 });
 
-test('a crash before the task was stored leaves no claim behind, and no message is lost', async () => {
+test('if the retry task was not stored, the redelivery claims and handles the message', async () => {
   const w = world([retry(busy, '10m')]);
   const message = w.message();
   w.queue.failOn(1, 'refused');
@@ -173,7 +173,7 @@ test('a crash before the task was stored leaves no claim behind, and no message 
   assert.equal(w.runs.length, 2);
 });
 
-test('a dead letter that is sent again meets no name from before, though its dedupId is the same', async () => {
+test('a retried dead letter with the same dedupId gets a new retry task', async () => {
   const w = world([retry(busy, '10m'), ack(), retry(busy, '10m')]);
   await w.deliver(w.message({ dedupId: 'mine' }));
   await w.deliver(w.message({ dedupId: 'other' }));
@@ -182,7 +182,7 @@ test('a dead letter that is sent again meets no name from before, though its ded
   assert.equal(w.queue.created.length, 2);
 });
 
-test('what failed as often as is allowed is a dead letter that says why', async () => {
+test('after maxAttempts failures, the message is dead-lettered as RETRIES_EXHAUSTED', async () => {
   const w = world([retry(busy, '1s'), retry(busy, '1s'), retry(busy, '1s')], { maxAttempts: 3 });
   await w.deliver(w.message());
   await w.clock.runToIdle();
@@ -194,7 +194,7 @@ test('what failed as often as is allowed is a dead letter that says why', async 
   );
 });
 
-test('of one attempt there is no second, and a failure that is not the messageâ€™s ends none of them', async () => {
+test('with maxAttempts 1, the first failure dead-letters unless the message is in progress elsewhere', async () => {
   const w = world([retry(busy, '1s')], { maxAttempts: 1 });
   await w.deliver(w.message());
   assert.equal(
@@ -205,7 +205,7 @@ test('of one attempt there is no second, and a failure that is not the messageâ€
   assert.deepEqual(await elsewhere.deliver(elsewhere.message({ retryAttempt: '7' })), ack('scheduled'));
 });
 
-test('the attempt is part of the name: a message that comes back under an ID of before meets no task of before', async () => {
+test('the same message ID with a different retryAttempt gets a separate task', async () => {
   const w = world([retry(busy, '10m'), retry(busy, '10m'), retry(busy, '10m')]);
   const message = w.message({ dedupId: 'd' });
   const back = { ...message, attributes: { ...message.attributes, retryAttempt: '1' } };
@@ -213,7 +213,7 @@ test('the attempt is part of the name: a message that comes back under an ID of 
   assert.equal(w.queue.created.length, 2);
 });
 
-test('a count that is not ours counts as none, and is replaced', async () => {
+test('an invalid retryAttempt attribute counts as 0 and is overwritten', async () => {
   const w = world([retry(busy, '1s')], { maxAttempts: 2 });
   for (const text of ['soon', '-1', '01', '1e9', '']) {
     const again = world([retry(busy, '1s')], { maxAttempts: 2 });
@@ -223,7 +223,7 @@ test('a count that is not ours counts as none, and is replaced', async () => {
   }
 });
 
-test('a rescheduled message has its due time in place of its delay', async () => {
+test('a rescheduled message has deliveredAfter instead of its delay attribute', async () => {
   const w = world([retry(busy, '1s')]);
   await w.deliver(w.message({ delay: '5' }, 'k1'));
   await w.clock.runToIdle();
@@ -231,14 +231,14 @@ test('a rescheduled message has its due time in place of its delay', async () =>
   assert.equal(w.runs[1]?.attributes['deliveredAfter'], '2030-01-01T00:00:05.000Z');
 });
 
-test('a member of a stream keeps its place: it is never rescheduled', async () => {
+test('retryLater does not reschedule a message that has a sequence number', async () => {
   const w = world([retry(busy, '10m')], { around: (next) => next });
   const message = w.message({ sequence: '1', sequenceKey: 's' });
   assert.deepEqual(await w.deliver(message), retry(busy, '10m'));
   assert.equal(w.queue.calls(), 0);
 });
 
-test('a message that another delivery is at work on is rescheduled where that is configured, and costs no attempt', async () => {
+test('the inProgress option reschedules a message in progress elsewhere without using an attempt', async () => {
   let calls = 0;
   const around: Middleware = (next) => async (message, context) => {
     calls += 1;
@@ -254,7 +254,7 @@ test('a message that another delivery is at work on is rescheduled where that is
 });
 
 for (const code of ['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']) {
-  test(`a message that others were in the way of (${code}) is rescheduled where that is configured, and costs no attempt`, async () => {
+  test(`the contention option reschedules a message after ${code} without using an attempt`, async () => {
     const contended = retry(new TransientError(code, 'others were in the way each time'));
     const w = world([contended, contended], { contention: '5s', inProgress: '30s', maxAttempts: 1 });
     assert.deepEqual(await w.deliver(w.message()), ack('scheduled'));
@@ -270,7 +270,7 @@ for (const code of ['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']) {
   });
 }
 
-test('inside a claim it refuses, instead of having the message counted as done', async () => {
+test('retryLater inside dedup fails with ConfigError instead of acknowledging the message', async () => {
   const clock = virtualClock();
   const queue = memoryTasks({ clock });
   const inner = retryLater(queue, { clock, topic: TOPIC });
@@ -288,7 +288,7 @@ test('inside a claim it refuses, instead of having the message counted as done',
   assert.equal(queue.calls(), 0);
 });
 
-test('a message without room for its name and count, or too large for a task, is delivered again as usual', async () => {
+test('retryLater nacks a message that has too many attributes or is too large for a task', async () => {
   const full = Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`k${n}`, 'v']));
   const w = world([retry(busy, '10m'), retry(busy, '10m')]);
   assert.equal((await w.deliver(w.message(full))).kind, 'retry');
@@ -301,14 +301,14 @@ test('a message without room for its name and count, or too large for a task, is
   assert.equal(w.dead.published.length, 0);
 });
 
-test('a message at its limit of size goes on without its name written, so that no later stage finds it too large', async () => {
+test('retryLater does not add dedupId to a message that is at the size limit', async () => {
   const w = world([], { around: (next) => next });
   const message = { ...w.message({ a: 'b' }), data: Buffer.alloc(10_000_000 - 11) };
   assert.deepEqual(await w.deliver(message), ack());
   assert.deepEqual(w.runs[0]?.attributes, { a: 'b' });
 });
 
-test('a pause beyond ten years, or that is none, is a retry that says so', async () => {
+test('a retry delay that is invalid or over ten years becomes a retry with ConfigError', async () => {
   for (const after of ['3651d', 'soon'] as const) {
     const w = world([retry(busy, after as '1s')]);
     const outcome = await w.deliver(w.message());
@@ -316,7 +316,7 @@ test('a pause beyond ten years, or that is none, is a retry that says so', async
   }
 });
 
-test('B22: a pause of 40 days goes in hops, and is not early', async () => {
+test('B22: a retry delayed by 40 days arrives exactly on time', async () => {
   const w = world([retry(busy, '40d')]);
   await w.deliver(w.message());
   await w.clock.advance(40 * 86_400_000 - 1);
@@ -325,7 +325,7 @@ test('B22: a pause of 40 days goes in hops, and is not early', async () => {
   assert.equal(w.runs.length, 2);
 });
 
-test('options that are not valid are refused at the start', () => {
+test('retryLater throws for an invalid option', () => {
   const clock = virtualClock();
   const make = (change: object) => () =>
     retryLater(memoryTasks({ clock }), { clock, topic: TOPIC, ...change });

@@ -27,7 +27,7 @@ async function withDeadLetter(topic: string, data: string | Buffer, attributes =
   return { world, id, version };
 }
 
-test('a form that is submitted twice at once, and again later, sends one message', async () => {
+test('a retry form that is submitted three times sends the message once', async () => {
   const { world, id, version } = await withDeadLetter('dead', 'a');
   const retry = () => perform(world.desk, EDITOR, 'dead-letters resolve', { id, version });
   await world.clock.until(Promise.allSettled([retry(), retry()]));
@@ -42,7 +42,7 @@ test('a form that is submitted twice at once, and again later, sends one message
   assert.equal(records.filter(({ outcome }) => outcome.endsWith(': 1 done')).length, 1);
 });
 
-test('a message that fails again shows its error, and the old form does not send it again', async () => {
+test('a retry that fails shows its error, and resubmitting the old form is rejected', async () => {
   const { world, id, version } = await withDeadLetter('dead', 'a');
   world.state.refuse = () => 'BUG';
   await world.ask('dead-letters resolve', { id, version });
@@ -51,7 +51,7 @@ test('a message that fails again shows its error, and the old form does not send
   assert.equal(world.returned().length, 1);
 });
 
-test('the page shows a result that arrives after the request, without a sweep', async () => {
+test('the dead letter page shows a late retry result without waiting for a sweep', async () => {
   const { world, id } = await withDeadLetter('dead', 'a');
   const subscriber = world.subscribers.get('projects/p/topics/shop-return')!;
   world.subscribers.delete('projects/p/topics/shop-return');
@@ -102,7 +102,7 @@ test('a plan explains its wait between canary steps, and does not wait after the
   assert.equal(Math.floor((world.clock.now() - startedAt) / 60_000), 3);
 });
 
-test('after an edit of the data, Look up and the page lead with the success', async () => {
+test('after the data is edited and retried, Look up and the dead letter page show the success first', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   await world.publish('shop', 'wrong', { dedupId: 'a' });
@@ -117,7 +117,7 @@ test('after an edit of the data, Look up and the page lead with the success', as
   assert.partialDeepStrictEqual(heading, { title: 'The retry succeeded in shop' });
 });
 
-test('a malformed attribute is explained, and one dead letter is not a growing group', async () => {
+test('dead-letters fix explains the expected format of a malformed attribute', async () => {
   const { world, id } = await withDeadLetter('dead', 'a');
   await assert.rejects(world.ask('dead-letters fix', { id, attributes: ['eu'] }), /Write each attribute as/);
   assert.partialDeepStrictEqual(await world.ask('dead-letters groups', {}), {
@@ -125,7 +125,7 @@ test('a malformed attribute is explained, and one dead letter is not a growing g
   });
 });
 
-test('an edit needs an editor who sees data, and an invalid one stores nothing', async () => {
+test('dead-letters fix requires an editor with data access, and stores nothing for an invalid edit', async () => {
   const { world, id, version } = await withDeadLetter('shop', 'a', { delay: 'soon' });
   for (const actor of [
     { ...EDITOR, role: 'operator' },
@@ -145,7 +145,7 @@ test('an edit needs an editor who sees data, and an invalid one stores nothing',
   assert.deepEqual(world.returned(), []);
 });
 
-test('an edit removes omitted attributes, but keeps the identity of the message', async () => {
+test('an edit removes omitted attributes but keeps dedupId and the origin attributes', async () => {
   const { world, id } = await withDeadLetter('shop', 'a', { delay: 'soon', dedupId: 'd', 'a=b': 'c' });
   await world.ask('dead-letters fix', { id, attributes: ['a=b=c', 'region=eu'] });
   const { originPublishTime, originMessageId, ...others } = world.returned()[0]!.attributes;
@@ -153,7 +153,7 @@ test('an edit removes omitted attributes, but keeps the identity of the message'
   assert.deepEqual([others, world.effects], [{ dedupId: 'd', 'a=b': 'c', region: 'eu' }, ['a']]);
 });
 
-test('new data is sent as a copy, and the original is kept as discarded', async () => {
+test('edited data is sent as a new dead letter, and the original is marked as discarded', async () => {
   const { world, id, version } = await withDeadLetter('dead', 'wrong');
   const input = { id, version, data: btoa('right') };
   const copy = await world.ask('dead-letters fix', input);
@@ -163,14 +163,14 @@ test('new data is sent as a copy, and the original is kept as discarded', async 
   assert.equal((await show(world, copy.id)).lastRetry?.status, 'succeeded');
 });
 
-test('data that a form would change is not offered for editing', async () => {
+test('data with CRLF, invalid UTF-8 or more than 64 KiB cannot be edited in the form', async () => {
   for (const data of ['a\r\nb', Buffer.from([0xff]), 'x'.repeat(65_537)]) {
     const { world, id } = await withDeadLetter('dead', data);
     assert.equal((await show(world, id)).editable!.data, undefined);
   }
 });
 
-test('with newest wins, a dead letter has its entity as its key, and an older version is outdated', async () => {
+test('with newest wins, the dry run selects dead letters by entity key and flags older versions', async () => {
   const world = deskWorld({}, { LATEST_KEY: 'body:/id', LATEST_VERSION: 'body:/v' });
   const latest = memoryLatest({ clock: world.clock });
   const stores = world.desk.storesOf(world.desk.description.functions[0]!);

@@ -18,14 +18,14 @@ test('Look up explains a message to a viewer without showing its content', async
   }
 });
 
-test('without access to tasks, Look up says that a delayed message needs a scheduleKey', async () => {
+test('without Cloud Tasks access, Look up explains why it finds no record of a delayed message', async () => {
   const world = deskWorld();
   await world.publish('shop', 'later', { dedupId: 'a', delay: '9000' });
   const found = await world.ask('lookup', { q: 'a' });
   assert.match(JSON.stringify(found), /exists only in Cloud Tasks.*Desk found no record/);
 });
 
-test('Look up says what a stream waits for, and when it continues after a skip', async () => {
+test('Look up reports the message that a stream waits for, and the next message after a skip', async () => {
   const world = deskWorld();
   const verdictOf = async (q: string) => (await world.ask<{ verdict: string }>('lookup', { q })).verdict;
   await world.publish('shop', 'b', { sequenceKey: 'k', sequence: '2' });

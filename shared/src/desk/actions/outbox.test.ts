@@ -9,7 +9,7 @@ import { relay } from '../../outbox/relay.ts';
 import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { perform } from '../perform.ts';
 
-/** Two rows, of which Pub/Sub has refused the first for good. The cause is removed since. */
+/** Creates two outbox rows. The first publish of the first row fails permanently, but a later publish would succeed. */
 async function afterRefusal(slot: SlotOptions) {
   const world = deskWorld();
   const { clock, outbox: store } = world;
@@ -28,7 +28,7 @@ async function afterRefusal(slot: SlotOptions) {
         }),
       ),
     );
-  /** Answers all that is published after one more sweep. */
+  /** Runs one more sweep and returns the data of every message published so far. */
   const sweep = async () => {
     await clock.advance(120_000);
     await clock.until(relay(store, { publish }, { clock, log: silent }).sweep(world.contextOf('shop')));
@@ -52,7 +52,7 @@ for (const [name, input, published] of [
   });
 }
 
-test('after outbox reopen the relay publishes the row that the status showed as failed', async () => {
+test('after outbox reopen, the relay publishes a row that outbox status listed as failed', async () => {
   const { ask, sweep } = await afterRefusal({});
   assert.deepEqual(await sweep(), ['2']);
   const { rows } = await ask<OutboxFailures>('outbox status');
@@ -62,7 +62,7 @@ test('after outbox reopen the relay publishes the row that the status showed as 
   assert.deepEqual(await sweep(), ['2', '1']);
 });
 
-test('the overview watches the outbox of a subscriber that may run a saga', async () => {
+test('the overview reports outbox failures of a subscriber that may run a saga', async () => {
   const { desk, clock } = (await afterRefusal({})).world;
   const functions = desk.description.functions.map((each) => ({
     ...each,
@@ -75,7 +75,7 @@ test('the overview watches the outbox of a subscriber that may run a saga', asyn
   assert.match(JSON.stringify(view), /cannot publish some messages/);
 });
 
-test('outbox reopen does not ask the store for an ID that no document can have', async () => {
+test('outbox reopen rejects a row ID that is not a valid Firestore document ID', async () => {
   for (const row of ['a/b', '..', '__x__'])
     await assert.rejects(
       deskWorld().ask('outbox reopen', { row, reason: 'mended' }),

@@ -5,7 +5,7 @@ import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
 import { notReadable } from '../core/deployment.ts';
 import { perform } from '../perform.ts';
 
-test('the overview does not pass where it may not read the subscriptions', async () => {
+test('the overview fails if Desk has no permission to read the subscriptions', async () => {
   const { desk, clock } = deskWorld();
   const cloud = new Proxy(desk.cloud, { get: () => () => Promise.reject(notReadable('denied')) });
   const description = { ...desk.description, functions: desk.description.functions.slice(1) };
@@ -16,7 +16,7 @@ test('the overview does not pass where it may not read the subscriptions', async
   assert.equal(exitCode, 1);
 });
 
-test('the overview lists a dead letter as a problem, and on its consumer', async () => {
+test("the overview shows a dead letter in the problem list and in its consumer's row", async () => {
   const world = deskWorld();
   const { desk, clock } = world;
   await world.publish('dead', 'a');
@@ -27,7 +27,7 @@ test('the overview lists a dead letter as a problem, and on its consumer', async
   ]);
 });
 
-test('the overview waits only once for a store that does not answer', async () => {
+test('the overview waits for only one timeout if a store does not respond', async () => {
   const { desk, clock } = deskWorld();
   const count = () => sleep(clock, 10_000).then(() => Promise.reject(new Error('no answer')));
   const startMs = clock.now();

@@ -1,4 +1,4 @@
-/** The engine of plans, shown with relaunches. */
+/** Tests the plan engine, using dead letter relaunches as the example. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../core/clock.ts';
@@ -13,7 +13,7 @@ import { progressOf } from '../plans/plan.ts';
 
 const ALL = { consumer: 'shop' };
 
-/** So many dead letters, whose data is their number from 0 and whose cause is removed. */
+/** Creates `count` dead letters with the data 0, 1, 2 and so on, and then fixes the cause of the failure. */
 async function afterIncident(count: number, attributes: Attributes = {}): Promise<DeskWorld> {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
@@ -25,7 +25,7 @@ async function afterIncident(count: number, attributes: Attributes = {}): Promis
 const auditOf = async ({ ask }: DeskWorld, input = {}) =>
   (await ask<{ records: AuditRecord[] }>('audit', input)).records;
 
-test('sends one, ten and a hundred, each step after the verdicts before it, and evenly at its rate', async () => {
+test("a plan sends canary steps of 1, 10 and 100, waits for each step's results, and keeps its rate", async () => {
   const world = await afterIncident(200);
   const [consumer, handler] = world.subscribers.get(topicOf('shop-return'))!;
   world.subscribers.set(topicOf('shop-return'), [
@@ -44,7 +44,7 @@ test('sends one, ten and a hundred, each step after the verdicts before it, and 
   assert.deepEqual(await world.list(), []);
 });
 
-test('a canary that fails again stops the plan, and is open with one attempt more', async () => {
+test('a canary that fails again stops the plan and reopens its dead letter with one more attempt', async () => {
   const world = await afterIncident(3);
   world.state.refuse = () => 'BUG';
   const plan = await world.run('dead-letters relaunch', ALL);
@@ -58,7 +58,7 @@ test('a canary that fails again stops the plan, and is open with one attempt mor
   );
 });
 
-test('a canary without a verdict stops the plan, and its dead letter is open again', async () => {
+test('a canary without a result stops the plan and reopens its dead letter', async () => {
   const world = await afterIncident(3);
   world.subscribers.delete(topicOf('shop-return'));
   const plan = await world.run('dead-letters relaunch', ALL);
@@ -71,7 +71,7 @@ for (const [failures, state] of [
   [4, 'done'],
   [5, 'stopped'],
 ] as const) {
-  test(`after the canary ${failures} failures in a hundred leave the plan ${state}`, async () => {
+  test(`after the canary, ${failures} failures in 100 items leave the plan ${state}`, async () => {
     const world = await afterIncident(200);
     world.state.refuse = ({ data }) =>
       Number(data) >= 120 && Number(data) < 120 + failures ? 'BUG' : undefined;
@@ -80,7 +80,7 @@ for (const [failures, state] of [
   });
 }
 
-test('leaves alone what arrived, was settled or was done after the dry run, and says so', async () => {
+test('a plan skips dead letters that arrived, were settled or became duplicates after the dry run', async () => {
   const world = await afterIncident(3);
   const draft = await world.ask('dead-letters relaunch', ALL);
   await world.run('dead-letters relaunch', { ids: [draft.items[0]!.id] });
@@ -101,7 +101,7 @@ test('leaves alone what arrived, was settled or was done after the dry run, and 
   );
 });
 
-test('sends the messages of one key in the order of their first publish, one at a time', async () => {
+test('a plan sends the messages of one key one at a time, in order of first publish', async () => {
   const world = deskWorld();
   for (const second of [4, 2, 5, 1, 3]) {
     const originPublishTime = `2029-12-31T00:00:0${second}.000Z`;
@@ -119,12 +119,12 @@ test('sends the messages of one key in the order of their first publish, one at 
       .join(''),
     '12345',
   );
-  // At this rate all five would be out before the first is delivered.
+  // At this rate, a plan that did not wait would send all five before the first is delivered.
   const times = world.returned().map(({ publishTime }) => publishTime.getTime());
   assert.ok(times.slice(1).every((atMs, index) => atMs - times[index]! >= 10));
 });
 
-test('starts nothing while it is paused or live messages are late, and goes on afterwards', async () => {
+test('a plan sends nothing while it is paused or live messages are late, and then continues', async () => {
   const world = await afterIncident(30);
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 1 });
   await world.ask('plans apply', { id, reason: 'mended' });
@@ -142,7 +142,7 @@ test('starts nothing while it is paused or live messages are late, and goes on a
   assert.equal(progressOf(await world.finish(id)), '30 done');
 });
 
-test('a running plan waits while delayed messages are later than it allows, and goes on by itself', async () => {
+test('a plan waits while delayed messages exceed maxLateness, and then continues automatically', async () => {
   const world = await afterIncident(100);
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 1, maxLateness: '8s' });
   await world.ask('plans apply', { id, reason: 'mended' });
@@ -159,7 +159,7 @@ test('a running plan waits while delayed messages are later than it allows, and 
   assert.equal(progressOf(await world.finish(id)), '100 done');
 });
 
-test('an old sample of the live traffic does not hold a plan back, and its note says that it has none', async () => {
+test('a plan ignores an outdated live traffic sample and notes that it has no recent sample', async () => {
   const world = await afterIncident(30);
   Object.assign(world.desk.cloud, { series: async () => [[world.clock.now() - 6 * 60_000, 61]] });
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 1 });
@@ -167,7 +167,7 @@ test('an old sample of the live traffic does not hold a plan back, and its note 
   assert.equal(progressOf(await world.finish(id)), '30 done');
 });
 
-test('a figure of the live traffic that cannot be read does not hide one that is too high', async () => {
+test('a plan waits for a metric over its limit even if another metric cannot be read', async () => {
   const world = await afterIncident(30);
   const { id } = await world.ask('dead-letters relaunch', ALL);
   world.state.latenessSeconds = 6;
@@ -177,7 +177,7 @@ test('a figure of the live traffic that cannot be read does not hide one that is
   assert.match((await world.ask('plans apply', { id, reason: 'mended' })).note!, /more than 5s late/);
 });
 
-test('two drivers at once publish each message once', async () => {
+test('two concurrent sweeps of a plan publish each message once', async () => {
   const world = await afterIncident(30);
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 2 });
   await world.ask('plans apply', { id, reason: 'mended' });
@@ -185,7 +185,7 @@ test('two drivers at once publish each message once', async () => {
   assert.equal(world.returned().length, 30);
 });
 
-test('waits for a topic that is missing, and after a stop publishes nothing and opens the dead letter again', async () => {
+test('stopping a plan that waits for a missing topic publishes nothing and reopens the dead letter', async () => {
   const world = await afterIncident(2);
   const { publish } = world.desk.publisher;
   Object.assign(world.desk.publisher, {
@@ -201,7 +201,7 @@ test('waits for a topic that is missing, and after a stop publishes nothing and 
   assert.deepEqual([(await world.list()).length, world.returned()], [2, []]);
 });
 
-/** The desk of a process whose write or publish number `at` goes wrong. `dies`: it does nothing at all from then on. */
+/** Wraps Desk so that write or publish number `at` fails. After a `dies` fault, no further call completes. */
 function faulty(
   desk: Desk,
   at: number,
@@ -226,7 +226,7 @@ function faulty(
 }
 
 for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refusal'] as const) {
-  test(`a process that ${how} at any of its writes costs only time: each effect once, one true tally`, async () => {
+  test(`a relaunch runs each message once and reports correct counts if the process ${how} at any write`, async () => {
     for (let at = 1; ; at += 1) {
       const world = await afterIncident(4);
       const draft = await world.ask('dead-letters relaunch', ALL);
@@ -248,7 +248,7 @@ for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refu
     }
   });
 
-  test(`a replay whose process ${how} at any of its writes runs each missed message once`, async () => {
+  test(`a replay runs each missed message once if the process ${how} at any write`, async () => {
     for (let at = 1; ; at += 1) {
       const { world, period } = await afterMissedPeriod();
       const draft = await world.ask('replay', period);
@@ -259,14 +259,14 @@ for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refu
       if ((await world.finish(draft.id)).state === 'draft') await world.apply(draft);
       const { state, counts } = await world.finish(draft.id);
       assert.deepEqual(world.effects.toSorted(), ['0', '1', '2', 'done'], `at ${at}`);
-      // A message that ran before the crash is a duplicate when the next process judges it again.
+      // The next process classifies a message that ran before the crash as a duplicate.
       assert.deepEqual([state, counts.done + counts.changed], ['done', 3], `at ${at}`);
     }
   });
 }
 
 for (const how of ['dies before', 'dies after'] as const) {
-  test(`the dry run of a replay that ${how} any of its writes sends nothing, and its records expire`, async (t) => {
+  test(`a replay dry run that ${how} any write sends nothing, and its records expire`, async (t) => {
     for (let at = 1; ; at += 1) {
       const { world, period } = await afterMissedPeriod();
       const { mock } = t.mock.method(world.desk.records, 'commit');
@@ -283,14 +283,14 @@ for (const how of ['dies before', 'dies after'] as const) {
   });
 }
 
-test('a replay sends a message that is larger than one record whole', async () => {
+test('a replay sends the full data of a message that is larger than one record', async () => {
   const large = 'x'.repeat(600_000);
   const { world, period } = await afterMissedPeriod([large]);
   await world.run('replay', period);
   assert.ok(world.effects[1] === large);
 });
 
-/** The topic retains messages without a dedupId, of which the function got the first alone. */
+/** Publishes messages without a dedupId to a topic that retains them. The function receives only the first. */
 async function afterMissedPeriod(missed = ['0', '1', '2']) {
   const world = deskWorld();
   const now = () => new Date(world.clock.now()).toISOString();
@@ -306,7 +306,7 @@ async function afterMissedPeriod(missed = ['0', '1', '2']) {
   return { world, period: { ...ALL, from, to: now() } };
 }
 
-test('refuses an old draft, a fifth plan and a role that is too low, and records each refusal', async () => {
+test('plans apply rejects and audits an expired draft, a fifth plan and an insufficient role', async () => {
   const world = await afterIncident(1);
   const apply = async (actor = EDITOR, waitMs = 1) => {
     const { id } = await world.ask('dead-letters relaunch', ALL);
@@ -323,7 +323,7 @@ test('refuses an old draft, a fifth plan and a role that is too low, and records
   assert.deepEqual(world.returned(), []);
 });
 
-test('without a plan the sweep makes one query and nothing else', async () => {
+test('the sweep makes only one query if no plan is active', async () => {
   const world = await afterIncident(2);
   await world.run('dead-letters relaunch', ALL);
   const used: unknown[] = [];
@@ -338,7 +338,7 @@ for (const [when, pausedMs] of [
   ['at once', 0],
   ['after its driver has left', 30_000],
 ] as const) {
-  test(`a paused plan that is stopped ${when} has one record of its end`, async () => {
+  test(`a paused plan that is stopped ${when} gets exactly one "plan ended" audit record`, async () => {
     const world = await afterIncident(3);
     world.state.oldestSeconds = 600;
     const { id } = await world.ask('dead-letters relaunch', ALL);

@@ -20,7 +20,7 @@ function serveWithoutLedger({ subscribers, desk: { publisher } }: DeskWorld, con
   subscribers.set(topicOf(`${consumer}-return`), [consumer, handler]);
 }
 
-test('a probe is answered, is not forwarded, and leaves neither a dead letter nor a schedule', async () => {
+test('a successful probe is not forwarded and leaves no dead letter or schedule', async () => {
   const world = deskWorld();
   serveWithoutLedger(world, 'plain');
   assert.match(await probe(world, 'shop'), /^0 ok .*ledger/);
@@ -60,7 +60,7 @@ test('a function with debounce passes the probe without forwarding it', async ()
   assert.deepEqual(await world.list(), []);
 });
 
-test('a probe fails where the function is down or not as described, and where dead letters are not stored', async () => {
+test('a probe fails if the function is down or misconfigured, or dead letters are not stored', async () => {
   const world = deskWorld();
   world.subscribers.delete(topicOf('shop-return'));
   assert.match(await probe(world, 'shop'), /^1 fail .*did not handle the probe within 30 s/);
@@ -71,14 +71,14 @@ test('a probe fails where the function is down or not as described, and where de
   assert.match(await probe(world, 'plain'), /^1 fail .*did not handle/);
 });
 
-test('a function without a return topic is sent nothing, and does not pass', async () => {
+test('doctor probe skips a function without a return topic and exits with 1', async () => {
   const world = deskWorld();
   Object.assign(world.desk.description.functions[0]!, { returnTopic: undefined });
   assert.match(await probe(world, 'shop'), /^1 skipped /);
   assert.deepEqual(world.published, []);
 });
 
-test('a dead letter with data is stored although it has the attributes of a probe', async () => {
+test('a dead letter with data is stored even if it has the attributes of a probe', async () => {
   const world = deskWorld();
   await world.publish('dead', 'an order', newProbe('-').message.attributes);
   assert.equal((await world.list()).length, 1);

@@ -1,11 +1,17 @@
-/** What a replay makes of messages that are hard to tell apart. `tests/src/desk` replays from a topic's real retention. */
+/**
+ * Tests how a replay treats messages that are hard to tell apart. `tests/src/desk` replays from a real topic's
+ * retention.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Message } from '../../core/message.ts';
 import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import type { Report } from './plan-report.ts';
 
-/** One batch with one publish time, which the function misses unless `isDelivered`. The retention gives it back reversed. */
+/**
+ * Publishes one batch with a single publish time. The function receives it only if `isDelivered` is true. The fake
+ * retention returns the batch in reverse order.
+ */
 async function afterBatch(messages: readonly Partial<Message>[], isDelivered = false) {
   const world = deskWorld();
   const { clock, desk } = world;
@@ -38,7 +44,7 @@ const SCHEDULE = { attributes: { scheduleKey: 'k', deliverAt: '2030-02-01T00:00:
 const REPLACEMENT = { attributes: { scheduleKey: 'k', deliverAt: '2030-03-01T00:00:00Z' } };
 const CANCEL = { attributes: { scheduleKey: 'k', cancel: 'true' } };
 
-test("leaves a message that the subscription's policy dead-lettered to its relaunch", async () => {
+test("a replay excludes a message that the subscription's policy already dead-lettered", async () => {
   const world = await afterBatch([{}, {}]);
   await world.deadLetterByPolicy('0');
   assert.deepEqual(classesOf(await world.apply(await world.dryRun())), ['dead-letter', 'runs']);
@@ -47,7 +53,7 @@ test("leaves a message that the subscription's policy dead-lettered to its relau
   assert.deepEqual(world.effects, ['1', '0']);
 });
 
-test('equal messages of one batch stay two dead letters, however often they are delivered', async () => {
+test('two identical messages of one batch are stored as two dead letters, even after redelivery', async () => {
   const world = await afterBatch([]);
   for (const data of ['same', 'same']) await world.deadLetterByPolicy(data);
   const [, keep] = world.subscribers.get(topicOf('dead'))!;
@@ -56,7 +62,7 @@ test('equal messages of one batch stay two dead letters, however often they are 
   assert.deepEqual(world.effects, ['same', 'same']);
 });
 
-test('keeps the order of an ordering key within one batch', async () => {
+test('a replay keeps the order of an ordering key within one batch', async () => {
   const world = await afterBatch(Array.from({ length: 12 }, () => ({ orderingKey: 'o' })));
   await world.apply(await world.dryRun());
   assert.deepEqual(
@@ -70,13 +76,13 @@ for (const [name, batch, end] of [
   ['a replacement', [SCHEDULE, REPLACEMENT], /2030-03-01/],
   ['a schedule after a cancel', [CANCEL, SCHEDULE], /"scheduled"/],
 ] as const) {
-  test(`${name} in the same batch wins in a replay`, async () => {
+  test(`in a replay, ${name} wins over the earlier message of the same batch`, async () => {
     const world = await afterBatch(batch);
     await world.apply(await world.dryRun());
     assert.match(await world.schedule(), end);
   });
 
-  test(`${name} in the same batch is not undone where the function had both`, async () => {
+  test(`a replay does not undo ${name} if the function already received the whole batch`, async () => {
     const world = await afterBatch(batch, true);
     const draft = await world.dryRun();
     assert.deepEqual(classesOf(draft), ['duplicate', 'tied']);
@@ -84,7 +90,7 @@ for (const [name, batch, end] of [
   });
 }
 
-test('sends only the last message of a scheduleKey in a batch, also when two drafts are applied', async () => {
+test("a replay sends only a scheduleKey's last message in a batch, even if two drafts are applied", async () => {
   const world = await afterBatch([SCHEDULE, REPLACEMENT, CANCEL]);
   for (const draft of [await world.dryRun(), await world.dryRun()]) await world.apply(draft);
   assert.deepEqual(
@@ -93,7 +99,7 @@ test('sends only the last message of a scheduleKey in a batch, also when two dra
   );
 });
 
-test('one dead letter stands for one of several equal messages', async () => {
+test('a replay matches one dead letter to only one of several identical messages', async () => {
   const world = await afterBatch([1, 2, 3].map(() => ({ data: Buffer.from('same') })));
   await world.deadLetterByPolicy('same');
   assert.deepEqual(classesOf(await world.apply(await world.dryRun())), ['dead-letter', 'unknown', 'unknown']);
@@ -101,13 +107,13 @@ test('one dead letter stands for one of several equal messages', async () => {
   assert.equal(world.effects.length, 3);
 });
 
-test('an invalid message does not replace the schedule before it in its batch', async () => {
+test('in a replay, an invalid message does not replace an earlier schedule of the same batch', async () => {
   const world = await afterBatch([SCHEDULE, { attributes: { scheduleKey: 'k', deliverAt: 'soon' } }]);
   assert.deepEqual(classesOf(await world.apply(await world.dryRun())), ['invalid', 'runs']);
   assert.match(await world.schedule(), /2030-02-01/);
 });
 
-test('a dry run that finds nothing to send does not speak of what its plan does', async () => {
+test('a replay dry run with nothing to send omits the remarks about applying the plan', async () => {
   const remarksOf = async (isDelivered: boolean) =>
     (await (await afterBatch([{}], isDelivered)).dryRun()).remarks.join();
   assert.match(await remarksOf(false), /Repeat the dry run.*It publishes/);
