@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { currentModules } from '../../packaging/src/entry-points.ts';
 
 const LIBRARY = new URL('../../shared/', import.meta.url);
 /** Beside the sources, so that imports resolve as they do for a file in this folder; not kept in git. */
@@ -124,15 +125,11 @@ const exampleOf = ({ comment }: Commented): string | undefined =>
 
 /** Entry point and names of the functions that it exports. The environment is for the deployables alone. */
 async function exported(): Promise<ReadonlyMap<string, readonly string[]>> {
-  const manifest: unknown = JSON.parse(await readFile(new URL('package.json', LIBRARY), 'utf8'));
-  const { exports } = manifest as { exports: Record<string, { source: string }> };
   const named = new Map<string, readonly string[]>();
   const taken = new Set<string>();
-  for (const [entry, own] of Object.entries(exports)) {
-    // The `./internal` twin of an entry point has no deprecated aliases.
-    const { source } = exports[entry.replace('.', './internal')] ?? own;
-    if (/^\.\/(?:environment|internal)/.test(entry) || source.startsWith('./src/public/')) continue;
-    const module = (await import(new URL(source, LIBRARY).href)) as Record<string, unknown>;
+  for (const [entry, file] of currentModules()) {
+    if (entry === './environment') continue;
+    const module = (await import(pathToFileURL(file).href)) as Record<string, unknown>;
     // An entry point may export again what another one exports.
     const names = Object.keys(module).filter(
       (name) => typeof module[name] === 'function' && !taken.has(name),

@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
-import { readManifest } from './npm/root-manifest.ts';
+import { listExports } from './entry-points.ts';
 
 const CLI = join(import.meta.dirname, '../../shared/src/cli.ts');
 
-const ENTRY_POINTS = Object.keys(readManifest('shared').exports ?? {})
-  .filter((path) => !path.startsWith('./internal') && !path.endsWith('.json'))
+const ENTRY_POINTS = Object.keys(listExports(join(import.meta.dirname, '../../shared')))
+  .filter((path) => !path.startsWith('./internal'))
   .map((path) => path.replace('.', 'pubsub-guarantees'));
 
 // Each entry point is kept in a variable, because esbuild would drop unused code.

@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type Exports, listExports } from './entry-points.ts';
 
 type Manifest = Readonly<{
   name: string;
@@ -11,7 +12,7 @@ type Manifest = Readonly<{
   license?: string;
   description?: string;
   dependencies?: Readonly<Record<string, string>>;
-  exports?: Readonly<Record<string, Readonly<{ source?: string }>>>;
+  exports: Exports;
 }>;
 
 export type Workspace = Readonly<{ folder: string; manifest: Manifest }>;
@@ -26,7 +27,10 @@ export async function readWorkspaces(root: string): Promise<Workspaces> {
   const found = await Promise.all(
     workspaces.map(async (folder) => {
       const manifest = (await readJson(join(root, folder, 'package.json'))) as Manifest;
-      return [manifest.name, { folder, manifest }] as const;
+      return [
+        manifest.name,
+        { folder, manifest: { ...manifest, exports: listExports(join(root, folder)) } },
+      ] as const;
     }),
   );
   return new Map(found);
@@ -47,7 +51,7 @@ export function sourceOf(workspaces: Workspaces, root: string, specifier: string
   const name = packageOf(specifier);
   const workspace = workspaces.get(name);
   if (workspace === undefined) return undefined;
-  const source = workspace.manifest.exports?.[`.${specifier.slice(name.length)}`]?.source;
+  const source = workspace.manifest.exports[`.${specifier.slice(name.length)}`]?.['source'];
   if (source === undefined) throw new Error(`${specifier} is not among the exports of ${workspace.folder}`);
   return join(root, workspace.folder, source);
 }

@@ -4,8 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { currentModules } from '../../packaging/src/entry-points.ts';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { CloudTasksClient } from '@google-cloud/tasks';
@@ -31,16 +32,9 @@ process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 type Callable = (...values: unknown[]) => unknown;
 
-const manifest: unknown = JSON.parse(await readFile(new URL('../package.json', import.meta.url), 'utf8'));
-const entries = Object.entries((manifest as { exports: Record<string, { source: string }> }).exports);
 const functions = new Map<string, Callable>();
-for (const [path, { source }] of entries) {
-  // The modules in public/ add deprecated aliases to an `./internal` entry point.
-  if (source.startsWith('./src/public/')) continue;
-  const entry = path.replace('/internal', '');
-  // An internal entry point without a public counterpart serves only the deployables.
-  if (!entries.some(([other]) => other === entry)) continue;
-  const module = (await import(new URL(`../${source}`, import.meta.url).href)) as Record<string, unknown>;
+for (const [entry, file] of currentModules()) {
+  const module = (await import(pathToFileURL(file).href)) as Record<string, unknown>;
   for (const [name, value] of Object.entries(module)) {
     if (typeof value === 'function') functions.set(`${entry} ${name}`, value as Callable);
   }

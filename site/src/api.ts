@@ -13,13 +13,12 @@ import {
   type TypeDocOptions,
 } from 'typedoc';
 import type { PluginOptions } from 'typedoc-plugin-markdown';
+import { currentModules } from '../../packaging/src/entry-points.ts';
 import { ROOT } from './pages.ts';
 
 /** That plugin has no declarations. */
 type MissingExportsOptions = Readonly<{ internalModule: string }>;
-type Manifest = Readonly<{ name: string; exports: Record<string, Readonly<{ source: string }>> }>;
 
-const LIBRARY = join(ROOT, 'shared');
 /** Of each entry point, the page of the types that it refers to and does not export. */
 const SUPPORTING = 'supporting-types';
 
@@ -86,15 +85,8 @@ export async function writeApi(folder: string): Promise<number> {
 
 /** The name that a program imports, by source file. `/environment` and `/internal` are only for the deployables. */
 function entryPoints(): ReadonlyMap<string, string> {
-  const { name, exports } = JSON.parse(readFileSync(join(LIBRARY, 'package.json'), 'utf8')) as Manifest;
-  return new Map(
-    Object.entries(exports)
-      .filter(([entry]) => !/^\.\/(?:environment|internal)/.test(entry))
-      // The modules in public/ add deprecated aliases, which the reference leaves out.
-      .map(([entry, own]) => ({ entry, source: (exports[entry.replace('.', './internal')] ?? own).source }))
-      .filter(({ source }) => !source.startsWith('./src/public/'))
-      .map(({ entry, source }) => [join(LIBRARY, source), entry.replace('.', name)]),
-  );
+  const documented = [...currentModules()].filter(([entry]) => entry !== './environment');
+  return new Map(documented.map(([entry, file]) => [file, entry.replace('.', 'pubsub-guarantees')]));
 }
 
 const exportsOf = ({ children = [] }: ProjectReflection): readonly DeclarationReflection[] =>

@@ -8,6 +8,7 @@ import { cpSync, existsSync, globSync, statSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
+import { listExports } from '../entry-points.ts';
 import { readJson } from '../workspaces.ts';
 import { writeBundled } from './bundled.ts';
 import { assertImportsDeclared } from './declared-imports.ts';
@@ -31,7 +32,8 @@ async function packTarball(
   out: string,
 ): Promise<Tarball> {
   const from = join(root, workspace);
-  const manifest = publishedManifest((await readJson(join(from, 'package.json'))) as Manifest);
+  const own = (await readJson(join(from, 'package.json'))) as Manifest;
+  const manifest = publishedManifest({ ...own, exports: listExports(from) });
   if (!existsSync(join(from, 'dist/index.js')))
     throw new Error(`${workspace} is not built. Run "npm run build" first.`);
   const staged = join(out, manifest.name);

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test } from 'node:test';
+import { listExports } from '../entry-points.ts';
 import { installLines, newestRelease, noRegistry, publishedManifest } from './published.ts';
 
 const read = (path: string): Promise<string> =>
@@ -8,7 +10,8 @@ const read = (path: string): Promise<string> =>
 
 test('a published manifest has no condition, script or dependency that only this repository needs', async () => {
   for (const folder of ['shared', 'emulator']) {
-    const own = JSON.parse(await read(`${folder}/package.json`));
+    const exports = listExports(join(import.meta.dirname, '../../..', folder));
+    const own = { ...JSON.parse(await read(`${folder}/package.json`)), exports };
     const published = publishedManifest({ ...own, private: true, scripts: { test: 'x' } });
     assert.deepEqual(
       ['private', 'scripts', 'devDependencies'].filter((key) => key in published),

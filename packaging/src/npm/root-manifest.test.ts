@@ -7,7 +7,7 @@ const [library, emulator] = [readManifest('shared'), readManifest('emulator')];
 test('the root manifest has the exports, files and dependencies of both packages', () => {
   const root = readManifest('.');
   for (const [field, value] of Object.entries(deriveRootFields(library, emulator)))
-    assert.deepEqual(root[field], value, `"${field}" in package.json is out of date. Run npm run manifest.`);
+    assert.deepEqual(root[field], value, `"${field}" in package.json is out of date. Run npm run generate.`);
 });
 
 test('two versions of one dependency are rejected', () => {

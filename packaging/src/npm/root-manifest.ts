@@ -1,6 +1,6 @@
 /**
  * A git install gets the repository's root package, so the root manifest describes the library and the emulator package
- * as one. `npm run manifest` runs this file, which copies those fields from the two workspaces.
+ * as one. `npm run generate` runs this file, which copies those fields from the two workspaces.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
@@ -26,8 +26,10 @@ export function deriveRootFields(library: Manifest, emulator: Manifest): Manifes
   const dependencies = Object.entries({ ...emulator.dependencies, ...library.dependencies }).filter(
     ([name]) => library.peerDependencies?.[name] === undefined,
   );
-  const exports = Object.entries(library.exports ?? {}).map(
-    ([name, paths]) => [name, prefixValues('./shared', paths)] as const,
+  // `./src/*` exists only for the alias of the tests.
+  const { './src/*': _sources, ...entryPoints } = library.exports ?? {};
+  const exports = Object.entries(entryPoints).map(
+    ([name, paths]) => [name, paths && prefixValues('./shared', paths)] as const,
   );
   return {
     name: library.name,

@@ -4,7 +4,7 @@
  *
  * The same sources give the same bytes wherever they are: without whitespace there are no comments with paths.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { libraryFolder } from '../../assets.ts';
@@ -49,12 +49,9 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
   return output.contents;
 }
 
-type Exports = Readonly<Record<string, Readonly<{ default: string }>>>;
-
 /** Resolves the library to its sources, which a clone and an installed package both have. */
 function librarySources(forZip: boolean): Plugin {
   const folder = libraryFolder();
-  const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { exports: Exports };
   return {
     name: 'library-sources',
     setup(esbuild) {
@@ -63,9 +60,10 @@ function librarySources(forZip: boolean): Plugin {
         forZip && importer.startsWith(join(folder, 'src')) ? { external: true } : undefined,
       );
       esbuild.onResolve({ filter: /^pubsub-guarantees($|\/)/ }, ({ path }) => {
-        const built = exports[path.replace('pubsub-guarantees', '.')]?.default;
-        if (built === undefined) return { errors: [{ text: `The library has no entry point "${path}".` }] };
-        return { path: join(folder, built.replace(/^\.\/dist\/(.*)\.js$/, 'src/$1.ts')) };
+        const file = join(folder, 'src/public', `${path.slice('pubsub-guarantees/'.length) || 'index'}.ts`);
+        return existsSync(file)
+          ? { path: file }
+          : { errors: [{ text: `The library has no entry point "${path}".` }] };
       });
     },
   };

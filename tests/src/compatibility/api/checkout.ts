@@ -21,7 +21,7 @@ type Manifest = Readonly<{
   main?: string;
   bin?: Readonly<Record<string, string>>;
   scripts?: Readonly<Record<string, string>>;
-  exports?: Readonly<Record<string, Readonly<{ source: string }>>>;
+  exports?: Readonly<Record<string, Readonly<{ source?: string }> | null>>;
 }>;
 
 /** Returns the releases that have a record at `path`. Throws if none has, so that a test cannot pass without one. */
@@ -40,10 +40,21 @@ export const readManifest = (folder: string): Manifest =>
 /** Maps each public import specifier of a package to its source file. */
 export function entryPoints(root: string, name: string): ReadonlyMap<string, string> {
   const folder = packageFolder(root, name);
+  const sources = Object.entries(readManifest(folder).exports ?? {}).flatMap(([subpath, conditions]) => {
+    const source = conditions?.source;
+    if (source === undefined) return [];
+    if (subpath !== './*') return [[subpath, source] as const];
+    const files = globSync('**/*.ts', { cwd: join(folder, dirname(source)) }).filter(
+      (file) => file !== 'index.ts',
+    );
+    return files
+      .toSorted()
+      .map((file) => [`./${file.slice(0, -'.ts'.length)}`, join(dirname(source), file)] as const);
+  });
   return new Map(
-    Object.entries(readManifest(folder).exports ?? {})
+    sources
       .filter(([subpath]) => !subpath.startsWith('./internal'))
-      .map(([subpath, { source }]) => [name + subpath.slice(1), join(folder, source)]),
+      .map(([subpath, source]) => [name + subpath.slice(1), join(folder, source)]),
   );
 }
 

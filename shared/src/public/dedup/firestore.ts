@@ -1,8 +1,8 @@
 /** `pubsub-guarantees/dedup/firestore`: the current API and its deprecated aliases. */
-export * from '../dedup/firestore/index.ts';
+export * from '../../dedup/firestore/index.ts';
 export {
   firestoreClaims,
   type FirestoreClaimsOptions,
   firestoreInbox,
   type FirestoreInboxOptions,
-} from '../legacy/firestore-dedup.ts';
+} from '../../legacy/firestore-dedup.ts';

@@ -1,0 +1,1 @@
+export * from '../attributes/index.ts';

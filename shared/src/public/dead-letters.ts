@@ -1,0 +1,1 @@
+export * from '../dead-letter/index.ts';

@@ -1,0 +1,1 @@
+export * from '../../receive/google-token.ts';

@@ -1,0 +1,1 @@
+export * from '../../google/grpc-keepalive.ts';

@@ -1,0 +1,1 @@
+export * from '../../../order/firestore/index.ts';

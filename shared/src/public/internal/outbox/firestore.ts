@@ -1,0 +1,1 @@
+export * from '../../../outbox/firestore/index.ts';

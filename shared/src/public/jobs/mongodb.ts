@@ -1,0 +1,1 @@
+export * from '../../jobs/mongodb/index.ts';

@@ -1,0 +1,1 @@
+export * from '../../jobs/postgres/index.ts';

@@ -1,0 +1,1 @@
+export * from '../../outbox/postgres/tail.ts';

@@ -1,0 +1,1 @@
+export * from '../../outbox/postgres/index.ts';

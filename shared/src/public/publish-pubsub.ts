@@ -1,3 +1,0 @@
-/** `pubsub-guarantees/publish/pubsub`: the current API and its deprecated aliases. */
-export * from '../publish/pubsub.ts';
-export { pubsubPublisher, type PubsubPublisherOptions } from '../legacy/pubsub-publish.ts';

@@ -1,3 +1,0 @@
-/** `pubsub-guarantees/receive/pubsub`: the current API and its deprecated aliases. */
-export * from '../receive/pubsub.ts';
-export { receive, type ReceiveOptions, subscriptionWindows } from '../legacy/pubsub-receive.ts';

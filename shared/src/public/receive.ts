@@ -1,0 +1,1 @@
+export * from '../receive/index.ts';

@@ -1,0 +1,1 @@
+export * from '../../sagas/firestore/index.ts';

@@ -1,0 +1,1 @@
+export * from '../../sagas/postgres/index.ts';

@@ -1,3 +1,0 @@
-/** `pubsub-guarantees/schedules/firestore`: the current API and its deprecated aliases. */
-export * from '../schedules/firestore/index.ts';
-export { firestoreLedger, type FirestoreLedgerOptions } from '../legacy/firestore-schedules.ts';

@@ -1,0 +1,1 @@
+export * from '../../tasks/cloud-tasks.ts';
