@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import { spec } from 'node:test/reporters';
 import { parseArgs } from 'node:util';
 import { fileURLToPath } from 'node:url';
+import { COMMAND_LANES, runCommandLane } from './command-lanes.ts';
 import { laneOf, LANES } from './lanes.ts';
 import { apart, units } from './units.ts';
 import { leaked } from './leaks.ts';
@@ -27,6 +28,9 @@ import { testFiles } from './test-files.ts';
 const TEST_TIMEOUT_MS = 300_000;
 const SEARCH_TIMEOUT_MS = 3_600_000;
 const ROWS = 25;
+
+const commandStatus = runCommandLane(process.argv.slice(2));
+if (commandStatus !== undefined) process.exit(commandStatus);
 
 const { values, positionals } = parseArgs({
   options: {
@@ -52,6 +56,7 @@ const laneNames = [...Object.keys(LANES), 'all'];
 const unknownLane = values.lane.find((lane) => !laneNames.includes(lane));
 if (unknownLane !== undefined) {
   console.error(`error: unknown lane "${unknownLane}". The lanes are: ${laneNames.join(', ')}.`);
+  console.error(`These lanes run by themselves: ${Object.keys(COMMAND_LANES).join(', ')}.`);
   process.exit(2);
 }
 const isInChosenLane = (file: string): boolean => {
