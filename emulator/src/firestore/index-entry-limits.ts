@@ -1,6 +1,7 @@
 /**
- * The limits on the index entries of a document. A write that breaks one is INVALID_ARGUMENT and changes nothing; a
- * single-field exemption takes its entries away. Documents with few fields are let through by a bound, uncounted.
+ * Enforces the limits on a document's index entries. A write that exceeds a limit fails with INVALID_ARGUMENT and
+ * changes nothing. A single-field exemption removes that field's entries. Documents with few fields pass on an upper
+ * bound, without an exact count.
  */
 import { invalidArgument, type StatusError } from '../edge/status.ts';
 import type { IndexDefinitions } from './index-definitions.ts';
@@ -14,36 +15,41 @@ import {
 import { type DocumentName, pathOf } from './names.ts';
 import type { Fields } from './values.ts';
 
-/** Throws INVALID_ARGUMENT for a document that may not be written. */
+/** Throws INVALID_ARGUMENT if the document exceeds an index entry limit. */
 export type IndexEntryCheck = (name: DocumentName, fields: Fields, documentBytes: number) => void;
 
-/** All three: https://firebase.google.com/docs/firestore/quotas#indexes, "hard limits". */
+/** These three limits are listed as "hard limits" at https://firebase.google.com/docs/firestore/quotas#indexes. */
 const MAX_ENTRIES = 40_000;
-/** Of one entry, 7.5 KiB. */
+/** The maximum size of one index entry, 7.5 KiB. */
 const MAX_ENTRY_BYTES = 7_680;
-/** Of all entries of a document, 8 MiB. */
+/** The maximum total size of a document's index entries, 8 MiB. */
 const MAX_SUM_BYTES = 8 * 1024 * 1024;
-/** Characters of the fields in a message: more of them than a trailer holds may be in one index. */
+/**
+ * The maximum length of the field list in an error message. An index can have more field names than fit in a gRPC
+ * trailer.
+ */
 const MAX_NAMED = 200;
 
 /**
- * A document of so many bytes, in single-field indexes alone, is within the limits whatever it holds. A field takes two
- * bytes at least and has up to four entries; an element of an array takes one, but for one that is empty, and has up to
- * two: three entries for each byte. None is larger than two names, of the document and of its parent, with a path and a
- * value, each part of the document or as large, and 48 bytes: 3 × 900 × (3 × 900 + 48) is less than 8 MiB.
+ * A document up to this size cannot exceed the limits if it has only single-field indexes.
+ *
+ * A field takes at least two bytes and has up to four entries. An array element takes at least one byte (unless it is
+ * empty) and has up to two entries. That gives at most three entries per byte. An entry contains the document's name,
+ * its parent's name, a path with a value, and 48 extra bytes. Each of the first three is no larger than the document,
+ * and 3 × 900 × (3 × 900 + 48) is less than 8 MiB.
  */
 const SMALL_BYTES = 900;
 
 /**
- * What is documented is enforced. A recording of the service by others (https://github.com/t-k/fireemu) has it
- * otherwise in places: it counts each element of an array twice, refuses some entries of single fields from 5,531 bytes
- * on, and takes a document whose entries have more than 8 MiB in sum.
+ * Enforces the documented limits. A third-party recording of the service (https://github.com/t-k/fireemu) differs in
+ * places: it counts each array element twice, rejects some single-field entries of 5,531 bytes or more, and accepts a
+ * document whose entries total more than 8 MiB.
  */
 export function indexEntryCheck(definitions: IndexDefinitions): IndexEntryCheck {
   return (name, fields, documentBytes) => {
     if (documentBytes <= SMALL_BYTES && !hasComposites(definitions, name)) return;
     if (isWithin(indexUsageAtMost(definitions, name, fields, documentBytes))) return;
-    // To find the equal ones among many elements takes long, and few documents need it.
+    // Removing duplicate array elements is slow and rarely needed, so first check with the duplicates included.
     if (isWithin(indexUsage(definitions, name, fields, (elements) => elements))) return;
     const usage = indexUsage(definitions, name, fields, distinctElements);
     if (!isWithin(usage)) throw refusal(usage, `/${pathOf(name)}`);
@@ -54,11 +60,14 @@ const isWithin = ({ count, bytes, largest }: IndexUsage): boolean =>
   count <= MAX_ENTRIES && bytes <= MAX_SUM_BYTES && largest.bytes <= MAX_ENTRY_BYTES;
 
 /**
- * In the service's words as far as they have been seen; no document has them. "too many index entries for entity" is
- * in many reports (https://firebeast.dev/tips/too-many-index-entries-for-entity). "Index entry is too large." is in that
- * recording alone. "Transaction too big. Decrease transaction size." is what the service says of documents and entries of
- * too many bytes in one commit (https://github.com/firebase/firebase-tools/issues/1036); its words for one document whose
- * entries are too large in sum are not known. What is in parentheses is this server's own.
+ * Builds the error with the service's observed wording, which is not documented. The text in parentheses is added by
+ * this emulator.
+ *
+ * "too many index entries for entity" appears in many reports
+ * (https://firebeast.dev/tips/too-many-index-entries-for-entity). "Index entry is too large." appears only in the
+ * fireemu recording. The service returns "Transaction too big. Decrease transaction size." if the documents and entries
+ * of one commit are too large (https://github.com/firebase/firebase-tools/issues/1036). Its message for a single
+ * document whose entries are too large in total is unknown.
  */
 function refusal({ count, bytes, largest }: IndexUsage, path: string): StatusError {
   if (count > MAX_ENTRIES) return invalidArgument(`too many index entries for entity ${path}`);

@@ -1,8 +1,10 @@
 /**
- * Which indexes serve a query, by the documented rules of the Standard edition
- * (https://firebase.google.com/docs/firestore/query-data/index-overview and the pages on queries): one index, or several
- * merged that each have a part of what equals (`==`, `in`, `array-contains`) in front of all that is ordered or in a range,
- * in the order and directions of the query. What no index serves has the one that is missing.
+ * Finds the indexes that serve a query, following the documented rules of the Standard edition
+ * (https://firebase.google.com/docs/firestore/query-data/index-overview and the pages on queries).
+ *
+ * A query uses one index or merges several. Each index must start with some of the equality fields (`==`, `in`,
+ * `array-contains`), followed by all order and range fields in the query's order and directions. If no index serves the
+ * query, the plan describes the missing index.
  */
 import { type FieldPath, formatFieldPath, NAME, parseFieldPath } from './field-path.ts';
 import type { WireFilter } from './filters.ts';
@@ -19,20 +21,23 @@ import { fieldsOf, type Shape, shapesOf } from './index-shapes.ts';
 import type { Nearest } from './nearest.ts';
 import type { Query } from './query.ts';
 
-/** As in firestore.indexes.json. */
+/** An index definition in the format of firestore.indexes.json. */
 type MissingIndex = Readonly<{ indexes: readonly object[]; fieldOverrides: readonly object[] }>;
 
-/** How one disjunction of a query is served. */
+/** The indexes that serve one disjunction of a query. */
 export type IndexPlan = Readonly<{
   queryScope: QueryScope;
-  /** Of a search for neighbours: its index, which ends with the vector. */
+  /** The index of a vector search. Its last field is the vector. */
   vector?: VectorIndex;
-  /** More than one are merged. Where one is missing, that one. */
+  /** The indexes to read, merged if there are several. If an index is missing, this holds the required index. */
   indexes: readonly Index[];
   missing: MissingIndex | undefined;
 }>;
 
-/** Of each disjunction; none for what has no collection, for no index can be defined for that. */
+/**
+ * Returns one plan per disjunction. A query without a collection ID has no plans, because no index can be defined for
+ * it.
+ */
 export function indexPlans(
   definitions: IndexDefinitions,
   query: Query,
@@ -57,7 +62,10 @@ export function indexPlans(
   });
 }
 
-/** The fields of the filter, in whatever order and direction, and then the vector with as many dimensions as are asked for. */
+/**
+ * A vector index must have the filter's fields, in any order and direction, followed by a vector field of the requested
+ * dimension.
+ */
 function vectorPlans(
   definitions: IndexDefinitions,
   query: Query,
@@ -91,12 +99,12 @@ function vectorPlans(
 
 const indexOf = (fields: readonly IndexField[]): Index => ({ fields, nameOrder: impliedNameOrder(fields) });
 
-/** By name, ascending: what every collection is kept in. */
+/** The built-in index of every collection: by document name, ascending. */
 const BY_NAME = indexOf([]);
 
 function serve(shape: Shape, indexes: readonly Index[]): readonly Index[] | undefined {
   const { equal, contains, nameOrder } = shape;
-  // A document that is looked up by its name needs no other index.
+  // A lookup by document name needs no other index.
   if (equal.has(NAME)) return [BY_NAME];
   if (fieldsOf(shape).length === 0 && nameOrder === 'ASCENDING') return [BY_NAME];
   const wanted = [...[...equal].map((path) => ` ${path}`), ...[...contains].map((path) => `∋ ${path}`)];
@@ -117,7 +125,7 @@ function serve(shape: Shape, indexes: readonly Index[]): readonly Index[] | unde
   return left.size === 0 && merged.length > 0 ? merged : undefined;
 }
 
-/** What equals and is in front, where all that follows is what the query is ordered by. */
+/** Returns the index's leading equality fields, or undefined if the remaining fields do not match the query's order. */
 function prefixFor(shape: Shape, { fields, nameOrder }: Index): readonly IndexField[] | undefined {
   const { equal, contains, sorted, aggregated } = shape;
   const length = fields.length - sorted.length - aggregated.length;
@@ -129,12 +137,12 @@ function prefixFor(shape: Shape, { fields, nameOrder }: Index): readonly IndexFi
     prefix.every(({ path, kind }) => (kind === 'CONTAINS' ? contains : equal).has(path)) &&
     sorted.every(({ path, kind }, i) => rest[i]?.path === path && rest[i].kind === kind) &&
     aggregated.every((path) => others.some((field) => field.path === path)) &&
-    // Which comes first does not matter to a sum.
+    // An aggregation does not depend on the order of the documents.
     (aggregated.length > 0 || nameOrder === shape.nameOrder);
   return fits ? prefix : undefined;
 }
 
-/** The one index that serves it. */
+/** Returns the single index that would serve the query shape. */
 function indexFor({ equal, contains, sorted, aggregated, nameOrder }: Shape): Index {
   const ascending = (path: string): IndexField => ({ path, kind: 'ASCENDING' });
   const equalities = [

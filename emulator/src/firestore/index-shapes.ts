@@ -1,6 +1,6 @@
 /**
- * What a query asks of an index. A query is an OR of conjunctions, each of which is served by itself; a conjunction has
- * fields that equal a value, fields whose elements do, and an order that the ranges are part of
+ * Derives a query's index requirements. A query is an OR of conjunctions, and each conjunction is served separately. A
+ * conjunction has equality fields, array-contains fields, and a sort order that includes the range fields
  * (https://firebase.google.com/docs/firestore/query-data/index-overview).
  */
 import { type FieldPath, formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
@@ -14,7 +14,7 @@ export type Shape = Conjunction &
   Readonly<{
     sorted: readonly IndexField[];
     nameOrder: 'ASCENDING' | 'DESCENDING';
-    /** Fields that are summed or averaged, which must be in the index, wherever. */
+    /** Fields that are summed or averaged. They must be in the index, at any position. */
     aggregated: readonly string[];
   }>;
 
@@ -26,7 +26,7 @@ export const shapesOf = (
   aggregated: readonly FieldPath[],
 ): readonly Shape[] => conjunctionsOf(where).map((conjunction) => shapeOf(conjunction, query, aggregated));
 
-/** Each once, those that equal first. */
+/** Returns the distinct field paths of the shape, with the equality fields first. */
 export const fieldsOf = ({ equal, contains, sorted, aggregated }: Shape): readonly string[] => [
   ...new Set([...equal, ...contains, ...sorted.map(({ path }) => path), ...aggregated]),
 ];
@@ -34,7 +34,7 @@ export const fieldsOf = ({ equal, contains, sorted, aggregated }: Shape): readon
 function shapeOf(conjunction: Conjunction, { orders }: Query, aggregated: readonly FieldPath[]): Shape {
   const { equal } = conjunction;
   const sorted = orders
-    // What equals one value is in no order.
+    // Ordering by a field that has an equality filter has no effect.
     .filter(({ path }) => !isName(path) && !equal.has(formatFieldPath(path)))
     .map(
       ({ path, sign }): IndexField => ({
@@ -58,7 +58,7 @@ function conjunctionsOf(where: WireFilter | null): readonly Conjunction[] {
   const op = String(filter?.op);
   if (EQUALITIES.has(op)) return [{ ...NOTHING, equal: new Set([path]) }];
   if (ON_ELEMENTS.has(op)) return [{ ...NOTHING, contains: new Set([path]) }];
-  // What is in a range is in the order, too.
+  // A range field is already part of the query's order, so it adds no requirement here.
   return [NOTHING];
 }
 

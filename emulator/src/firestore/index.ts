@@ -1,7 +1,7 @@
 /**
- * Firestore in memory for the real client libraries: `FIRESTORE_EMULATOR_HOST=<address>`. Isolation is real
- * (see locks.ts); projects and databases are separate and exist as soon as they are named. What is
- * not saved is gone with the process.
+ * An in-memory Firestore for the real client libraries: `FIRESTORE_EMULATOR_HOST=<address>`. Transactions are isolated
+ * (see locks.ts). Projects and databases are separate, and are created on first use. Unsaved data is lost when the
+ * process exits.
  */
 import { status } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../clock.ts';
@@ -32,21 +32,21 @@ export type FirestoreOptions = Readonly<{
   port?: number;
   /** Default: real time. */
   clock?: Clock;
-  /** Gets one line for each error that is this server's own fault, and for each index that is missing. Default: nowhere. */
+  /** Receives one line for each internal error and for each missing index. Default: no logging. */
   log?: (line: string) => void;
-  /** What goes wrong on request. */
+  /** The faults to inject. */
   faults?: Faults;
   /**
-   * Time-to-live policies of every database: a document of the collection group is deleted within an hour of the
-   * clock after the time in the field (the service: typically within 24 hours). A field of another type than
-   * timestamp never expires. One field for each collection group. Default: none.
+   * Time-to-live policies for all databases, with one field per collection group. A document is deleted within one hour
+   * of clock time after the timestamp in that field. The real service typically takes up to 24 hours. A document never
+   * expires if the field is not a timestamp. Default: none.
    */
   ttl?: readonly TtlPolicy[];
-  /** The indexes that queries would need in the service, and that documents have entries in. */
+  /** The index configuration, used to check queries and to count the index entries of documents. */
   indexes?: IndexOptions;
-  /** Where requests go for each document that is created: those that are there now. Default: none. */
+  /** Returns the current triggers, which receive a request for each created document. Default: none. */
   triggers?: () => readonly Trigger[];
-  /** Triggers also go to addresses that are not this machine's own. Default: false, and such a request fails. */
+  /** Allows triggers to call addresses on other machines. Default: false, and such a request fails. */
   remoteTargets?: boolean;
 }>;
 
@@ -56,7 +56,7 @@ export type { Trigger } from './triggers.ts';
 type FirestoreStats = DatabaseStats &
   Readonly<{
     databases: number;
-    /** What is listened to: each target of each stream. */
+    /** The number of listen targets across all streams. */
     listeners: number;
   }>;
 
@@ -64,33 +64,40 @@ export type RunningFirestore = RunningServer &
   Readonly<{
     stats(): FirestoreStats;
     look: FirestoreLook;
-    /** Events of triggers that are not answered, calls that wait for their turn, and indexes that calls wait for. */
+    /** Counts unanswered trigger events, queued calls, and index builds that calls are waiting for. */
     inFlight(): number;
     /** Removes every document of every database and ends every transaction. */
     clear(): void;
-    /** Everything that it holds as plain JSON data; the form is described in saved.ts. */
+    /** Returns the whole state as plain JSON data. The format is described in saved.ts. */
     save(): object;
-    /** The same for writing it in pieces: its long lists are iterators over what it holds at this moment. */
+    /** Like `save`, but for streaming to a file: long lists are iterators over the state at the time of the call. */
     capture(): object;
     /**
-     * Replaces everything that it holds, at once; `{}` is an empty server. Listeners and calls that wait end with
-     * UNAVAILABLE, so that clients try again, and transactions are rolled back. Throws an error of one line that names
-     * the place, and then nothing has changed.
+     * Replaces the whole state atomically. `{}` is an empty server. Listeners and waiting calls fail with UNAVAILABLE
+     * so that clients retry, and transactions are rolled back. If the data is invalid, throws a one-line error that
+     * gives the location, and changes nothing.
      */
     load(saved: unknown): void;
-    /** `load` as a generator that builds the state step by step, or throws so. Its result puts the state in place. */
+    /**
+     * An incremental `load`. The generator builds the state in steps and throws the same errors. It returns a function
+     * that installs the state.
+     */
     prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
 const WRITING = /^(?:Commit|BatchWrite|CreateDocument|UpdateDocument)$/;
-/** About 5 ms of small calls. */
+/** This many small calls take about 5 ms. */
 const CALLS_PER_TURN = 16;
 
-/** How tests empty a database of Google's emulator: https://firebase.google.com/docs/emulator-suite/connect_firestore */
+/**
+ * The URL path that tests call to clear a database in Google's emulator:
+ * https://firebase.google.com/docs/emulator-suite/connect_firestore
+ */
 const CLEAR = /^\/emulator\/v1\/(projects\/[^/]+\/databases\/[^/]+)\/documents\/?$/;
 
 /**
- * Starts Firestore alone. Throws an error that names the port when it is taken, or a policy or an index that is not legal.
+ * Starts a standalone Firestore emulator. Throws if the port is in use, or if a TTL policy or an index is invalid. The
+ * error names the port, policy or index.
  *
  * @example
  * ```ts
@@ -109,7 +116,10 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   const checkEntries = indexEntryCheck(definitions);
   const databases = new Map<string, Database>();
   const streams: OpenStreams = new Set();
-  /** By name: a database that is there again, for another state was loaded, does not go back in time. */
+  /**
+   * The latest timestamp of each database, by name. It keeps time from going backwards when loading a state recreates
+   * the database.
+   */
   const latestTimes = new Map<string, Microseconds>();
   const create = (name: string): Database =>
     expiringDatabase(name, clock, policies, log, {
@@ -190,7 +200,8 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     clear,
     async close() {
       restarts.detach();
-      // First what waits, so that nothing holds the server up; then what arrived meanwhile, so that no timer is left.
+      // Clear first so that waiting calls cannot block shutdown. Clear again afterwards so that calls that arrived in
+      // between leave no timers.
       clear();
       await server.close();
       await calls.enter();

@@ -1,7 +1,7 @@
 /**
- * The documents of a collection or a collection group in the orders that queries asked for. An index is built when a query
- * first asks for it, and each change keeps it up to date, also while it is being built. The least recently used one makes
- * room for a new one.
+ * In-memory indexes that keep the documents of a collection or collection group in the orders that queries use. An
+ * index is built on first use. Every change updates it, even during the build. If there are too many indexes, the least
+ * recently used is evicted.
  */
 import { forEach, sort, type Steps } from '../steps.ts';
 import type { Change, Doc } from './doc.ts';
@@ -10,19 +10,22 @@ import { formatFieldPath } from './field-path.ts';
 import { type SortedEntries, sortedEntries } from './sorted-entries.ts';
 
 export type Index = Readonly<{
-  /** Takes at most so many more steps, about two for each document. True when the index is complete. */
+  /** Advances the build by at most `steps` steps, about two per document. Returns true when the index is complete. */
   build(steps: number): boolean;
-  /** Builds what is left first. */
+  /** Finishes the build before it reads entries. */
   from: SortedEntries['from'];
 }>;
 
 export type Indexes = Readonly<{
-  /** `docs` must be live, as the iterator of a Map is: it gives each document as it is when its turn comes. */
+  /**
+   * `docs` must be a live iterable, like a Map iterator: it yields each document's current version when the document is
+   * reached.
+   */
   get(orders: readonly Order[], docs: Iterable<Doc>): Index;
   change(change: Change): void;
 }>;
 
-/** Each costs an entry per document, and a search and a move of a few pointers for each write. */
+/** Each index costs one entry per document, plus a search and a few pointer moves per write. */
 export const MAX_INDEXES = 16;
 
 export function indexes(): Indexes {
@@ -47,10 +50,16 @@ export function indexes(): Indexes {
 
 function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pick<Indexes, 'change'> {
   const entries = sortedEntries(orders);
-  /** During the build, by document: the version that the build may have read, and the current one. */
+  /**
+   * Changes made during the build, by document name. Each holds the version that the build may have read and the
+   * current version.
+   */
   const deferred = new Map<string, Change>();
   let isSorted = false;
-  /** Dropped at its end: V8 keeps the variables of a finished generator, and so every document that it has read. */
+  /**
+   * Cleared when the build finishes, because V8 retains a finished generator's variables, including every document that
+   * it read.
+   */
   let building: Steps | undefined = fill();
 
   function* fill(): Steps {
@@ -59,7 +68,7 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
       if (!deferred.has(doc.name.full)) for (const entry of entriesIn(orders, doc)) all.push(entry);
     });
     yield* forEach(yield* sort(all, (a, b) => compareEntries(a, b, orders)), entries.append);
-    // From here on a change is applied at once, so that steady writes cannot keep the build from its end.
+    // From here on, changes are applied immediately, so that constant writes cannot keep the build from finishing.
     isSorted = true;
     yield* forEach(deferred.values(), apply);
   }

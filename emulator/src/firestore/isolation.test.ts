@@ -11,9 +11,9 @@ import type { WireWrite } from './writes.ts';
 import type { Reading, Selector } from './reading.ts';
 
 /**
- * Transactions, plain writes and snapshots run at once over five documents, and give way to each other at random
- * points. Whatever the schedule, each must have seen exactly what it would have seen if all had run one after the
- * other in the order of their commits; and none may be left waiting, though the clock is stopped.
+ * Runs transactions, plain writes and snapshots concurrently on five documents, yielding at random points. For every
+ * schedule, each read must match a serial execution in commit order. No request may be left waiting, even though the
+ * clock is stopped.
  */
 const root = 'projects/p/databases/d';
 const IDS = ['d0', 'd1', 'd2', 'd3', 'd4'];
@@ -63,7 +63,10 @@ const toWrite = ({ id, value }: Change): WireWrite => {
   };
 };
 
-/** The first documents of a group by number and name: every query is a range, an order and a limit. */
+/**
+ * Selects the first documents of a group, ordered by number and name, so every query has a filter, an order and a
+ * limit.
+ */
 const wireQuery = (group: number, offset: number, limit: number): WireQuery => ({
   select: null,
   from: [{ collectionId: 'c', allDescendants: false }],
@@ -109,7 +112,7 @@ function readingOf(step: Exclude<Step, { kind: 'pause' }>): Reading<State> {
   };
 }
 
-/** What the step sees of a state, by the plainest means. */
+/** The reference implementation: returns the result that the step should read from the given state. */
 function expected(state: State, step: Step): State {
   if (step.kind === 'get')
     return Object.fromEntries(Object.entries(state).filter(([key]) => step.ids.includes(key)));
@@ -148,7 +151,7 @@ async function run(db: Database, { mode, steps, writes }: Script): Promise<Event
 
 function checkSerial(events: readonly Event[]): State {
   let state: State = {};
-  // A snapshot shows the commits up to its own time.
+  // A snapshot includes commits made at its own read time, so reads sort after writes.
   for (const event of [...events].sort((a, b) => a.time - b.time || Number(a.isRead) - Number(b.isRead))) {
     for (const { step, result } of event.seen) assert.deepEqual(result, expected(state, step));
     const next = new Map(Object.entries(state));
@@ -161,8 +164,8 @@ function checkSerial(events: readonly Event[]): State {
   return state;
 }
 
-describe('isolation', () => {
-  test('makes any mix of transactions equal to one after the other, and leaves none waiting', async () => {
+describe('transaction isolation', () => {
+  test('random concurrent transactions are serializable and leave no request waiting', async () => {
     let aborted = 0;
     let committed = 0;
     const property = fc.asyncProperty(fc.array(script, { minLength: 2, maxLength: 8 }), async (scripts) => {

@@ -14,7 +14,7 @@ const set = (path: string, n: number): object => ({
   update: { name: name(path), fields: { n: { integerValue: String(n) } } },
 });
 
-describe('the life of a transaction', () => {
+describe('transaction lifetime', () => {
   let bed: TestBed;
   let clock: ManualClock;
   before(async () => {
@@ -33,7 +33,7 @@ describe('the life of a transaction', () => {
     bed.call('BatchGetDocuments', { database, documents: paths.map(name), transaction });
   const commit = (transaction: unknown, ...writes: object[]): Promise<readonly Answer[]> =>
     bed.call('Commit', { database, transaction, writes });
-  /** Until the server has as many requests waiting. */
+  /** Waits until exactly `count` requests are waiting on the server. */
   async function waiting(count: number): Promise<void> {
     await until(
       () => bed.server.stats().waitingRequests === count,
@@ -41,12 +41,12 @@ describe('the life of a transaction', () => {
     );
   }
 
-  /** Until as many timers are set: the server has noticed what happened to a connection. */
+  /** Waits until `count` timers are set, which shows that the server has detected the disconnect. */
   async function timers(count: number): Promise<void> {
     await until(() => clock.timers() >= count);
   }
 
-  test('ends after 60 s without use, and its locks are free', async () => {
+  test('a transaction expires after 60 s of inactivity and releases its locks', async () => {
     const transaction = await begin();
     await read(transaction, 'a/a');
     clock.advance(IDLE_MS - 1);
@@ -61,7 +61,7 @@ describe('the life of a transaction', () => {
     });
   });
 
-  test('ends a second after the connection of its client, which cannot finish it any more', async () => {
+  test('a transaction ends one second after its client disconnects', async () => {
     const gone = await bed.raw();
     const [begun] = await gone.call('BeginTransaction', { database });
     const transaction = begun?.['transaction'];
@@ -76,7 +76,7 @@ describe('the life of a transaction', () => {
     assert.equal(bed.server.stats().openTransactions, 0);
   });
 
-  test('goes on when its client has come back on another connection', async () => {
+  test('a transaction survives if its client uses it on a new connection', async () => {
     const first = await bed.raw();
     const [begun] = await first.call('BeginTransaction', { database });
     const transaction = begun?.['transaction'];
@@ -88,7 +88,7 @@ describe('the life of a transaction', () => {
     assert.equal((await commit(transaction, set('a/a', 1))).length, 1);
   });
 
-  test('ends after 270 s however busy it is', async () => {
+  test('a transaction expires after 270 s even if it is in use', async () => {
     const transaction = await begin();
     for (let passed = 0; passed < TOTAL_MS; passed += 30_000) {
       await read(transaction, 'a/a');
@@ -97,7 +97,7 @@ describe('the life of a transaction', () => {
     await assert.rejects(read(transaction, 'a/a'), { code: INVALID_ARGUMENT });
   });
 
-  test('lets a waiting write go on when the transaction that blocks it expires', async () => {
+  test('a waiting write proceeds when the transaction that blocks it expires', async () => {
     const transaction = await begin();
     await read(transaction, 'a/a');
     clock.advance(IDLE_MS - 10_000);
@@ -107,7 +107,7 @@ describe('the life of a transaction', () => {
     assert.equal((await written).length, 1);
   });
 
-  test('ends a wait for a lock after 30 s with ABORTED, and releases all else', async () => {
+  test('a transaction that waits 30 s for a lock fails with ABORTED and releases its other locks', async () => {
     const [holder, waiter] = [await begin(), await begin()];
     await read(holder, 'a/a');
     await read(waiter, 'a/b');
@@ -121,7 +121,7 @@ describe('the life of a transaction', () => {
     await commit(holder);
   });
 
-  test('forgets a call that was cancelled while it waited', async () => {
+  test('a call that is cancelled while it waits for a lock has no effect', async () => {
     const holder = await begin();
     await read(holder, 'a/a');
     const cancel = new AbortController();
@@ -146,7 +146,7 @@ describe('the life of a transaction', () => {
     assert.deepEqual(answer?.['fields'], { n: { valueType: 'integerValue', integerValue: '6' } });
   });
 
-  test('ends the predecessor of a retry, which may still hold its locks', async () => {
+  test('retrying a transaction aborts the previous attempt, which may still hold locks', async () => {
     const first = await begin();
     await read(first, 'a/a');
     const [answer] = await bed.call('BatchGetDocuments', {
@@ -159,7 +159,7 @@ describe('the life of a transaction', () => {
     await bed.call('Rollback', { database, transaction: first });
   });
 
-  test('lets the older one win a deadlock, and a retry is as old as its first attempt', async () => {
+  test('a retried transaction keeps its original age and wins a deadlock against a younger transaction', async () => {
     const old = await begin();
     await bed.call('Rollback', { database, transaction: old });
     const young = await begin();
@@ -189,7 +189,7 @@ describe('the life of a transaction', () => {
     assert.deepEqual(answer?.['fields'], { n: { valueType: 'integerValue', integerValue: '1' } });
   });
 
-  test('refuses writes in a read-only transaction and what it does not know', async () => {
+  test('a write in a read-only transaction or an unknown transaction ID fails with INVALID_ARGUMENT', async () => {
     const [answer] = await bed.call('BeginTransaction', { database, options: { readOnly: {} } });
     await assert.rejects(commit(answer?.['transaction'], set('a/a', 1)), { code: INVALID_ARGUMENT });
     await assert.rejects(commit(Buffer.from('nonsense'), set('a/a', 1)), { code: INVALID_ARGUMENT });

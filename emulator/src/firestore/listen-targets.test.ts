@@ -61,11 +61,11 @@ const commit = fc.uniqueArray(fc.record({ path, n: fc.option(fc.nat(9)) }), {
   maxLength: 3,
   selector: (change) => change.path,
 });
-/** How many commits go by before the listener looks. */
+/** Each round lists the commits that happen before the listener refreshes. */
 const rounds = fc.array(fc.array(commit, { minLength: 1, maxLength: 3 }), { maxLength: 8 });
 
 describe('a listener', () => {
-  test('that applies its updates has the result of its query, however many commits one update covers', () => {
+  test("applying a target's updates reproduces the query result, even if an update covers many commits", () => {
     const property = fc.property(query, rounds, (wire, all) => {
       const store = documents();
       const feed = changeFeed();
@@ -102,7 +102,7 @@ describe('a listener', () => {
           });
           store.apply(applied);
           feed.changed(applied);
-          // Also what was handed out and not taken yet adds up.
+          // Changes that were dispatched to the listener but not yet taken must also accumulate.
           if (changes.length === 1) feed.settle();
         }
         feed.settle();
@@ -114,7 +114,7 @@ describe('a listener', () => {
     fc.assert(property, { numRuns: 400 });
   });
 
-  test('is notified after the commit, in turns with others, and once for many commits', async () => {
+  test('listeners are notified asynchronously in batches, once for several commits', async () => {
     const feed = changeFeed();
     const notified: number[] = [];
     const all = Array.from({ length: 100 }, (_, i) =>

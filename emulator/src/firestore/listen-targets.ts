@@ -1,7 +1,9 @@
 /**
- * What one target of a Listen stream shows: documents by name, or the result of a query. It knows what was sent to its
- * client, and says what must be sent to bring it up to what is committed now. A query with a limit runs again when
- * something changed at or before its last document; without one, each changed document is looked at by itself.
+ * One target of a Listen stream: a set of named documents or a query. A target tracks the documents sent to its client
+ * and computes the updates that bring the client to the committed state.
+ *
+ * A query with a limit runs again if a change falls at or before its last document. For a query without a limit, each
+ * changed document is checked individually.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { Interest, Touched } from './change-feed.ts';
@@ -16,16 +18,19 @@ import type { WireTarget } from './requests.ts';
 
 export type Update = Readonly<
   | { kind: 'changed'; doc: Doc; select: readonly FieldPath[] | undefined }
-  /** It is not there any more, or never was. */
+  /** The document was deleted or never existed. */
   | { kind: 'deleted'; name: string }
-  /** It is there, and not part of the target any more. */
+  /** The document exists but no longer matches the target. */
   | { kind: 'removed'; name: string }
 >;
 
 export type Target = Readonly<{
   interest: Interest;
   query?: Query;
-  /** What to send the client now. Undefined: everything may have changed, as at first. */
+  /**
+   * Returns the updates to send to the client. If `touched` is undefined, as on the first call, any document may have
+   * changed.
+   */
   refresh(view: View, touched: ReadonlyMap<string, Touched> | undefined): readonly Update[];
 }>;
 
@@ -74,10 +79,10 @@ function queryTarget(query: Query): Target {
   const everyMatch = rangeOf(query);
   const isBounded = query.offset > 0 || query.limit !== Number.POSITIVE_INFINITY;
   const shown = new Map<string, Doc>();
-  /** Of the last run. */
+  /** The range covered by the last run of the query. */
   let range: QueryRange | undefined;
 
-  /** Brings one document up to date. */
+  /** Adds the update for one document, if the client's copy is out of date. */
   function show(name: DocumentName, doc: Doc | undefined, isIn: boolean, updates: Update[]): void {
     const before = shown.get(name.full);
     if (isIn && doc !== undefined) {

@@ -51,7 +51,7 @@ describe('the Listen stream', () => {
       return time ? [Number(time.seconds) * 1e6 + time.nanos / 1e3] : [];
     });
 
-  test('waits for the index of a target, with later requests behind it, and counts as in flight meanwhile', async (t) => {
+  test("a target's index build delays later requests on the stream and counts as in flight", async (t) => {
     const [createTime, updateTime] = ['2020-01-01T00:00:00Z', '2020-01-01T00:00:00Z'];
     const rows = Array.from({ length: 1_000 }, (_, i) => ({
       name: name(`rows/${i}`),
@@ -61,7 +61,7 @@ describe('the Listen stream', () => {
     bed.server.load({ databases: [{ name: database, documents: rows }] });
     stream.close();
     stream = rawListen(bed.server.address, database);
-    // Each step seems to take a millisecond, so that the build takes many turns on any machine.
+    // The mocked timer makes each step take a millisecond, so the build spans many event loop turns on any machine.
     let now = performance.now();
     t.mock.method(performance, 'now', () => ++now);
     stream.send(query(1, { limit: { value: 1 } }));
@@ -80,7 +80,7 @@ describe('the Listen stream', () => {
     assert.equal(bed.server.inFlight(), 0);
   });
 
-  test('updates each target of a stream by itself, and all of them at one read time', async () => {
+  test('sends separate updates for each target of a stream, all at the same read time', async () => {
     await commit(set('rows/a', 1));
     stream.send(documents(7, 'rows/a', 'rows/none', 'rows/a'));
     assert.deepEqual(await snapshot(), [
@@ -110,7 +110,7 @@ describe('the Listen stream', () => {
     assert.ok((last['resumeToken'] as Buffer).length > 0);
   });
 
-  test('distinguishes a document that has left the target from one that is gone', async () => {
+  test('sends `remove` for a document that left the target and `delete` for a deleted document', async () => {
     await commit(set('rows/a', 1), set('rows/b', 2));
     stream.send(query(1, { orderBy: [{ field: { fieldPath: 'n' } }], limit: { value: 1 } }));
     await stream.snapshot();
@@ -120,7 +120,7 @@ describe('the Listen stream', () => {
     assert.deepEqual(await snapshot(), ['delete 1 rows/c', 'change 1 rows/a', 'NO_CHANGE']);
   });
 
-  test('a removed target gets no more updates, and its ID is free', async () => {
+  test('a removed target gets no more updates and its ID can be reused', async () => {
     stream.send(query(1));
     stream.send(documents(2, 'rows/a'));
     await stream.snapshot();
@@ -134,14 +134,14 @@ describe('the Listen stream', () => {
     assert.equal(bed.server.stats().listeners, 2);
   });
 
-  test('a target that asks once is removed when it is current', async () => {
+  test('a target with `once` is removed as soon as it is current', async () => {
     stream.send(query(1, {}, { once: true }));
     assert.deepEqual(await snapshot(), ['ADD 1', 'CURRENT 1', 'NO_CHANGE']);
     stream.send(query(2));
     assert.deepEqual(await snapshot(), ['REMOVE 1', 'ADD 2', 'CURRENT 2', 'NO_CHANGE']);
   });
 
-  test('a resumed target is reset and sent as a whole', async () => {
+  test('a resumed target is reset and all its documents are sent again', async () => {
     await commit(set('rows/a', 1));
     stream.send(query(1));
     const first = (await stream.snapshot()).at(-1)?.['targetChange'] as Answer;
@@ -154,7 +154,7 @@ describe('the Listen stream', () => {
     assert.deepEqual(await snapshot(), ['REMOVE 1', ...whole]);
   });
 
-  test('an ID is given to a target without one, and then to all', async () => {
+  test('the server assigns an ID to a target with ID 0 and then rejects explicit IDs', async () => {
     stream.send(query(0));
     assert.equal((await snapshot())[0], 'ADD 1');
     stream.send(query(0));
@@ -164,7 +164,7 @@ describe('the Listen stream', () => {
     assert.deepEqual((await snapshot()).slice(0, 2), ['REMOVE 9', 'ADD 3']);
   });
 
-  test('a target that is not legal is removed with the cause, and the others go on', async () => {
+  test('an invalid target is removed with an error while the other targets keep receiving updates', async () => {
     stream.send(query(1));
     await stream.snapshot();
     stream.send(query(2, { limit: { value: -1 } }));
@@ -194,7 +194,7 @@ describe('the Listen stream', () => {
     'another database': { ...query(2), database: 'projects/p/databases/other' },
     'neither a target nor a removal': {},
   })) {
-    test(`ends with INVALID_ARGUMENT for ${what}`, async () => {
+    test(`the stream fails with INVALID_ARGUMENT for a request with ${what}`, async () => {
       stream.send(query(1));
       await stream.snapshot();
       stream.send(request);
@@ -203,7 +203,7 @@ describe('the Listen stream', () => {
     });
   }
 
-  test('ends when its client has nothing more to say', async () => {
+  test('the stream ends without an error when the client half-closes it', async () => {
     stream.send(query(1));
     await stream.snapshot();
     stream.end();
@@ -211,7 +211,7 @@ describe('the Listen stream', () => {
     assert.equal(bed.server.stats().listeners, 0);
   });
 
-  test('ends with its server', async () => {
+  test('the stream ends with an error when the server closes', async () => {
     const other = await testBed();
     const far = rawListen(other.server.address, database);
     try {
@@ -227,7 +227,7 @@ describe('the Listen stream', () => {
     }
   });
 
-  test('a client that is slow to read gets the latest when it reads on', async () => {
+  test('a slow client skips intermediate versions and gets the latest version when it resumes reading', async () => {
     await commit(set('rows/a', 0));
     stream.send(query(1));
     await stream.snapshot();

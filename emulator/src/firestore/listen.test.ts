@@ -4,7 +4,7 @@ import { Firestore, type QuerySnapshot } from '@google-cloud/firestore';
 import { until } from '../until.ts';
 import { cuttable, type TestBed, testBed } from './testing.ts';
 
-/** What a listener receives, one after the other. */
+/** An async queue of the values that a listener receives. */
 function inbox<T>(): Readonly<{ put(item: T): void; next(): Promise<T>; size(): number }> {
   const items: T[] = [];
   const waiting: ((item: T) => void)[] = [];
@@ -27,7 +27,7 @@ const ids = (snapshot: QuerySnapshot): string[] => snapshot.docs.map(({ id }) =>
 const changes = (snapshot: QuerySnapshot): string[] =>
   snapshot.docChanges().map(({ type, doc }) => `${type} ${doc.id}`);
 
-describe('listening with the client', () => {
+describe('onSnapshot with the Firestore client', () => {
   let bed: TestBed;
   let db: Firestore;
   let stops: (() => void)[] = [];
@@ -56,7 +56,7 @@ describe('listening with the client', () => {
     return box;
   }
 
-  test('a listener to a document hears when it is missing, there, changed and gone', async () => {
+  test('a document listener gets a snapshot when the document is missing, created, updated or deleted', async () => {
     const doc = db.doc('rooms/a');
     const box = inbox<unknown>();
     stops.push(doc.onSnapshot((snapshot) => box.put(snapshot.data())));
@@ -71,7 +71,7 @@ describe('listening with the client', () => {
     assert.equal(box.size(), 0);
   });
 
-  test('a listener to a query hears what enters, changes, leaves the filter and is deleted', async () => {
+  test('a query listener reports documents that are added, modified, filtered out or deleted', async () => {
     const rooms = db.collection('rooms');
     await rooms.doc('a').set({ n: 1, open: true });
     const box = watch(rooms.where('open', '==', true));
@@ -89,7 +89,7 @@ describe('listening with the client', () => {
     assert.equal(box.size(), 0);
   });
 
-  test('a limit lets in what moves up and drops what falls out', async () => {
+  test('a listener with a limit adds and removes documents as they cross the limit', async () => {
     const rows = db.collection('rows');
     for (const n of [1, 2, 3, 4]) await rows.doc(`d${n}`).set({ n });
     const [first, last] = [watch(rows.orderBy('n').limit(2)), watch(rows.orderBy('n').limitToLast(2))];
@@ -117,7 +117,7 @@ describe('listening with the client', () => {
     assert.deepEqual([first.size(), last.size()], [0, 0]);
   });
 
-  test('collection groups, offsets, projections and cursors are listened to', async () => {
+  test('listeners support collection groups, offsets, projections and cursors', async () => {
     await db.doc('p/1/kids/a').set({ n: 1, more: true });
     const group = watch(db.collectionGroup('kids').select('n'));
     const second = watch(db.collectionGroup('kids').orderBy('n').offset(1).limit(1));
@@ -137,7 +137,7 @@ describe('listening with the client', () => {
     assert.deepEqual([changes(moved), ids(moved)], [['removed b', 'added c'], ['c']]);
   });
 
-  test('a commit is seen as a whole: no snapshot shows a part of it', async () => {
+  test('no snapshot shows a partially applied commit', async () => {
     const accounts = db.collection('accounts');
     await Promise.all(['a', 'b', 'c'].map((id) => accounts.doc(id).set({ n: 100 })));
     const sums: number[] = [];
@@ -169,7 +169,7 @@ describe('listening with the client', () => {
     );
   });
 
-  test('after a broken connection a listener hears what it missed, and nothing twice', async () => {
+  test('after a reconnect, a listener receives each missed change exactly once', async () => {
     const line = await cuttable(bed.server.port);
     process.env['FIRESTORE_EMULATOR_HOST'] = `127.0.0.1:${line.port}`;
     const far = new Firestore({ projectId: 'test-project' });
@@ -184,7 +184,7 @@ describe('listening with the client', () => {
       await db.doc('rows/b').update({ n: 2 });
       const missed = await box.next();
       const all = changes(missed);
-      // It may have been back before the second of the two.
+      // The listener may have reconnected between the two writes.
       if (all.length < 2) all.push(...changes(await box.next()));
       assert.deepEqual(all, ['removed a', 'modified b']);
     } finally {
@@ -195,7 +195,7 @@ describe('listening with the client', () => {
     assert.equal(box.size(), 0);
   });
 
-  test('clearing the server tells listeners that everything is gone', async () => {
+  test('clearing the server reports every document to listeners as removed', async () => {
     await db.doc('rows/a').set({ n: 1 });
     const box = watch(db.collection('rows').limit(3));
     assert.deepEqual(ids(await box.next()), ['a']);
@@ -203,7 +203,7 @@ describe('listening with the client', () => {
     assert.deepEqual(changes(await box.next()), ['removed a']);
   });
 
-  test('a query that is refused tells its listener why', async () => {
+  test('a listener on an invalid query receives the validation error', async () => {
     const failed = inbox<Error>();
     const nowhere = db.collection('rows').where('a', 'not-in', [1]).where('b', '!=', 2);
     stops.push(nowhere.onSnapshot(() => assert.fail('no snapshot'), failed.put));

@@ -1,10 +1,9 @@
 /**
- * Listen: one stream with any number of targets. Everything that is sent up to a NO_CHANGE without target IDs is the
- * state at its read time, for all targets of the stream: a commit is seen as a whole or not at all, though several
- * may be seen as one. A client that is slow to read gets updates less often, and then the latest.
+ * Implements Listen: one stream with any number of targets. The responses up to a NO_CHANGE without target IDs form a
+ * consistent snapshot of all targets at its read time. A commit is never partly visible, but several commits may be
+ * merged into one update. A slow client gets fewer updates and skips to the latest state.
  *
- * A target that is resumed is reset and sent as a whole: the server keeps nothing of what it sent on a stream that has
- * ended.
+ * A resumed target is reset and sent in full, because the server keeps no state for a stream that has ended.
  */
 import { type handleBidiStreamingCall, Metadata } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
@@ -19,7 +18,7 @@ import { type Microseconds, toWire } from './time.ts';
 type Listening = Readonly<{ target: Target; watched: Watched }>;
 type Send = (response: object) => void;
 
-/** What ends each open stream with an error. */
+/** One callback per open stream, which ends that stream with an error. */
 export type OpenStreams = Set<(error: unknown) => void>;
 
 export function listen(
@@ -40,7 +39,7 @@ export function listen(
     const fail = (error: unknown): void => {
       if (isOver) return;
       end();
-      // With headers the client takes the error as an answer, without as a connection that broke.
+      // Send headers first. Without them, the client treats the error as a broken connection instead of a response.
       call.sendMetadata(new Metadata());
       call.emit('error', toStatus(error, call.getPath()));
     };
@@ -55,7 +54,9 @@ export function listen(
       }
     };
     let handled = Promise.resolve();
-    /** A new target may wait for its index, and what the client sent after it waits too. */
+    /**
+     * Handles requests in order, because a new target may wait for its index and later requests must not overtake it.
+     */
     const inOrder = (handle: () => void | Promise<void>): void => {
       handled = handled.then(() => (isOver ? undefined : handle())).catch(fail);
     };
@@ -96,7 +97,7 @@ function targetsOf(
   let assignsIds = false;
   let isClosed = false;
 
-  /** Sends what is new of all targets. True when something is. */
+  /** Sends the pending updates of all targets. Returns true if it sent any. */
   function sendUpdates(readTime: Microseconds): boolean {
     const { view } = database.current();
     let isNew = false;
@@ -109,7 +110,7 @@ function targetsOf(
     return isNew;
   }
 
-  /** Without target IDs it is about all: the stream is at a consistent snapshot. */
+  /** An empty `targetIds` means all targets: the stream has reached a consistent snapshot. */
   function sendSnapshot(type: string, targetIds: readonly number[], readTime: Microseconds): void {
     const resumeToken = Buffer.from(String(readTime));
     send({ targetChange: { targetChangeType: type, targetIds, readTime: toWire(readTime), resumeToken } });

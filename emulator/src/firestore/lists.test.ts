@@ -12,7 +12,7 @@ const group = (collectionId: string) => ({
   orderBy: [{ field: { fieldPath: '__name__' }, direction: 'ASCENDING' }],
 });
 
-describe('lists', () => {
+describe('listing documents, collections and partitions', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {
@@ -39,7 +39,7 @@ describe('lists', () => {
     assert.ok(answer !== undefined);
     return answer;
   };
-  /** All pages, each given to `between`. */
+  /** Fetches all pages and calls `between` after each page. */
   async function pages(
     request: object,
     between: () => Promise<unknown> = async () => {},
@@ -55,7 +55,7 @@ describe('lists', () => {
     return all;
   }
 
-  test('documents come in pages by name, each once', async () => {
+  test('ListDocuments returns each document once, in pages sorted by name', async () => {
     const all = await pages({ pageSize: 10 });
     assert.deepEqual(
       all.map((page) => page.length),
@@ -69,7 +69,7 @@ describe('lists', () => {
     assert.equal((await pages({})).flat().length, 25);
   });
 
-  test('pages follow an order, also while documents come and go', async () => {
+  test('ListDocuments pages follow orderBy even if documents are added between pages', async () => {
     const ordered = await pages({ pageSize: 7, orderBy: 'n desc, __name__ desc' });
     assert.deepEqual(ordered.flat().slice(0, 6), [
       'rows/d24',
@@ -93,7 +93,7 @@ describe('lists', () => {
     await assert.rejects(list({ orderBy: 'n sideways' }), { code: INVALID_ARGUMENT });
   });
 
-  test('pages follow an order over values of every type', async () => {
+  test('ListDocuments can page through an order with values of every type', async () => {
     const values = [
       null,
       true,
@@ -116,7 +116,7 @@ describe('lists', () => {
     for (const i of values.keys()) await db.doc(`types/t${i + 10}`).delete();
   });
 
-  test('a mask leaves the fields that it names', async () => {
+  test('ListDocuments with a mask returns only the masked fields', async () => {
     const answer = await list({ pageSize: 1, mask: { fieldPaths: ['nested.i', 'absent'] } });
     const integer = { valueType: 'integerValue', integerValue: '0' };
     assert.deepEqual(documents(answer)[0]?.['fields'], {
@@ -124,7 +124,7 @@ describe('lists', () => {
     });
   });
 
-  test('without a collection ID all collections of the parent are listed, and no deeper ones', async () => {
+  test("ListDocuments without a collection ID lists only the parent's direct collections", async () => {
     assert.deepEqual(idsOf(await list({ collectionId: '', parent: `${root}/tree/there` })), [
       'tree/there/below/d',
     ]);
@@ -132,7 +132,7 @@ describe('lists', () => {
     assert.deepEqual([top.length, top.at(0), top.at(-1)], [27, 'odd/a', 'tree/there']);
   });
 
-  test('missing documents show when asked for: with a name and nothing else', async () => {
+  test('showMissing lists missing documents with a name but no fields or timestamps', async () => {
     const tree = await db.collection('tree').listDocuments();
     assert.deepEqual(
       tree.map(({ id }) => id),
@@ -147,7 +147,7 @@ describe('lists', () => {
     assert.equal((await db.collection('rows').listDocuments()).length, 25);
   });
 
-  test('a list in a transaction holds still until the commit', async () => {
+  test('ListDocuments in a transaction blocks writes to the collection until the commit', async () => {
     for (const showMissing of [false, true]) {
       const [begun] = await bed.call('BeginTransaction', { database });
       const transaction = begun?.['transaction'];
@@ -161,7 +161,7 @@ describe('lists', () => {
     }
   });
 
-  test('collection IDs come in pages', async () => {
+  test('ListCollectionIds returns collection IDs in pages', async () => {
     assert.deepEqual(
       (await db.listCollections()).map(({ id }) => id),
       ['odd', 'rows', 'tree'],
@@ -177,7 +177,7 @@ describe('lists', () => {
     assert.deepEqual([second?.['collectionIds'], second?.['nextPageToken']], [['tree'], '']);
   });
 
-  test('a token of another request, or none at all, is refused', async () => {
+  test('rejects a malformed page token, a token from another request and a negative page size', async () => {
     const pageToken = (await list({ pageSize: 1 }))['nextPageToken'];
     for (const request of [{ pageToken: 'nonsense' }, { pageToken, orderBy: 'n' }, { pageSize: -1 }]) {
       await assert.rejects(list(request), { code: INVALID_ARGUMENT, details: /page_/ });
@@ -187,7 +187,7 @@ describe('lists', () => {
     });
   });
 
-  test('partitions cut a collection group into parts that hold every document once', async () => {
+  test('getPartitions splits a collection group so that each document is in exactly one partition', async () => {
     for (const wanted of [1, 2, 4, 40]) {
       const found: string[] = [];
       let parts = 0;
@@ -204,7 +204,7 @@ describe('lists', () => {
     assert.equal(none.length, 1);
   });
 
-  test('partitions come in pages, and only for what can be partitioned', async () => {
+  test('PartitionQuery returns partitions in pages and rejects queries that cannot be partitioned', async () => {
     const ask = async (more: object) =>
       (
         await bed.call('PartitionQuery', {

@@ -1,7 +1,6 @@
 /**
- * The listing methods: ListDocuments, also with the documents that are missing but have something below them, and
- * ListCollectionIds. Pages follow each other by name or by the values of the order, so a page is right whatever was
- * written since the one before.
+ * Implements ListDocuments (optionally including missing documents that have descendants) and ListCollectionIds. A page
+ * token holds the last name or the last sort values, so paging stays correct if documents are written between pages.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { Database } from './database.ts';
@@ -27,7 +26,10 @@ import { fieldsOf, type WireValue } from './values.ts';
 
 type DatabaseNamed = (name: string) => Database;
 
-/** This server's own: the service says of page_size only that it may return fewer. */
+/**
+ * A page size limit chosen for this emulator. The service only documents that it may return fewer than page_size
+ * results.
+ */
 const MAX_DOCUMENTS = 1_000;
 const MAX_COLLECTIONS = 1_000;
 
@@ -88,7 +90,7 @@ type PageAsked = Readonly<{ size: number; after: unknown }>;
 type Row = Readonly<{ name: string; doc: Doc | undefined }>;
 type PageFound = Readonly<{ rows: readonly Row[]; next: unknown }>;
 
-/** A page of documents that exist is a query with a cursor and a limit. */
+/** Reads a page of existing documents by running a query with a cursor and a limit. */
 function readPage(
   request: ListDocumentsRequest,
   { size, after }: PageAsked,
@@ -101,7 +103,7 @@ function readPage(
       from: [{ collectionId: request.collectionId, allDescendants: false }],
       orderBy: parseOrderBy(request.orderBy),
       startAt,
-      // One more shows whether there is a next page.
+      // The extra document shows whether there is a next page.
       limit: { value: size + 1 },
     },
     request.parent,
@@ -119,13 +121,16 @@ function readPage(
   });
 }
 
-/** In a transaction it locks all that is below the parent, for that is what makes a missing document show. */
+/**
+ * In a transaction, this locks all descendants of the parent, because any descendant can make a missing document appear
+ * in the list.
+ */
 function readWithMissing(request: ListDocumentsRequest, { size, after }: PageAsked): Reading<PageFound> {
   const { parent, collectionId } = request;
   const database = databaseOf(parent);
   const from = [{ collectionId: '', allDescendants: true }];
   const everything = parseQuery({ ...NO_QUERY, from }, parent, database);
-  // Checks the collection's name.
+  // Parsing the query validates the collection ID.
   const { scope } = parseQuery(
     { ...NO_QUERY, from: [{ collectionId, allDescendants: false }] },
     parent,
@@ -165,7 +170,7 @@ function rowsBelow(view: View, parent: string, collectionId: string, root: strin
   return rows;
 }
 
-/** For example `priority desc, __name__ desc`. */
+/** Parses an order_by string such as `priority desc, __name__ desc`. */
 function parseOrderBy(text: string): WireQuery['orderBy'] {
   if (text.trim() === '') return [];
   return text.split(/,(?=(?:[^`]|`(?:[^`\\]|\\[^])*`)*$)/).map((part) => {

@@ -1,24 +1,26 @@
 /**
- * The queue before each document: the owners that hold it, and those that wait for it in order of arrival. Reads share a document with
- * each other; a change waits for all of them. A read waits behind earlier changes alone, so that none of them starves. A
- * request whose documents change while it waits (a query's result) keeps its place in time.
+ * Per-document lock queues: the owners that hold each document, and the requests that wait for it in arrival order.
+ * Reads share a lock, and a write waits for all readers. A read waits only for earlier writes, so writes do not starve.
+ * If a waiting request's document set changes, as a query result can, the request keeps its arrival position.
  */
 import type { Owner, Request } from './lock-types.ts';
 import { reachersOf } from './wait-graph.ts';
 
 export type DocumentQueues = Readonly<{
-  /** Puts the request into the queues of these documents, and takes it out of the ones it was in. */
+  /** Moves the request from its current queues to the queues of these documents. */
   move(request: Request, documents: readonly string[]): void;
-  /** Adds to the request's `holders` and `ahead` each owner that stands between it and its documents. */
+  /** Adds every owner that blocks the request's documents to the request's `holders` or `ahead`. */
   block(request: Request): void;
-  /** Gives the owner a share of the documents. An owner that waits to change them waits for it from now on. */
+  /**
+   * Gives the owner a lock on the documents. Waiting requests that conflict with the lock now also wait for this owner.
+   */
   hold(owner: Owner, documents: readonly string[]): void;
   free(owner: Owner): void;
-  /** Shares that are held. */
+  /** Returns the number of locks held, counting each owner of each document. */
   held(): number;
 }>;
 
-/** By number of arrival; `changes` are those of `all` that want the document for themselves. */
+/** Both lists are in arrival order. `changes` holds the requests in `all` that need an exclusive lock. */
 type Queue = Readonly<{ all: Request[]; changes: Request[] }>;
 
 export function documentQueues(): DocumentQueues {
@@ -48,7 +50,8 @@ export function documentQueues(): DocumentQueues {
       for (const document of current) if (!wanted.has(document)) leave(request, document);
       for (const document of wanted) if (!current.has(document)) join(request, document);
       request.documents = documents;
-      // V8 links each table that a Map has outgrown to the next, so an old Map keeps every request until a full collection.
+      // V8 links each outgrown hash table of a Map to the next table, so a long-lived Map retains every request until a
+      // full garbage collection.
       if (queues.size === 0) queues = new Map();
     },
     block(request) {
@@ -92,7 +95,7 @@ export function documentQueues(): DocumentQueues {
   };
 }
 
-/** The nearest earlier request of another owner, passing over those that wait for this one's owner. */
+/** Returns the owner of the nearest earlier request. Skips this request's own owner and any owner that waits for it. */
 function nearestAhead(
   queue: readonly Request[],
   request: Request,
@@ -105,7 +108,7 @@ function nearestAhead(
   return undefined;
 }
 
-/** The index of the first whose number is not smaller. */
+/** Returns the index of the first request whose arrival number is at least `number`. */
 function placeOf(queue: readonly Request[], number: number): number {
   let [low, high] = [0, queue.length];
   while (low < high) {

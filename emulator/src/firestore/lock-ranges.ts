@@ -1,17 +1,22 @@
 /**
- * Locks on what queries would return. Owners that looked at one range share it; a change that would alter it waits for
- * all of them, so no phantom appears. Two that looked at the same range and both want to write into it meet at the
- * commit, where the younger must give way.
+ * Range locks on query results. Owners that read the same range share its lock. A write that would alter the range
+ * waits for all of them, which prevents phantom reads. If two owners read a range and both write into it, they deadlock
+ * at commit and the younger is aborted.
  */
 import type { LockRules, Owner, Waiting } from './lock-types.ts';
 import { reachersOf } from './wait-graph.ts';
 
 export type RangeLocks<R, C> = Readonly<{
-  /** Adds to the request's `ahead` each owner that waits, since before it, to change its range. */
+  /**
+   * Adds to the request's `ahead` the owner of each earlier waiting request that would write into the request's range.
+   */
   block(request: Waiting<R, C>): void;
-  /** Adds to the request's `holders` those whose ranges its planned changes would alter. */
+  /** Adds to the request's `holders` each owner that holds a range that the planned writes would alter. */
   blockChanges(request: Waiting<R, C>): void;
-  /** Gives the owner a share of the range. An owner that waits to change it waits for this one from now on. */
+  /**
+   * Gives the owner a shared lock on the range. Waiting requests that would write into the range now also wait for this
+   * owner.
+   */
   hold(owner: Owner, range: R): void;
   free(owner: Owner): void;
 }>;

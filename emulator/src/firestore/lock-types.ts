@@ -1,48 +1,64 @@
-/** The words of the lock table: owners hold shares of what they looked at to their end, requests wait for them. */
+/**
+ * Types of the lock table. An owner holds shared locks on everything it has read until it ends. Requests wait for
+ * owners.
+ */
 
 export type Owner = {
-  /** Smaller is older. */
+  /** A smaller value means an older owner. */
   readonly age: number;
   readonly documents: Set<string>;
   /**
-   * It is tried again, so it met others before: it has what it looks at to itself, and does not meet them a second time.
+   * True for a retry. A retry has already had a conflict, so its reads take exclusive locks to avoid a second conflict.
    */
   readonly isExclusive: boolean;
-  /** What it is tried instead of. It may not have ended yet, and is not waited for. */
+  /**
+   * The earlier attempt that this owner retries. The attempt may still be active, but this owner does not wait for it.
+   */
   readonly predecessor: Owner | undefined;
-  /** Its requests that wait. */
+  /** The owner's waiting requests. */
   readonly requests: Set<Request>;
-  /** Whether it ever got a lock that others may wait for. */
+  /** Whether the owner has ever held a lock that other owners could wait for. */
   hasHeld: boolean;
-  /** Called before the table ends this owner because it must give way. */
+  /** Called just before the lock table aborts this owner. */
   readonly onAbort: (error: Error) => void;
 };
 
 export type Request = {
-  /** In order of arrival. */
+  /** The request's position in arrival order. */
   readonly number: number;
   readonly owner: Owner;
-  /** Whether it wants what it asks for to itself; otherwise it shares it with others that look. */
+  /** True if the request needs exclusive locks. Otherwise it shares its locks with other readers. */
   readonly isChange: boolean;
-  /** The documents whose queues it stands in. */
+  /** The documents whose queues contain this request. */
   documents: readonly string[];
-  /** Owners it waits for: those that hold what it wants, and those that only stand before it in a queue. */
+  /**
+   * The owners that this request waits for. `holders` hold a conflicting lock, and `ahead` are only earlier in a queue.
+   */
   holders: Set<Owner>;
   ahead: Set<Owner>;
   settled: boolean;
 };
 
-/** What a request asks for, looked up again each time it is tried. `R` is a query's range, `C` a change. */
+/**
+ * Describes the locks that a request needs. They are evaluated again on every attempt. `R` is a query range and `C` is
+ * a change.
+ */
 export type Attempt<R, C, T> = Readonly<{
-  /** Known before anything is looked up: no other owner may hold, or earlier ask for, an overlapping one. */
+  /**
+   * The range to read, known before the lookup. No other owner may hold an overlapping range or have requested one
+   * earlier.
+   */
   range?: R;
-  /** The documents to lock, and the range that they were found in. */
+  /** Returns the documents to lock and the range in which they were found. */
   look(): Readonly<{ documents: readonly string[]; range?: R }>;
-  /** Asked when the documents are free: what it would change. An error fails the request. */
+  /**
+   * Called when the documents are available. Returns the changes that the request would make. If it throws, the request
+   * fails.
+   */
   plan?(): readonly C[];
-  /** Runs at the moment when it has every lock. */
+  /** Runs as soon as the request has all its locks. */
   run(): T;
-  /** The owner ends here, and its locks with it. */
+  /** If true, the owner ends after this request and its locks are released. */
   isLast?: boolean;
 }>;
 
@@ -53,11 +69,11 @@ export type LockRules<R, C> = Readonly<{
 
 export type Waiting<R, C> = Request & {
   readonly attempt: Attempt<R, C, unknown>;
-  /** What it planned when it was last tried. */
+  /** The changes planned by the latest attempt. */
   changes: readonly C[];
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Drops its timer and its listener. */
+  /** Cancels the request's timeout and removes its abort listener. */
   forget: () => void;
 };
 

@@ -1,4 +1,4 @@
-/** Random requests to the lock table, beside a plain one that remembers everything and looks at all of it each time. */
+/** Sends random requests to the lock table and compares it with a naive reference model. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -8,7 +8,7 @@ import { lockTable } from './locks.ts';
 
 type Asked = { readonly owner: number; readonly documents: readonly string[]; readonly isChange: boolean };
 
-/** Which owner shares what, and which requests wait, in arrival order. */
+/** The reference model: the shared locks of each owner, and the waiting requests in arrival order. */
 function plain() {
   const shares = new Map<number, Set<string>>();
   const waiting: Asked[] = [];
@@ -16,7 +16,7 @@ function plain() {
     [...shares].flatMap(([owner, held]) =>
       owner !== asked.owner && asked.documents.some((document) => held.has(document)) ? [owner] : [],
     );
-  /** Those that a request that waits waits for: sharers of what it would change, and earlier ones it cannot share with. */
+  /** Returns the earlier waiting requests of other owners that conflict with this request. */
   const before = (asked: Asked): readonly Asked[] =>
     waiting
       .slice(0, waiting.indexOf(asked))
@@ -43,7 +43,7 @@ function plain() {
   return { shares, waiting, sharersOf, before, waitsFor };
 }
 
-test('grants nothing that another owner has, leaves no request waiting without need, and no deadlock', async () => {
+test('random requests never cause a conflicting lock, a needless wait or a deadlock', async () => {
   const documents = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1, maxLength: 3 });
   const step = fc.oneof(
     fc.record({ kind: fc.constant('look' as const), owner: fc.nat(7), documents }),
@@ -79,7 +79,7 @@ test('grants nothing that another owner has, leaves no request waiting without n
           locks.release(released.owner);
         } else {
           const { owner, id } = at(each.owner);
-          // As a client does: one request at a time, and nothing after a change.
+          // Like a real client, an owner sends one request at a time and none after a write.
           if (waiting.some((asked) => asked.owner === id)) continue;
           const asked: Asked = { owner: id, documents: each.documents, isChange: each.kind === 'change' };
           waiting.push(asked);

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { LOCK_WAIT_MS, lockTable } from './locks.ts';
 import { manualClock } from '../manual-clock.ts';
 
-/** Ranges are sets of letters here, and a change is one letter. */
+/** In these tests, a range is a set of letters and a change is one letter. */
 const table = (clock = manualClock()) =>
   lockTable<string, string>(clock, {
     overlap: (a, b) => a.split('').some((letter) => b.includes(letter)),
@@ -38,7 +38,7 @@ function party(locks = table()) {
 }
 
 describe('the lock table', () => {
-  test('lets owners that look share a document, and serves changes and later looks in the order of their arrival', async () => {
+  test('readers share a document lock, and later writes and reads are served in arrival order', async () => {
     const { log, locks, owner, read, write } = party();
     const [one, two] = [owner(1), owner(2)];
     await read(one, 'a');
@@ -52,7 +52,7 @@ describe('the lock table', () => {
     assert.equal(locks.waiting(), 1);
   });
 
-  test('lets the older of two that have read a document change it, and aborts the younger at once', async () => {
+  test('if two readers of a document both write it, the younger is aborted immediately', async () => {
     const { log, owner, read, write } = party();
     const [older, younger] = [owner(1), owner(2)];
     await Promise.all([read(older, 'a'), read(younger, 'a')]);
@@ -62,7 +62,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read a', '2 read a', '2 aborted', '1 wrote a']);
   });
 
-  test('gives an owner that is tried again what it reads to itself, so that it loses to no other a second time', async () => {
+  test('a retried owner takes exclusive locks for its reads, so it cannot lose a second conflict', async () => {
     const { log, locks, read, write, owner } = party();
     const again = locks.owner(5, () => log.push('5 aborted'), { predecessor: undefined });
     const [first, later] = [owner(1), owner(6)];
@@ -77,7 +77,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read a', '5 read a', '5 wrote a', '6 read a']);
   });
 
-  test('gives a request all its documents at once, and does not let later ones starve it', async () => {
+  test('a request for several documents locks them all at once and is not overtaken by later requests', async () => {
     const { log, locks, owner, read, write } = party();
     const [one, two] = [owner(1), owner(2)];
     await read(one, 'a');
@@ -90,7 +90,7 @@ describe('the lock table', () => {
     assert.deepEqual(log.slice(2), ['3 wrote ab', '4 read a']);
   });
 
-  test('lets no change into a range that is held, and serves waiting changes before later looks', async () => {
+  test('a write into a locked range waits, and runs before later reads of that range', async () => {
     const { log, locks, owner, read, write } = party();
     const [holder, later] = [owner(1), owner(3)];
     await read(holder, '', 'xyz');
@@ -101,7 +101,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read xyz', '4 wrote q', '2 wrote y', '3 read y']);
   });
 
-  test('aborts the youngest of a cycle of three, at once, and no other', async () => {
+  test('a deadlock of three owners aborts only the youngest, immediately', async () => {
     const { log, owner, read, write } = party();
     const [a, b, c] = [owner(1), owner(3), owner(2)];
     await Promise.all([read(a, 'a'), read(b, 'b'), read(c, 'c')]);
@@ -113,7 +113,7 @@ describe('the lock table', () => {
     assert.deepEqual(log.slice(3), ['3 aborted', '1 wrote b', '2 wrote a']);
   });
 
-  test('goes around a queue rather than abort an owner that holds nothing', async () => {
+  test('a lock holder skips ahead in a queue instead of aborting a waiter that holds no locks', async () => {
     const { log, owner, read, write } = party();
     const holder = owner(1);
     await read(holder, 'a');
@@ -124,7 +124,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read a', '1 read b', '1 wrote ab', '2 wrote ab']);
   });
 
-  test('takes a cancelled request out, ends a long wait, and keeps no timer', async () => {
+  test('a cancelled or timed-out request leaves the queue and leaves no timer behind', async () => {
     const clock = manualClock();
     const { log, locks, owner, read, write } = party(table(clock));
     const holder = owner(1);
@@ -143,7 +143,7 @@ describe('the lock table', () => {
     assert.deepEqual([locks.held(), locks.waiting(), clock.timers()], [0, 0, 0]);
   });
 
-  test('goes on after an owner has thrown when it had to give way', async () => {
+  test("the lock table keeps working after an owner's onAbort callback throws", async () => {
     const locks = table();
     const look = (documents: string) => ({ look: () => ({ documents: documents.split('') }), run: () => 0 });
     const change = (documents: string) => ({ ...look(documents), isLast: true });
@@ -154,7 +154,7 @@ describe('the lock table', () => {
     await locks.request(thrower, look('a'));
     await locks.request(other, look('a'));
     void locks.request(thrower, change('a')).catch(() => undefined);
-    // Their cycle closes here, and the one that must give way throws.
+    // This request causes a deadlock, and the aborted owner's callback throws.
     await locks.request(other, change('a')).catch(() => undefined);
     locks.release(thrower);
     locks.release(other);
@@ -166,7 +166,7 @@ describe('the lock table', () => {
     assert.equal(await waited, 0);
   });
 
-  test('N owners that read and change one document cost no more than the square of their number', async () => {
+  test('N owners that read and write one document need at most N² lookups', async () => {
     let looks = 0;
     const run = async (count: number): Promise<number> => {
       looks = 0;

@@ -1,14 +1,14 @@
 /**
- * Which request may go on and which waits: locks on documents, present or missing, and on what queries would return.
- * Guarantees that the work of owners, each holding its locks to its end, has the effect of one after the other (strict
- * two-phase locking).
+ * The lock table, which decides whether a request runs or waits. It locks documents (existing or missing) and query
+ * ranges. Owners hold their locks until they end, which makes their work serializable (strict two-phase locking).
  *
- * An owner that looks shares a lock with others that look; a change, which is the last request of its owner, waits until
- * no other owner has a share of what it changes
- * (https://firebase.google.com/docs/firestore/transaction-data-contention). A request gets everything it asks for at once
- * or waits holding nothing new. It waits for holders, and behind earlier requests that it cannot share with unless those
- * wait for its own owner. A cycle of owners that wait for each other is found when it closes (two that have read one
- * document and both want to change it), and the youngest of them aborts at once.
+ * Readers share a lock. A write is the last request of its owner, and waits until no other owner has a lock on the data
+ * it changes (https://firebase.google.com/docs/firestore/transaction-data-contention). A request acquires all its locks
+ * at once, or waits without acquiring any. It waits for lock holders and for earlier conflicting requests, except
+ * requests that are waiting for its own owner.
+ *
+ * A deadlock is detected as soon as it forms, for example when two readers of a document both write it. The youngest
+ * owner in the cycle is aborted immediately.
  */
 import { status } from '@grpc/grpc-js';
 import type { Cancel, Clock } from '../clock.ts';
@@ -26,41 +26,49 @@ import {
 import { breakCycle } from './wait-graph.ts';
 
 export type Locks<R, C> = Readonly<{
-  /** `retry`: it is tried again, and shares what it looks at with its predecessor alone, where that is still known. */
+  /**
+   * Creates an owner. With `retry`, the owner shares read locks only with its predecessor, if the predecessor is still
+   * known.
+   */
   owner(age: number, onAbort: Owner['onAbort'], retry?: Readonly<{ predecessor: Owner | undefined }>): Owner;
   /**
-   * Resolves with what `run` gave. Rejects with `plan`'s error, the error given to `release`, or ABORTED when
-   * the owner was chosen to end a deadlock or a wait took LOCK_WAIT_MS; the owner has ended then.
+   * Resolves with the result of `run`. Rejects with the error from `plan`, with the error passed to `release`, or with
+   * ABORTED. ABORTED means that the owner has ended, because it was a deadlock victim or it waited for LOCK_WAIT_MS.
    */
   request<T>(owner: Owner, attempt: Attempt<R, C, T>, signal?: AbortSignal): Promise<T>;
-  /** Ends an owner: its locks are freed, its waiting requests fail with the error. May be called twice. */
+  /** Ends an owner, releases its locks and rejects its waiting requests with the error. Safe to call twice. */
   release(owner: Owner, error?: Error): void;
-  /** What waits fails with the error; what is held stays. */
+  /** Rejects all waiting requests with the error. Held locks are not released. */
   refuseWaiting(error: Error): void;
   held(): number;
   waiting(): number;
 }>;
 
-/** Waits longer than this end as under contention in the service; the client's own limits are 60 s and more. */
+/**
+ * A longer lock wait fails with a contention error, as in the real service. The client's own timeouts are 60 s or more.
+ */
 export const LOCK_WAIT_MS = 30_000;
 
 export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, C> {
   const waiting = new Set<Waiting<R, C>>();
   const queues = documentQueues();
   const ranges = rangeLocks(rules, waiting);
-  /** Owners whose locks or waits changed since requests that wait for them were last tried, and owners that have ended. */
+  /**
+   * `changed` holds the owners whose locks or waits changed since their waiters were last tried. `ended` holds the
+   * owners that have ended.
+   */
   const changed = new Set<Owner>();
   const ended = new Set<Owner>();
   let numbers = 0;
   let isDraining = false;
 
-  /** Tries the request now. True when it is settled, one way or the other. */
+  /** Tries to grant the request now. Returns true if the request was resolved or rejected. */
   function attempt(request: Waiting<R, C>): boolean {
     request.holders = new Set();
     request.ahead = new Set();
     try {
       ranges.block(request);
-      // What a query would lock is looked up only when its range is free: looking is what costs.
+      // Looking up a query's documents is expensive, so it only happens when the query's range is available.
       const found = isBlocked(request) ? undefined : request.attempt.look();
       queues.move(request, found?.documents ?? []);
       queues.block(request);
@@ -110,7 +118,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     drain();
   }
 
-  /** Tries, in arrival order, every request that the changes may concern, until nothing changes. */
+  /** Retries, in arrival order, every request that the changed or ended owners may affect, until nothing changes. */
   function drain(): void {
     if (isDraining) return;
     isDraining = true;
@@ -119,7 +127,8 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
         const [altered, gone] = [new Set(changed), new Set(ended)];
         changed.clear();
         ended.clear();
-        // Waiting requests are in arrival order. One that others still block is not tried: looking costs.
+        // `waiting` is in arrival order. Requests that are still blocked are skipped, because checking them is
+        // expensive.
         for (const request of [...waiting].filter((each) => isConcerned(each, altered, gone))) {
           if (!request.settled && !attempt(request)) resolveDeadlock(request);
         }
@@ -145,7 +154,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     release(owner, error);
   }
 
-  /** Ends the wait when it takes too long or when the client cancels the call. */
+  /** Fails the waiting request if it times out or the client cancels the call. */
   function limitWait(request: Waiting<R, C>, signal: AbortSignal | undefined): Cancel {
     const leave = (): void => {
       settle(request, () => request.reject(cancelled()));
@@ -210,13 +219,16 @@ const aborted = (message: string): Error => new StatusError(status.ABORTED, mess
 const cancelled = (): Error =>
   new StatusError(status.CANCELLED, 'the call was cancelled while it waited for a lock');
 
-/** Whether it may go on now, or get another place: takes owners that have ended out of what it waits for. */
+/**
+ * Returns true if the request may now be able to run or to move in a queue. Also removes ended owners from the
+ * request's blockers.
+ */
 function isConcerned(request: Request, altered: ReadonlySet<Owner>, gone: ReadonlySet<Owner>): boolean {
   const { owner, holders, ahead } = request;
   let [wasHeldUp, wasBehind] = [false, false];
   for (const each of gone) {
     wasHeldUp = holders.delete(each) || wasHeldUp;
-    // Then another may be the nearest before it.
+    // If an owner ahead has ended, another owner may now be the nearest ahead in the queue.
     wasBehind = ahead.delete(each) || wasBehind;
   }
   if (wasBehind || altered.has(owner) || intersects(ahead, altered)) return true;

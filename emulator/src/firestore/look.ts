@@ -1,6 +1,6 @@
 /**
- * The documents of all databases, for a person who looks at them: as they are committed now, without a lock, a read time
- * or a call that a plan of faults would count.
+ * Read-only access to the committed documents of all databases, for inspection by a person. It takes no locks, uses no
+ * read time, and does not count as a call for fault injection.
  */
 import { firstOf } from '../first-of.ts';
 import type { Database } from './database.ts';
@@ -11,12 +11,15 @@ import type { Fields, Value } from './values.ts';
 export type CollectionLook = Readonly<{
   /** `projects/P/databases/D`. */
   database: string;
-  /** Below `/documents`, for example `rooms/r1/messages`. */
+  /** The path relative to `/documents`, for example `rooms/r1/messages`. */
   path: string;
   documents: number;
 }>;
 
-/** A document whose values are plain: a timestamp is a Date, bytes are a Buffer, an integer beyond 2^53 is a bigint. */
+/**
+ * A document with plain JavaScript values: a timestamp is a Date, bytes are a Buffer, and an integer above 2^53 is a
+ * bigint.
+ */
 export type DocumentLook = Readonly<{
   id: string;
   fields: Readonly<Record<string, unknown>>;
@@ -26,7 +29,10 @@ export type DocumentLook = Readonly<{
 
 export type FirestoreLook = Readonly<{
   collections(): readonly CollectionLook[];
-  /** Those behind the ID `after`, sorted by ID, at most `limit`. Empty for a collection that is not there. */
+  /**
+   * Returns up to `limit` documents whose IDs sort after `after`, in ID order. Returns an empty list if the collection
+   * does not exist.
+   */
   documents(database: string, path: string, limit: number, after?: string): readonly DocumentLook[];
   document(database: string, path: string, id: string): DocumentLook | undefined;
 }>;

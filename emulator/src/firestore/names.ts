@@ -1,27 +1,30 @@
 /**
- * Resource names: projects/P/databases/D/documents/COLLECTION/ID/…, checked by the service's own limits
- * (https://firebase.google.com/docs/firestore/quotas). A name that does not fit is INVALID_ARGUMENT.
+ * Parses resource names (projects/P/databases/D/documents/COLLECTION/ID/…) and checks them against the service's limits
+ * (https://firebase.google.com/docs/firestore/quotas). An invalid name throws INVALID_ARGUMENT.
  */
 import { invalidArgument } from '../edge/status.ts';
 
-/** Every stored document has one, so it keeps no parts that are cheap to cut out again. */
+/** Every stored document has a name, so this type omits parts that are cheap to derive, to save memory. */
 export type DocumentName = Readonly<{
-  /** The full resource name: what everything is keyed by. */
+  /** The full resource name, used as the key in all maps. */
   full: string;
   /** The collection's path below `/documents`, for example `rooms/r1/messages`. */
   collection: string;
 }>;
 
-/** Bytes of one collection or document ID, of a whole name, and the depth of subcollections. */
+/**
+ * The maximum size of a collection or document ID, the maximum size of a full name, and the maximum subcollection
+ * depth.
+ */
 const MAX_ID_BYTES = 1_500;
 const MAX_NAME_BYTES = 6 * 1024;
 const MAX_DEPTH = 100;
 
-/** As the documents of an import from Datastore are called: a number of 64 bits, written in one way. */
+/** Matches the IDs of documents imported from Datastore: a 64-bit integer in canonical form. */
 const NUMERIC_ID = /^__id(0|-?[1-9]\d{0,18})__$/;
 const [MIN_NUMBER, MAX_NUMBER] = [-(2n ** 63n), 2n ** 63n - 1n];
 
-/** The number of a numeric ID. */
+/** Returns the integer in an ID such as `__id7__`, or undefined for any other ID. */
 export function numericId(id: string): bigint | undefined {
   const digits = id.startsWith('__id') ? NUMERIC_ID.exec(id)?.[1] : undefined;
   const number = digits === undefined ? undefined : BigInt(digits);
@@ -38,7 +41,7 @@ export function parseDatabase(name: string): string {
   return name;
 }
 
-/** The database that a document or a parent is in. */
+/** Returns the database name from a document name or a parent name. */
 export function databaseOf(name: string): string {
   return parseDatabase(name.split('/', 4).join('/'));
 }
@@ -55,10 +58,12 @@ const lastSegment = (path: string): string => path.slice(path.lastIndexOf('/') +
 
 export const idOf = ({ full }: DocumentName): string => lastSegment(full);
 export const collectionIdOf = ({ collection }: DocumentName): string => lastSegment(collection);
-/** Below `/documents`, for example `rooms/r1/messages/m1`. */
+/** Returns the path relative to `/documents`, for example `rooms/r1/messages/m1`. */
 export const pathOf = (name: DocumentName): string => `${name.collection}/${idOf(name)}`;
 
-/** The parent of collections: the root (no segments) or a document. */
+/**
+ * Parses the parent of a collection into path segments. The parent is a document or the root, which has no segments.
+ */
 export function parseParent(full: string, database: string): readonly string[] {
   const segments = full === `${database}/documents` ? [] : parsePath(full, database);
   if (segments.length % 2 !== 0) {

@@ -40,7 +40,7 @@ const search = (more: object = {}): object => ({
   },
 });
 
-describe('a search for neighbours', () => {
+describe('findNearest', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {
@@ -69,7 +69,7 @@ describe('a search for neighbours', () => {
     return docs.map((doc) => [doc.id, Math.round(doc.get('d.at') * 1e6) / 1e6]);
   };
 
-  test('orders by each measure; what has no vector of as many dimensions is not found', async () => {
+  test('sorts by each distance measure and skips documents without a vector of the same dimension', async () => {
     assert.deepEqual(await found(rows(), at(10, 'EUCLIDEAN')), [
       ['same', 0],
       ['near', 1],
@@ -77,7 +77,7 @@ describe('a search for neighbours', () => {
       ['far', 6],
       ['long', 9.055385],
     ]);
-    // The vector of zeros has no direction.
+    // The zero vector has no direction, so it has no cosine distance.
     assert.deepEqual(await found(rows(), at(10, 'COSINE')), [
       ['same', 0],
       ['long', 0.004963],
@@ -93,7 +93,7 @@ describe('a search for neighbours', () => {
     ]);
   });
 
-  test('returns as many as are asked for, within the threshold, which a product exceeds', async () => {
+  test('applies the limit and the distance threshold, which is a minimum for DOT_PRODUCT', async () => {
     assert.deepEqual(
       (await found(rows(), at(2, 'EUCLIDEAN'))).map(([id]) => id),
       ['same', 'near'],
@@ -104,7 +104,7 @@ describe('a search for neighbours', () => {
     assert.deepEqual(await ids(at(10, 'DOT_PRODUCT', { distanceThreshold: 1 })), ['long', 'near', 'same']);
   });
 
-  test('looks among what the filters find, in the scope of the query', async () => {
+  test("searches only the documents that match the query's filters and scope", async () => {
     const ids = async (query: Query): Promise<readonly string[]> =>
       (await found(query, at(10, 'EUCLIDEAN'))).map(([id]) => id);
     assert.deepEqual(await ids(rows().where('color', '==', 'red')), ['near', 'far']);
@@ -120,17 +120,17 @@ describe('a search for neighbours', () => {
     ]);
   });
 
-  test('gives the distance where it is asked for, in a field mask only where the mask names it', async () => {
+  test('returns distanceResultField only if the field mask includes it', async () => {
     const nearest = at(1, 'EUCLIDEAN', { distanceResultField: 'distance' });
     const data = async (query: Query): Promise<object | undefined> =>
       (await query.findNearest(nearest).get()).docs[0]?.data();
     assert.deepEqual(await data(rows().select('size', 'distance')), { size: 3, distance: 0 });
     assert.deepEqual(await data(rows().select('size')), { size: 3 });
-    // What is stored has no distance.
+    // The distance field is not written to the stored document.
     assert.equal((await db.doc('rows/same').get()).get('distance'), undefined);
   });
 
-  test('holds in a transaction what it compared: a new neighbour waits for its end', async () => {
+  test('in a transaction, a vector search blocks the write of a new neighbour until the commit', async () => {
     const database = 'projects/test-project/databases/(default)';
     const [begun] = await bed.call('BeginTransaction', { database, options: { readWrite: {} } });
     const transaction = begun?.['transaction'];
@@ -139,7 +139,8 @@ describe('a search for neighbours', () => {
     let isWritten = false;
     const late = { update: { name: `${PARENT}/rows/late`, fields: { v: vector([1, 0]) } } };
     const written = bed.call('Commit', { database, writes: [late] }).then(() => (isWritten = true));
-    // On the same connection, so the write has arrived, and would have been answered before the second of these.
+    // These calls use the same connection as the write. If the write were not blocked, it would finish before the
+    // second call.
     await bed.call('GetDocument', { name: `${PARENT}/other/none` }).catch(() => undefined);
     await bed.call('GetDocument', { name: `${PARENT}/other/none` }).catch(() => undefined);
     assert.equal(isWritten, false);
@@ -148,7 +149,7 @@ describe('a search for neighbours', () => {
     await db.doc('rows/late').delete();
   });
 
-  test('is refused where the service refuses it', async () => {
+  test('rejects invalid find_nearest options, and find_nearest in an aggregation query', async () => {
     const refusals: readonly [object, RegExp][] = [
       [{ limit: { value: 0 } }, /find_nearest\.limit is 0; it must be from 1 to 1000/],
       [{ limit: { value: 1_001 } }, /find_nearest\.limit is 1001/],
@@ -185,7 +186,7 @@ describe('a search for neighbours', () => {
   });
 });
 
-test('under enforce a search needs its vector index, and the refusal has the command that creates it', async () => {
+test('in enforce mode, a vector search without an index fails with the command that creates the index', async () => {
   const indexes = [
     {
       collectionGroup: 'rows',

@@ -1,6 +1,6 @@
 /**
- * Vector search (https://firebase.google.com/docs/firestore/vector-search): of the documents that a query finds, those
- * whose vectors are nearest to a given one. The service's index may be approximate; here every distance is computed.
+ * Vector search (https://firebase.google.com/docs/firestore/vector-search): selects the query results whose vectors are
+ * nearest to a given vector. The service's index may be approximate, but this emulator computes every distance.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { type Doc, fieldOf } from './doc.ts';
@@ -22,25 +22,25 @@ export type Nearest = Readonly<{
   measure: Measure;
   limit: number;
   threshold: number | undefined;
-  /** Where the distance stands in what is returned. */
+  /** The field of each returned document that receives the distance. */
   resultField: FieldPath | undefined;
 }>;
 
 type Measure = keyof typeof MEASURES;
 
-/** Neighbours of one query, from the page above. */
+/** The maximum number of neighbours per query, from the documentation linked above. */
 const MAX_NEIGHBOURS = 1_000;
 
 const MEASURES = {
   EUCLIDEAN: (a: readonly number[], b: readonly number[]) =>
     Math.hypot(...a.map((each, i) => each - (b[i] ?? 0))),
-  /** 1 less the cosine of the angle: 0 to 2. NaN for a vector without a direction. */
+  /** 1 minus the cosine of the angle, from 0 to 2. NaN for a zero vector. */
   COSINE: (a: readonly number[], b: readonly number[]) =>
     1 - dot(a, b) / (Math.hypot(...a) * Math.hypot(...b)),
   DOT_PRODUCT: dot,
 } as const;
 
-/** Throws INVALID_ARGUMENT for what the service does not take. */
+/** Throws INVALID_ARGUMENT for options that the service rejects. */
 export function parseNearest(wire: WireNearest): Nearest {
   if (wire.vectorField === null) throw invalidArgument('find_nearest must name its vector_field');
   const vector = vectorOf(checkValue(wire.queryVector, 'find_nearest.query_vector'));
@@ -59,11 +59,11 @@ export function parseNearest(wire: WireNearest): Nearest {
   };
 }
 
-/** The nearest first, with their distances where they were asked for; equal ones in the order in which they are given. */
+/** Returns the documents nearest first, with their distances if requested. Ties keep their input order. */
 export function nearestOf(docs: readonly Doc[], nearest: Nearest): readonly Doc[] {
   const { path, vector, limit, threshold, resultField } = nearest;
   const distance = MEASURES[nearest.measure];
-  // The product of vectors grows as they become more alike.
+  // A larger dot product means more similar vectors, so its order is reversed.
   const sign = nearest.measure === 'DOT_PRODUCT' ? -1 : 1;
   const found: Readonly<{ doc: Doc; at: number }>[] = [];
   for (const doc of docs) {

@@ -1,6 +1,6 @@
 /**
- * The operators of field filters: what each says of one value. A missing field never gets here: it matches
- * no filter at all. Negative operators do not match null, and ranges match values of their own type only.
+ * Field filter operators, each as a predicate on one value. They are never called for a missing field, which matches no
+ * filter. Negated operators do not match null, and range operators only match values of the operand's type.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { compareValues, equalValues, rankOf } from './order.ts';
@@ -13,14 +13,14 @@ export type Test = Readonly<{
   alternatives: number;
 }>;
 
-/** Values in a NOT_IN filter (google.firestore.v1.StructuredQuery.FieldFilter.Operator). */
+/** The maximum number of values in a NOT_IN filter (google.firestore.v1.StructuredQuery.FieldFilter.Operator). */
 const MAX_NOT_IN = 10;
 
 const isNull = (value: Value): boolean => value.valueType === 'nullValue';
 const isNaNValue = (value: Value): boolean =>
   value.valueType === 'doubleValue' && Number.isNaN(value.doubleValue);
 
-/** Throws INVALID_ARGUMENT for an operator that is not known or an operand that does not fit it. */
+/** Throws INVALID_ARGUMENT if the operator is unknown or the operand is invalid for it. */
 export function parseOperator(operator: string | number, operand: Value, where: string): Test {
   const test = (holds: Test['holds'], isInequality = false, alternatives = 1): Test => ({
     operator: String(operator),
@@ -30,7 +30,7 @@ export function parseOperator(operator: string | number, operand: Value, where: 
   });
   const rank = rankOf(operand);
   const range = (fits: (order: number) => boolean): Test =>
-    // NaN sorts before all numbers, and is in no range of them.
+    // NaN sorts before all numbers but matches no numeric range.
     test(
       (value) =>
         rankOf(value) === rank &&
@@ -107,7 +107,10 @@ export function parseUnaryOperator(operator: string | number, where: string): Te
   }
 }
 
-/** As operands null and NaN find nothing, not even themselves: the unary operators do. Deeper in a value they are equal. */
+/**
+ * A null or NaN operand matches nothing, not even itself. Only the unary operators match these values. Nested inside
+ * another value, they compare as equal.
+ */
 const canBeFound = (value: Value): boolean => !isNull(value) && !isNaNValue(value);
 
 const isOneOf = (value: Value, list: readonly Value[]): boolean =>

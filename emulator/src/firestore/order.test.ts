@@ -29,7 +29,7 @@ const { value: anyValue } = fc.letrec<{ value: Value }>((tie) => ({
 }));
 
 describe('the order of values', () => {
-  test('is total: it has no contradictions', () => {
+  test('compareValues is a total order: reflexive, antisymmetric and transitive', () => {
     fc.assert(
       fc.property(anyValue, anyValue, anyValue, (a, b, c) => {
         assert.equal(compareValues(a, a), 0);
@@ -40,7 +40,7 @@ describe('the order of values', () => {
     );
   });
 
-  test('compares integers and doubles exactly, where a double cannot hold the integer', () => {
+  test('compares integers and doubles exactly, even if a double cannot represent the integer', () => {
     assert.ok(compareValues(integer('9007199254740993'), double(9007199254740992)) > 0);
     assert.ok(compareValues(integer('9223372036854775807'), double(2 ** 63)) < 0);
     assert.equal(compareValues(integer(3), double(3)), 0);
@@ -49,7 +49,7 @@ describe('the order of values', () => {
     assert.equal(compareValues(double(Number.NaN), double(Number.NaN)), 0);
   });
 
-  test('compares strings as their UTF-8 bytes compare', () => {
+  test('compareStrings orders strings by their UTF-8 bytes', () => {
     const unit = fc.constantFrom('a', 'b', 'é', '\uffee', '\ud7ff', '🐘', '\u{10ffff}');
     const string = fc.string({ unit, maxLength: 4 });
     fc.assert(
@@ -75,7 +75,7 @@ describe('the order of values', () => {
 });
 
 describe('a field path', () => {
-  test('takes the names of what objects inherit as any other', () => {
+  test('`__proto__` and `constructor` are treated as ordinary field names', () => {
     for (const name of ['__proto__', 'constructor']) {
       const other = setField(fieldsOf([]), ['n'], NULL);
       assert.equal(getField(other, [name]), undefined);
@@ -91,13 +91,13 @@ describe('a field path', () => {
   });
   const path = fc.array(segment, { minLength: 1, maxLength: 3 });
 
-  test('is read back as it was written, whatever its names are', () => {
+  test('formatFieldPath and parseFieldPath round-trip any field names', () => {
     fc.assert(
       fc.property(path, (segments) => assert.deepEqual(parseFieldPath(formatFieldPath(segments)), segments)),
     );
   });
 
-  test('sets, finds, projects and deletes a nested field, and leaves the original as it was', () => {
+  test('setting, reading, projecting and deleting a nested field does not mutate the original', () => {
     fc.assert(
       fc.property(path, path, (one, other) => {
         const before = setField(fieldsOf([]), other, integer(1));
@@ -110,7 +110,7 @@ describe('a field path', () => {
     );
   });
 
-  test('is refused when it is not well formed', () => {
+  test('parseFieldPath rejects malformed paths', () => {
     for (const bad of ['', '.', 'a.', '.a', 'a..b', '1a', 'a b', '`a', '``', '`a`b', 'a-b']) {
       assert.throws(() => parseFieldPath(bad), /is not a field path/, bad);
     }

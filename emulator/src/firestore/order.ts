@@ -23,14 +23,17 @@ const RANK: Readonly<Record<Value['valueType'], number>> = {
 const VECTOR_RANK = 9;
 const SLASH = 0x2f;
 
-/** Values of different ranks never compare in a range filter. */
+/** Returns the sort position of the value's type. A range filter never matches values of a different rank. */
 export function rankOf(value: Value): number {
   return value.valueType === 'mapValue' && vectorOf(value) !== undefined
     ? VECTOR_RANK
     : RANK[value.valueType];
 }
 
-/** Negative, zero or positive. Zero is Firestore's equality: 3 equals 3.0, NaN equals NaN, 0 equals -0. */
+/**
+ * Returns a negative number, zero or a positive number. Zero means equal in Firestore: 3 equals 3.0, NaN equals NaN,
+ * and 0 equals -0.
+ */
 export function compareValues(a: Value, b: Value): number {
   if (a.valueType === 'integerValue' && b.valueType === 'integerValue') {
     return compareNumbers(numberOf(a), numberOf(b));
@@ -65,7 +68,7 @@ export function compareValues(a: Value, b: Value): number {
 
 export const equalValues = (a: Value, b: Value): boolean => compareValues(a, b) === 0;
 
-/** By UTF-8 bytes, which is the order of code points: UTF-16 differs from it only where surrogates are. */
+/** Compares by UTF-8 bytes, which is code point order. UTF-16 order differs from it only for surrogates. */
 export function compareStrings(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -79,14 +82,14 @@ export function compareStrings(a: string, b: string): number {
   return a.length - b.length;
 }
 
-/** Of two documents of one database. */
+/** Compares the names of two documents in the same database. */
 export const compareNames = (a: DocumentName, b: DocumentName): number =>
   a.collection === b.collection ? compareIds(idOf(a), idOf(b)) : comparePaths(a.full, b.full);
 
-/** Segment by segment; numeric IDs (`__id7__`) come first, by number. */
+/** Compares paths segment by segment. Numeric IDs (`__id7__`) sort first, by number. */
 export function comparePaths(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
-  /** Of the first segment that may differ. */
+  /** The offset of the first segment that may differ. */
   let start = 0;
   for (let i = 0; i < length && a.charCodeAt(i) === b.charCodeAt(i); i++) {
     if (a.charCodeAt(i) === SLASH) start = i + 1;
@@ -94,7 +97,7 @@ export function comparePaths(a: string, b: string): number {
   return compareIds(segmentAt(a, start), segmentAt(b, start)) || a.length - b.length;
 }
 
-/** The number in a numeric value: a bigint where a double could not hold it exactly. */
+/** Returns a numeric value as a number, or as a bigint if a double might lose precision. */
 export function numberOf(value: Value): number | bigint {
   if (value.valueType === 'doubleValue') return value.doubleValue;
   if (value.valueType !== 'integerValue') return Number.NaN;

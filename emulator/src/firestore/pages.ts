@@ -1,20 +1,23 @@
 /**
- * Page tokens. A token says where the last page ended, as a value and not as a count: what is written between two
- * pages makes no document appear twice or fall out. It goes with the request that it was given for, and with no other.
+ * Page tokens. A token stores the last value of the previous page instead of an offset, so writes between pages cannot
+ * duplicate or skip a document. A token is only valid for the request that produced it.
  */
 import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
 import { invalidArgument } from '../edge/status.ts';
 import type { Page } from './requests.ts';
 
-/** Where the page begins; undefined for the first one. Throws INVALID_ARGUMENT for a token of another request. */
+/**
+ * Returns the page's start position, or undefined for the first page. Throws INVALID_ARGUMENT for a token from another
+ * request.
+ */
 export function parseToken(request: Page): unknown {
   if (request.pageToken === '') return undefined;
   let token: unknown;
   try {
     token = deserialize(Buffer.from(request.pageToken, 'base64url'));
   } catch {
-    // Refused below, as a token of something else is.
+    // A malformed token is rejected below, like a token from another request.
   }
   if (!Array.isArray(token) || token[0] !== digest(request)) {
     throw invalidArgument('page_token is not one that this request was given');
@@ -22,7 +25,10 @@ export function parseToken(request: Page): unknown {
   return token[1];
 }
 
-/** Throws INVALID_ARGUMENT for a negative size; 0 is the default. A page never has more than `most`. */
+/**
+ * Returns the page size, capped at `most`. A size of 0 selects the default. Throws INVALID_ARGUMENT for a negative
+ * size.
+ */
 export function parsePageSize({ pageSize }: Page, most: number): number {
   if (pageSize < 0) throw invalidArgument(`page_size is ${pageSize}; it may not be negative`);
   return pageSize === 0 ? most : Math.min(pageSize, most);
@@ -31,7 +37,10 @@ export function parsePageSize({ pageSize }: Page, most: number): number {
 export const toToken = (request: Page, position: unknown): string =>
   serialize([digest(request), position]).toString('base64url');
 
-/** Of all that has to stay the same from page to page. The consistency is not in it: a transaction is another each time. */
+/**
+ * Hashes the request fields that must not change between pages. The consistency selector is excluded, because each page
+ * may use a different transaction.
+ */
 function digest(request: Page): string {
   const asked = Object.entries(request).filter(([key]) => !CHANGING.has(key));
   const text = JSON.stringify(asked.sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -1,6 +1,6 @@
 /**
- * PartitionQuery: cursors that cut a collection group into parts of about the same size. Every document is in exactly
- * one part, whatever is written afterwards, because a part is a range of names.
+ * Implements PartitionQuery, which returns cursors that split a collection group into partitions of similar size. A
+ * partition is a range of names, so every document is in exactly one partition, even after later writes.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { Database } from './database.ts';
@@ -11,7 +11,7 @@ import { readQuery } from './queries.ts';
 import { parseQuery, type Query, refuseNearest } from './query.ts';
 import { type PartitionQueryRequest, parseSelector } from './requests.ts';
 
-/** This server's own bound of a page. */
+/** A page size limit chosen for this emulator. */
 const MAX_PARTITIONS = 1_000;
 
 export async function partitionQuery(
@@ -55,7 +55,10 @@ function checkPartitionable({ scope, filter, orders, start, end, offset, limit }
   );
 }
 
-/** The first names of all parts but the first: fewer where there are not as many documents. */
+/**
+ * Returns the first document name of every partition except the first. Returns fewer names if there are too few
+ * documents.
+ */
 function cutsOf(names: readonly string[], count: number): readonly string[] {
   const parts = Math.min(count + 1, names.length);
   const cuts: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * What a write demands of the document before it. The three ways to fail have three codes, which clients
- * distinguish: ALREADY_EXISTS, NOT_FOUND, FAILED_PRECONDITION.
+ * Write preconditions on the existing document. Clients distinguish the three kinds of failure by their codes:
+ * ALREADY_EXISTS, NOT_FOUND and FAILED_PRECONDITION.
  */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
@@ -17,7 +17,10 @@ export type Precondition =
   | Readonly<{ kind: 'exists'; exists: boolean }>
   | Readonly<{ kind: 'updateTime'; updateTime: Microseconds }>;
 
-/** The service refuses an update time that is an hour ahead (Python's system tests). The minute is this server's own. */
+/**
+ * The service rejects an update time that is one hour in the future (per the Python client's system tests). The
+ * one-minute limit is chosen for this emulator.
+ */
 const MOST_AHEAD: Microseconds = 60_000_000;
 
 export function parsePrecondition(wire: WirePrecondition): Precondition | undefined {

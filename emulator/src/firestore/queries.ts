@@ -1,6 +1,6 @@
 /**
- * The methods that run a query: RunQuery and RunAggregationQuery. Both lock the same in a transaction: what they
- * found and the range they found it in, so that neither a result nor a sum changes before the commit.
+ * Implements RunQuery and RunAggregationQuery. In a transaction, both lock the matching documents and the query's
+ * range, so the result cannot change before the commit.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { aggregate, inIndexOrder, parseAggregations, withAggregated } from './aggregations.ts';
@@ -88,14 +88,17 @@ export const runAggregationQuery =
     return [...all, { readTime, explainMetrics: explainMetrics(plans(), executed) }];
   };
 
-/** Runs the query and locks what it found; `resultOf` says what of it is answered. */
+/**
+ * Creates a read that runs the query and locks its results. `resultOf` converts the query result into the value to
+ * return.
+ */
 export const readQuery = <T>(query: Query, resultOf: (found: QueryResult) => T): Reading<T> => ({
   range: rangeOf(query),
   look(view) {
     const found = runQuery(view, query);
     let names: readonly string[] | undefined;
     return {
-      // Only a transaction asks for the names, and a count may have very many.
+      // Computed lazily, because only a transaction needs the names and a count query may match very many documents.
       get documents() {
         return (names ??= found.docs.map(({ name }) => name.full));
       },

@@ -86,7 +86,7 @@ const query = fc.record({
 const change = fc.record({ i: fc.nat(260), n: fc.option(fc.nat(9)), m: fc.option(fc.nat(3)) });
 
 describe('a query', () => {
-  test('finds the same by an index as by a scan, also in a snapshot, whatever changed while the index was built', () => {
+  test('an index returns the same results as a scan, also in a snapshot, despite writes during its build', () => {
     fc.assert(
       fc.property(
         fc.array(query, { minLength: 1, maxLength: 4 }),
@@ -128,7 +128,7 @@ describe('a query', () => {
     );
   });
 
-  test('with an equality, a range, an element or alternatives judges only what it finds, in a group and in a snapshot too', () => {
+  test('equality, range, array, IN and OR filters read only the matching documents from an index', () => {
     const store = documents();
     for (let i = 0; i < 1_000; i++) {
       const after = {
@@ -160,7 +160,7 @@ describe('a query', () => {
     }
   });
 
-  test('finds the end of a long range without judging each document, and stops at values of another type', (t) => {
+  test('a range query finds its end without testing every document and excludes values of other types', (t) => {
     const store = documents();
     for (let i = 0; i < 1_000; i++) {
       const value = i < 900 ? integer(i) : { valueType: 'stringValue' as const, stringValue: 'a' };
@@ -176,7 +176,7 @@ describe('a query', () => {
     assert.ok(matches.mock.callCount() < 20);
   });
 
-  test('shares no document with one that wants another value of the same field', () => {
+  test('two query ranges do not overlap if their collections or equality values differ', () => {
     const range = (wire: Partial<WireQuery>) => rangeOf(parse(wire));
     const [one, two] = [field('key', 'EQUAL', 1), field('key', 'EQUAL', 2)];
     const both = {
@@ -197,7 +197,7 @@ describe('a query', () => {
   });
 });
 
-describe('the build of an index', () => {
+describe('index builds', () => {
   const asked = parse({ where: field('n', 'EQUAL', 1) });
   const docOf = (i: number): Doc => ({
     name: nameOf(i),
@@ -206,7 +206,7 @@ describe('the build of an index', () => {
     updateTime: 1,
   });
 
-  test('does not count as idle time of the transaction that waits for it', async () => {
+  test('waiting for an index build does not count as transaction idle time', async () => {
     const clock = manualClock();
     const filled = database(root, clock);
     runAtOnce(filled.restore(Array.from({ length: 1_000 }, (_, i) => docOf(i))))(1);
@@ -220,7 +220,7 @@ describe('the build of an index', () => {
     assert.equal((await reading).result, 1);
   });
 
-  test('keeps no document in memory that is deleted later', async () => {
+  test('a finished index build does not keep deleted documents in memory', async () => {
     const store = documents();
     for (let i = 0; i < 300; i++) store.apply([{ name: nameOf(i), before: undefined, after: docOf(i) }]);
     const deleted = new WeakRef(runQuery(store, asked).docs[0]!);

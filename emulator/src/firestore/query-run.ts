@@ -1,8 +1,10 @@
 /**
- * Runs a query over a view, and says which changes would alter its result: that is what a transaction locks so
- * that no phantom appears. A query with an equality, a range or a limit reads a stretch of an index: the fields of its
- * equalities, then its order. Each alternative of `in` or `or` reads a stretch of its own. Any other query is one pass
- * over the collections in scope.
+ * Runs a query on a view and returns the range of changes that would alter its result. A transaction locks that range
+ * to prevent phantom reads.
+ *
+ * A query with an equality, a range or a limit reads a contiguous part of an index. The index has the equality fields
+ * first, then the order fields. Each branch of `in` or `or` reads its own part. Any other query scans the collections
+ * in its scope.
  */
 import { type Change, type Doc, fieldOf } from './doc.ts';
 import { groupPath, type View } from './documents.ts';
@@ -17,18 +19,18 @@ import type { Value } from './values.ts';
 
 export type QueryResult = Readonly<{
   docs: readonly Doc[];
-  /** How many documents the offset passed over. */
+  /** The number of documents skipped by the offset. */
   skipped: number;
   range: QueryRange;
 }>;
 
 /**
- * What a query looks at. Held as a lock, it covers the documents that are or could come into its result; of a search for
- * neighbours all that it compared.
+ * The range that a query reads. As a lock, it covers the documents that are in the result or could enter it. For a
+ * vector search, it covers all compared documents.
  */
 export type QueryRange = Readonly<{
   query: Query;
-  /** Whether the document, in this state, has a place at or before the last one returned. */
+  /** Whether this version of the document matches the query and sorts at or before the last returned document. */
   covers(doc: Doc): boolean;
 }>;
 
@@ -53,13 +55,13 @@ export function runQuery(view: View, query: Query): QueryResult {
   };
 }
 
-/** What the query could return at most, before it has run. */
+/** Returns the widest range that the query could cover, for use before the query has run. */
 export const rangeOf = (query: Query): QueryRange => ({
   query,
   covers: (doc) => isInScope(doc, query.scope) && entryOf(doc, query) !== undefined,
 });
 
-/** Whether the change would alter what the query returned. */
+/** Whether the change would alter the query's result. */
 export const alters = ({ before, after }: Change, range: QueryRange): boolean =>
   (before !== undefined && range.covers(before)) || (after !== undefined && range.covers(after));
 
@@ -82,7 +84,7 @@ function documentsIn(view: View, scope: Scope): Iterable<Doc> {
   return isWhole(scope) ? view.collection(pathOf(scope)) : scattered(view, scope);
 }
 
-/** Whether the scope is all of one collection or of one group. */
+/** Whether the scope is exactly one entire collection or one entire collection group. */
 const isWhole = (scope: Scope): boolean =>
   isOneCollection(scope) || (scope.collectionId !== '' && scope.parent === '');
 
@@ -109,7 +111,7 @@ export function isPathInScope(path: string, { parent, collectionId, allDescendan
   return collectionId === '' || path.slice(path.lastIndexOf('/') + 1) === collectionId;
 }
 
-/** The document with its place in the order, or undefined where the query passes over it. */
+/** Returns the document with its sort keys, or undefined if the query excludes the document. */
 function entryOf(doc: Doc, query: Query): Entry | undefined {
   if (query.filter?.matches(doc) === false) return undefined;
   const entry = entryIn(query.orders, doc);
@@ -120,7 +122,7 @@ function entryOf(doc: Doc, query: Query): Entry | undefined {
   return entry;
 }
 
-/** Whether the entry is on the far side of a cursor, which stands before or after the entries equal to it. */
+/** Whether the entry sorts after the cursor. `cursor.before` decides the result for an entry equal to the cursor. */
 function isAfter({ doc, keys }: Entry, cursor: Cursor, query: Query): boolean {
   for (const [i, value] of cursor.values.entries()) {
     const key = keys[i] ?? fieldOf(doc, [NAME]);
@@ -140,10 +142,10 @@ function sorted(view: View, query: Query): readonly Entry[] {
   return entries.sort((a, b) => compareEntries(a, b, query.orders));
 }
 
-/** A part of an index: the values that its first fields have, and the bounds of the next field. */
+/** A contiguous part of an index, given by the values of the leading fields and the bounds on the next field. */
 type Stretch = Readonly<{ index: Index; equal: readonly Value[]; bounds: Constraints['bounds'] }>;
 
-/** What the query reads of indexes; nothing where it scans. */
+/** Returns the parts of indexes that the query reads, or an empty list if the query scans. */
 export function stretchesOf(view: View, query: Query): readonly Stretch[] {
   const { scope, filter, orders, limit } = query;
   if (!isWhole(scope)) return [];
@@ -158,7 +160,7 @@ export function stretchesOf(view: View, query: Query): readonly Stretch[] {
   };
   const narrows = ({ equal, bounds }: Omit<Stretch, 'index'>): boolean => equal.length + bounds.length > 0;
   let plans = (filter?.branches() ?? [UNCONSTRAINED]).map(planOf);
-  // With more indexes than are kept, each run would build all of them again.
+  // If the branches need more indexes than the cache holds, every run would rebuild them all.
   if (
     !plans.every(narrows) ||
     new Set(plans.map(({ fields }) => JSON.stringify(fields))).size > MAX_INDEXES
@@ -171,7 +173,10 @@ export function stretchesOf(view: View, query: Query): readonly Stretch[] {
   });
 }
 
-/** The fields that have one value. Equalities are sorted, so that queries share an index whichever they name first. */
+/**
+ * Returns the equality fields that form the index prefix. They are sorted so that queries share an index regardless of
+ * filter order.
+ */
 function prefixOf({ equalities, element }: Constraints): readonly (readonly [Order, Value])[] {
   const prefix = [...equalities]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -180,7 +185,7 @@ function prefixOf({ equalities, element }: Constraints): readonly (readonly [Ord
   return prefix.filter(([{ path }]) => !isName(path));
 }
 
-/** Each document once, in the order of the query. */
+/** Merges the lists in query order and removes duplicate documents. */
 function union(found: readonly (readonly Entry[])[], { orders }: Query): readonly Entry[] {
   if (found.length === 1) return found[0] ?? [];
   const all = found.flat().sort((a, b) => compareEntries(a, b, orders));
@@ -191,7 +196,10 @@ function walk({ index, equal, bounds }: Stretch, query: Query, count: number): r
   const { filter, orders, start, end } = query;
   const [{ path, sign } = { path: [NAME], sign: 1 }] = orders;
   const inOwnOrder = ({ doc, keys }: Entry): Entry => ({ doc, keys: keys.slice(equal.length) });
-  /** Whether an entry of the index is before (-1) or behind (1) the stretch in which all matches are. */
+  /**
+   * Whether an index entry lies before (`side` is -1) or after (`side` is 1) the part of the index that contains all
+   * matches.
+   */
   const isOutside = (entry: Entry, side: 1 | -1): boolean => {
     for (const [i, value] of equal.entries()) {
       const order = compareValues(entry.keys[i] ?? value, value);
