@@ -1,14 +1,12 @@
-/**
- * Faults as fast-check draws and shrinks them.
- */
+/** fast-check generators for network faults. */
 import fc from 'fast-check';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
 
 const milliseconds = fc.integer({ min: 0, max: 32_000 });
 
 /**
- * None (`undefined`), one of `lost`, a slow request, or one that arrives late: `none` and `lost` are weights, the other
- * two weigh 1.
+ * Generates no fault (`undefined`), one of the `lost` faults, a slow request or a late request. `weights` applies to
+ * the first two. The last two have weight 1.
  */
 export const drawnFaults = (
   weights: Readonly<{ none: number; lost: number }>,

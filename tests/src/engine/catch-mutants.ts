@@ -1,6 +1,6 @@
 /**
- * The tests that each mutant breaks the invariant that it is known to break, in the same random schedules in which what
- * is built breaks none.
+ * Registers tests that each mutant breaks its expected invariant, and that the real implementation breaks none in the
+ * same random schedules.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,7 @@ export type Property<Way, Schedule, Invariant extends string> = Readonly<{
   play(way: Way, schedule: Schedule): Promise<readonly Readonly<{ invariant: Invariant }>[]>;
 }>;
 
-/** How many schedules may pass until the invariant breaks. */
+/** The maximum number of schedules in which a mutant must break its invariant. */
 const SCHEDULES: Runs = { seed: 20_260_101, numRuns: 250 };
 
 export function catchMutants<Way, Schedule, Invariant extends string>(
@@ -23,7 +23,7 @@ export function catchMutants<Way, Schedule, Invariant extends string>(
 ): void {
   const { asBuilt, mutants, schedules, play } = property;
 
-  /** How often each invariant broke, by the schedule, until `sought` did. */
+  /** Counts the schedules that break each invariant. Stops when `sought` breaks. */
   const broken = async (way: Way, sought?: Invariant) => {
     const counts = new Map<Invariant, number>();
     let played = 0;
@@ -38,7 +38,7 @@ export function catchMutants<Way, Schedule, Invariant extends string>(
   };
 
   for (const { name, breaks, way } of mutants) {
-    void test(`the mutant is caught: ${name} breaks "${breaks}"`, async (t) => {
+    void test(`schedules detect the mutant "${name}", which breaks "${breaks}"`, async (t) => {
       const { counts, played } = await broken(way, breaks);
       t.diagnostic(
         `${name}: "${breaks}" broken by schedule ${played}; ${JSON.stringify(Object.fromEntries(counts))}`,
@@ -47,7 +47,7 @@ export function catchMutants<Way, Schedule, Invariant extends string>(
     });
   }
 
-  void test('what is built breaks none of them in the same schedules', async () => {
+  void test('the real implementation breaks no invariant in the schedules that detect the mutants', async () => {
     assert.deepEqual([...(await broken(asBuilt)).counts], []);
   });
 }

@@ -1,13 +1,11 @@
-/**
- * Checks that processes died at every place, often enough that a death there was followed in many states.
- */
+/** Checks that a search crashed processes at every crash point, often enough to cover many states. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 
-/** Deaths at each place that a deep search demands. */
+/** The minimum number of crashes at each crash point in a deep search. */
 const LEAST = 20;
 
-/** Reports how often processes died at each place and, of a search that is deep, fails where that is less than 20 times. */
+/** Reports the number of crashes at each crash point. A deep search fails if a point has fewer than 20. */
 export function diedEverywhere(
   t: Pick<TestContext, 'diagnostic'>,
   deaths: readonly (readonly [place: string, count: number])[],

@@ -1,31 +1,31 @@
 /**
- * Places at which processes die: by the name of the request, or by the line of the source that waits for it. A
- * count of deaths says as much as its list of places does, so that list is read from the sources.
+ * Crash points for simulated processes, identified by request name or by the source line that awaits the request. Crash
+ * counts are only meaningful if the list of points is complete, so the list is read from the source files.
  */
 import { readFileSync } from 'node:fs';
 import { getCallSites } from 'node:util';
 import type { When } from '#shared/testing/engine/process.ts';
 
-/** A place by the name of its request, as text: `before commit`. */
+/** A crash point that is named after its request, such as `before commit`. */
 export type Named<Request extends string> = `${When} ${Request}`;
 
-/** Before and after each request. */
+/** Returns the crash points before and after each request. */
 export const placesOf = <Request extends string>(requests: readonly Request[]): readonly Named<Request>[] =>
   requests.flatMap((request): Named<Request>[] => [`before ${request}`, `after ${request}`]);
 
-/** A place in a source that a pattern matches. */
+/** A pattern match in a source file. */
 export type Matched = Readonly<{
   file: string;
-  /** From 1. */
+  /** Starts at 1. */
   line: number;
   match: RegExpMatchArray;
   /** The whole line. */
   text: string;
-  /** The lines above it. */
+  /** The lines above the match. */
   above: readonly string[];
 }>;
 
-/** What a global pattern matches in these files of a folder, comments aside. */
+/** Finds the matches of a global pattern in these files of a folder. Skips comment lines. */
 export function matchesIn(folder: URL, files: readonly string[], pattern: RegExp): readonly Matched[] {
   return files.flatMap((file) => {
     const lines = readFileSync(new URL(file, folder), 'utf8').split('\n');
@@ -38,8 +38,10 @@ export function matchesIn(folder: URL, files: readonly string[], pattern: RegExp
 }
 
 /**
- * `file.ts:line` of the innermost frame whose file the pattern matches; its first group is the name of the file. Looks at
- * `frames` frames, each of which costs time; frames before an await are not there.
+ * Returns `file.ts:line` of the innermost stack frame whose file matches the pattern. The pattern's first group is the
+ * file name.
+ *
+ * Only `frames` frames are inspected, because each takes time. Frames from before an await are not available.
  */
 export function callerIn(files: RegExp, frames = 24): string | undefined {
   for (const { scriptName, lineNumber } of getCallSites(frames + 1).slice(1)) {
@@ -49,13 +51,13 @@ export function callerIn(files: RegExp, frames = 24): string | undefined {
   return undefined;
 }
 
-/** The process that passes the place as the `hit`-th (from 1) dies there. */
+/** The process that reaches `place` on pass number `hit` crashes there. Passes count from 1. */
 export type Death<Place extends string> = Readonly<{ place: Place; hit: number }>;
 
 export type Deaths<Place extends string> = Readonly<{
-  /** Whether the process that passes here dies. Each call counts as one pass. */
+  /** Whether the process crashes at this point. Each call counts as one pass. */
   dies(place: Place): boolean;
-  /** Places at which a process is still to die. */
+  /** The crash points with a planned crash that has not happened yet. */
   open(): readonly Place[];
 }>;
 
@@ -77,11 +79,11 @@ export function plannedDeaths<Place extends string>(
   };
 }
 
-/** Counts deaths by place. */
+/** Counts crashes by crash point. */
 export type Tally = Readonly<{
   add(place: string): void;
   of(place: string): number;
-  /** Every place that was added. */
+  /** Every crash point that was added. */
   places(): readonly string[];
 }>;
 

@@ -8,7 +8,7 @@ import { callerIn, matchesIn, newTally, placesOf, plannedDeaths } from './places
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { search, searchInThreads } from './search.ts';
 
-test('a search that finds nothing counts the deaths, and one that finds something names the smallest schedule', async () => {
+test('search counts crashes, and reports the smallest schedule that breaks an invariant', async () => {
   const numbers = fc.nat(1_000);
   const found = await search(
     numbers,
@@ -27,17 +27,17 @@ test('a search that finds nothing counts the deaths, and one that finds somethin
   assert.match(failure, /seed: 1[\s\S]*Counterexample: \[100\][\s\S]*small: 100 is large/);
 });
 
-test('two threads search half of the schedules each, their deaths are added, and the failure of one ends both', async () => {
+test('searchInThreads splits the schedules between two threads and stops both on a failure', async () => {
   const module = new URL('./testing/searched.ts', import.meta.url).href;
   assert.deepEqual(await searchInThreads(module, { seed: 7, numRuns: 9 }), {
     deaths: { 'seed 7': 5, 'seed 8': 4 },
   });
-  // The first thread would take days.
+  // The first thread would run for days if it were not stopped.
   const failing = await searchInThreads(module, { seed: 8, numRuns: 1_000_000_000, breaks: 9 });
   assert.match(failing.failure ?? '', /broken: in seed 9/);
 });
 
-test('one seed is one sequence', () => {
+test('randomFrom returns the same sequence for the same seed', () => {
   const drawn = (seed: number) => {
     const random = randomFrom(seed);
     return Array.from({ length: 20 }, () => [randomFault(random), random.chance(0.5)]);
@@ -47,7 +47,7 @@ test('one seed is one sequence', () => {
   assert.equal(new Set(Array.from({ length: 30 }, (_, seed) => randomFault(randomFrom(seed)).kind)).size, 6);
 });
 
-test('faults come in turn and round, or at the named call', () => {
+test('inTurn cycles through the faults, and atCalls returns a fault at the named call', () => {
   const next = inTurn(['a', 'b', 'c']);
   assert.deepEqual([next(), next(), next(), next()], ['b', 'c', 'a', 'b']);
   const at = atCalls({ 'write 2': 'lost' });
@@ -57,7 +57,7 @@ test('faults come in turn and round, or at the named call', () => {
   );
 });
 
-test('drawn faults keep to their weights, and are late in the way that is asked for', () => {
+test('drawnFaults follows the weights and generates the requested kind of late fault', () => {
   const drawn = fc.sample(drawnFaults({ none: 2, lost: 1 }, [{ kind: 'repeated' }], 'late copy'), {
     seed: 1,
     numRuns: 1_000,
@@ -67,7 +67,7 @@ test('drawn faults keep to their weights, and are late in the way that is asked 
   assert.ok(Math.abs((kinds['nothing']?.length ?? 0) - 400) < 60);
 });
 
-test('the process that passes a place as the hit-th dies there, and later ones do not', () => {
+test('plannedDeaths crashes a process only on the planned pass of a crash point', () => {
   const died: string[] = [];
   const [, after = 'after write'] = placesOf(['write']);
   const deaths = plannedDeaths([{ place: after, hit: 2 }], (place) => void died.push(place));
@@ -76,7 +76,7 @@ test('the process that passes a place as the hit-th dies there, and later ones d
   assert.deepEqual([passes, died, deaths.open()], [[false, false, true, false], ['after write'], []]);
 });
 
-test('places are read from the sources, without those in comments, and found again in the stack', () => {
+test('matchesIn finds a call outside comments, and callerIn reports the same source line', () => {
   // A callerIn( that is none.
   const here = (): string | undefined => callerIn(/\/engine\/([\w.-]+)$/);
   const matched = matchesIn(new URL('./', import.meta.url), ['search.test.ts'], /=> (callerIn)\(/g);
@@ -86,13 +86,13 @@ test('places are read from the sources, without those in comments, and found aga
   assert.match(only.above.at(-1) ?? '', /that is none/);
 });
 
-test('deaths are counted by place', () => {
+test('a tally counts crashes by crash point', () => {
   const tally = newTally();
   for (const place of ['a', 'b', 'a']) tally.add(place);
   assert.deepEqual([tally.of('a'), tally.of('b'), tally.of('c'), tally.places()], [2, 1, 0, ['a', 'b']]);
 });
 
-test('a deep search fails where processes died seldom, and a short one only reports', () => {
+test('diedEverywhere fails on a rarely hit crash point only in a deep search', () => {
   const said: string[] = [];
   const t = { diagnostic: (text: string) => void said.push(text) };
   const counts = [

@@ -1,26 +1,26 @@
 /**
- * A property over random schedules. A failure names its seed and the smallest schedule that fast-check shrank it to.
+ * Checks a property over random schedules. A failure reports its seed and the smallest schedule that fast-check found.
  *
- * In threads of its own, because the test runner follows every promise of its own thread, which takes longer than to run
- * the schedules.
+ * Searches can run in worker threads, because the test runner tracks every promise in its own thread. That tracking
+ * takes longer than the schedules do.
  */
 import { parentPort, Worker, workerData } from 'node:worker_threads';
 import fc from 'fast-check';
 import { newTally } from './places.ts';
 
-/** The same `seed` draws the same schedules. */
+/** The same `seed` generates the same schedules. */
 export type Runs = Readonly<{ seed: number; numRuns: number }>;
 
 type Violation<Invariant extends string = string> = Readonly<{ invariant: Invariant; text: string }>;
 
 export type Searched = Readonly<{
-  /** What broke, for people. */
+  /** A readable description of the violated invariant. */
   failure?: string;
-  /** How often a process died, by place. */
+  /** The number of process crashes at each crash point. */
   deaths: Readonly<Record<string, number>>;
 }>;
 
-/** Plays one schedule, reports each death, and says what broke. */
+/** Runs one schedule, reports each crash to `died`, and returns the violated invariants. */
 export type Play<Schedule> = (
   schedule: Schedule,
   died: (place: string) => void,
@@ -44,8 +44,9 @@ export async function search<Schedule>(
 }
 
 /**
- * Runs the task's schedules in two threads, each with half of them and the second with the next seed. The first failure
- * ends both, so that the deaths are whole only where nothing failed. `module` is the URL of a module that calls `asThread`.
+ * Splits the task's schedules between two threads. The second thread uses the next seed. The first failure stops both
+ * threads, so the crash counts are complete only if nothing failed. `module` is the URL of a module that calls
+ * `asThread`.
  */
 export async function searchInThreads<Task extends Runs>(module: string, task: Task): Promise<Searched> {
   const half = Math.ceil(task.numRuns / 2);
@@ -67,15 +68,15 @@ export async function searchInThreads<Task extends Runs>(module: string, task: T
   return { deaths, ...(failure !== undefined && { failure }) };
 }
 
-/** In the module that the threads load: does nothing in the thread that started them. */
+/** Call this in the module that the worker threads load. It does nothing in the main thread. */
 export async function asThread<Task extends Runs>(run: (task: Task) => Promise<Searched>): Promise<void> {
   if (parentPort === null) return;
-  // The stack traces of planted faults took a sixth of a search's time.
+  // Stack traces of injected faults would take a sixth of a search's time.
   Error.stackTraceLimit = 0;
   parentPort.postMessage(await run(workerData as Task));
 }
 
-/** `stop` ends it at once, as a search that found nothing. */
+/** `stop` terminates the thread and resolves the search with an empty result. */
 function inThread<Task extends Runs>(
   module: string,
   task: Task,

@@ -1,8 +1,9 @@
 /**
- * From a push to an effect, through a job: push → `enqueueing` → worker → row of the outbox in the transaction that completes
- * the job → relay → a subscriber with `once`; and through the inbox in Postgres: push → the handler's row, the record and the
- * row of the outbox in one commit → relay → the same subscriber. Each part is a process of its own, and each is killed while
- * messages come in, some of them twice, and Postgres itself once: one row of the handler's and one effect for each message.
+ * Tests two paths from a push request to an effect:
+ * - Job: push → `enqueueing` → worker → outbox row in the job's transaction → relay → subscriber with `once`.
+ * - Postgres inbox: push → handler row, inbox record and outbox row in one commit → relay → the same subscriber.
+ * Each part is a separate process and is killed while messages arrive. Some messages arrive twice, and Postgres is
+ * killed once. Each message must produce one handler row and one effect.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -26,12 +27,14 @@ import { poolOf } from './postgres-jobs.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** Each part once by default, since each costs the start of a process; `TEST_KILLS` takes more. */
+/** By default each part is killed once, because each kill needs a process start. Set `TEST_KILLS` for more. */
 const KILLS = process.env['TEST_KILLS'];
-/** Ack deadlines and pauses of pushes pass this much faster, so that what a killed process had comes back soon. */
+/**
+ * Speeds up ack deadlines and push backoff by this factor, so that a killed process's messages are redelivered soon.
+ */
 const FASTER = 4;
 const BACKLOG = 16;
-/** How long Postgres is away. */
+/** How long Postgres is down. */
 const AWAY_MS = 500;
 
 const [binaries] = postgresBinaries();
@@ -43,7 +46,7 @@ for (const way of Object.keys(WAYS) as Way[]) {
     test(title, { skip: 'no postgres on this machine' }, () => {});
     continue;
   }
-  // Far above what it needs: a busy machine takes many seconds for the start of a process.
+  // The timeout is generous because a process can take many seconds to start on a busy machine.
   test(title, { timeout: 300_000 + 60_000 * kills }, async (t) => {
     const compiled = await mkdtemp(join(tmpdir(), 'end-to-end-'));
     const children = new Set<ChildProcess>();
@@ -109,11 +112,11 @@ for (const way of Object.keys(WAYS) as Way[]) {
     let messages = 0;
     const publish = async (): Promise<void> => {
       while (!stop.signal.aborted) {
-        // No more than the parts do, however slow the machine is: the rest would only take time in the end.
+        // Limits the backlog, so that a slow machine does not need a long time to drain it at the end.
         if (pubsubServer.stats().backlog < BACKLOG) {
           const text = `message ${(messages += 1)}`;
           const message = { data: Buffer.from(text), attributes: { dedupId: text } };
-          // Every third is published twice.
+          // Every third message is published twice.
           const copies = messages % 3 === 0 ? [message, message] : [message];
           await Promise.all(copies.map((copy) => orders.publishMessage(copy)));
         }
@@ -135,7 +138,7 @@ for (const way of Object.keys(WAYS) as Way[]) {
       }
     };
     const share = (index: number): number => Math.floor((kills + parts.length - 1 - index) / parts.length);
-    /** In the middle of the kills of the parts, and while messages come. */
+    /** Kills Postgres halfway through the other kills, while messages arrive. */
     const killPostgres = async (): Promise<void> => {
       const half = (): boolean => [...killed.values()].reduce((sum, count) => sum + count, 0) >= kills / 2;
       while (!half() || messages === 0) await pause(20);
@@ -155,12 +158,12 @@ for (const way of Object.keys(WAYS) as Way[]) {
       return outstanding + backlog === 0;
     };
     const areDone = async (): Promise<boolean> => {
-      // What three kills hit is dead, as it should be; an operator has it run again.
+      // A job that was interrupted by three kills is correctly dead. Relaunch it, as an operator would.
       const { items } = await store.dead({ limit: 100 });
       relaunched += await store.relaunch(items.map(({ id }) => id));
       return (await count('jobs.job')) + (await count('jobs.job_dead')) === 0;
     };
-    // In the order of the way: what one part has no more of comes back to no earlier one.
+    // The stages are checked in pipeline order, because work never returns to an earlier stage.
     const isPublished = async (): Promise<boolean> =>
       (await count('outbox.outbox_row where due_ms is not null')) === 0;
     while (!isIdle() || !(await areDone()) || !(await isPublished()) || !isIdle()) {

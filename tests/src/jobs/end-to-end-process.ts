@@ -1,6 +1,8 @@
 /**
- * One part of the way from a message to its effect, as a process that works until it is killed. Started by
- * end-to-end-kills.test.ts; it loads, says so, works from the first message of its parent on, and ends with its parent.
+ * One stage of the pipeline from a message to its effect, as a process that runs until it is killed.
+ *
+ * end-to-end-kills.test.ts starts the process. It reports when it has loaded, starts work on its parent's first
+ * message, and exits with its parent.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -24,8 +26,8 @@ import { relay } from '#shared/outbox/relay.ts';
 import { httpEndpoint } from '#shared/receive/http-endpoint.ts';
 
 /**
- * What becomes of a message: a job, whose worker publishes with its completion, or what an inbox commits together with the
- * messages that leave.
+ * The stages of the two pipelines. A job's worker publishes when it completes the job. An inbox commits its writes
+ * together with the outgoing messages.
  */
 export const WAYS = {
   job: ['intake', 'worker', 'relay', 'subscriber'],
@@ -42,18 +44,18 @@ export type PartTask = Readonly<{
   leaseMs: number;
 }>;
 
-/** What a part says when it works. */
+/** The message that a stage sends to its parent when it has started work. */
 export type Begun = Readonly<{ pushEndpoint?: string }>;
 
 export const PROJECT = 'demo-project';
 
-/** Loaded by the parts that need them: Google's clients take most of the start of a process. */
+/** Imported lazily, because Google's clients take most of a process's startup time. */
 async function pubsubAt(apiEndpoint: string): Promise<PubSub> {
   const { PubSub: Client } = await import('@google-cloud/pubsub');
   return new Client({ apiEndpoint, projectId: PROJECT });
 }
 
-/** Push requests, answered by the outcome. */
+/** Serves push requests and responds according to the handler's outcome. */
 const serving = (handler: Handler) => {
   const endpoint = httpEndpoint(handler, { consumer: 'intake', handlerTimeout: '8s', log: silent });
   const server = createServer((request, response) => {
@@ -61,7 +63,7 @@ const serving = (handler: Handler) => {
       .then((rawBody) => endpoint({ method: request.method ?? '', headers: request.headers, rawBody }))
       .then(
         ({ status, body }) => response.writeHead(status).end(body),
-        // A request that broke off: its message comes again.
+        // The request was aborted, so its message will be redelivered.
         () => response.destroy(),
       );
   });
@@ -72,9 +74,12 @@ const serving = (handler: Handler) => {
   };
 };
 
-/** What loads a part, and answers what begins its work. The parts say nothing: what they did is in the databases. */
+/**
+ * Each entry loads a stage and returns a function that starts it. Stages log nothing, because the test reads their
+ * results from the databases.
+ */
 const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Promise<Begun>>>> = {
-  /** A push becomes a job, and is answered once that is committed. */
+  /** Turns a push request into a job, and responds after the job is committed. */
   async intake({ postgres }) {
     const queue = jobs(postgresJobs(poolOf(postgres), { log: silent }));
     const handler = enqueueing(queue, (message) => ({
@@ -86,7 +91,7 @@ const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Pro
     return serving(handler);
   },
 
-  /** What the handler writes, the record of its message, and the row of what it publishes are one commit. */
+  /** Commits the handler's write, the inbox record and the outbox row in one transaction. */
   async inbox({ postgres, pubsub, leaseMs }) {
     const [{ inbox }, { postgresInbox }, { pubsubPublisher }] = await Promise.all([
       import('#shared/dedup/inbox/inbox.ts'),
@@ -112,7 +117,7 @@ const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Pro
     return serving(handler);
   },
 
-  /** What the handler writes, the end of its job, and the row of its message are one commit. */
+  /** Commits the handler's write, the job's completion and the outbox row in one transaction. */
   async worker({ postgres, leaseMs }) {
     const pool = poolOf(postgres);
     const outbox = jobOutbox(postgresOutbox(pool, { projectId: PROJECT }));
@@ -151,7 +156,7 @@ const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Pro
     };
   },
 
-  /** The effect is a document of its own for each run that commits: a second run would be a second document. */
+  /** Each committed run creates a new document, so a duplicate run is visible as a second document. */
   async subscriber({ pubsub, firestore: address, leaseMs }) {
     const [{ Firestore }, { firestoreInbox }, { inbox }, { receive }] = await Promise.all([
       import('@google-cloud/firestore'),
@@ -192,7 +197,7 @@ async function bodyOf(request: IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-// The test imports the types above, and is no process of a part.
+// The test also imports this module, and must not start a stage.
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   process.once('disconnect', () => process.exit());
   const task = JSON.parse(process.argv[2] ?? '') as PartTask;
@@ -200,7 +205,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   process.once('message', () => {
     void begin().then((begun) => process.send?.(begun));
   });
-  // What was compiled serves those that come after; a killed process would not leave it behind.
+  // Writes the compile cache for later processes: a killed process would not write it.
   flushCompileCache();
   process.send?.('loaded');
 }

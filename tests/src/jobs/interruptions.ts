@@ -10,7 +10,10 @@ import type { Network } from '#shared/outbox/memory/table.ts';
 import type { Violation } from './invariants.ts';
 import type { Interruptions, Kind, Schedule } from './schedule.ts';
 
-/** After the last fault and the last enqueue: a 30 s call limit, a 60 s backoff and two rounds of 40 s jobs. */
+/**
+ * The time allowed after the last fault and the last enqueue: a 30 s call timeout, a 60 s backoff and two rounds of 40
+ * s jobs.
+ */
 const RECOVERY_MS = 170_000;
 
 const at = fc.nat(60_000);

@@ -1,5 +1,5 @@
 /**
- * What must hold whatever happened, judged by what is committed and what was seen of the runs.
+ * The invariants of jobs under any fault schedule. They are checked against the committed state and the observed runs.
  */
 import type { JobTable } from '#shared/jobs/memory/table.ts';
 import { MOST_CRASHES } from '#shared/jobs/job.ts';
@@ -28,23 +28,26 @@ export type SeenRun = {
   readonly token: string;
   readonly attempt: number;
   readonly atMs: number;
-  /** As the run itself sees it. */
+  /** Whether the run's own abort signal has fired. */
   readonly isAborted: () => boolean;
-  /** Of its process. */
+  /** Whether the run's process is alive. */
   readonly isAlive: () => boolean;
   isOver: boolean;
 };
 
 export type Seen = Readonly<{
-  /** In the order of their starts. */
+  /** In start order. */
   runs: readonly SeenRun[];
   /** Job IDs whose enqueue was confirmed, with the number of their key. */
   confirmed: readonly Readonly<{ id: string; key: number | undefined }>[];
-  /** What was seen while it happened. */
+  /** The violations that were detected while the schedule ran. */
   violations: readonly Violation[];
 }>;
 
-/** The model: an enqueued job ends once, its effect is there as often as it is done, and its runs are numbered and bounded. */
+/**
+ * Checks that each enqueued job ends once, has one effect if it is done, and has a bounded number of runs with
+ * increasing tokens.
+ */
 export function violations(
   table: JobTable,
   { runs, confirmed, violations: seen }: Seen,

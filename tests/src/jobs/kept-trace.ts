@@ -1,10 +1,13 @@
-/** The part of a store's contract that needs an SDK of OpenTelemetry. */
+/** The part of the job store contract that needs the OpenTelemetry SDK. */
 import assert from 'node:assert/strict';
 import { trace } from '@opentelemetry/api';
 import type { JobStore } from '#shared/jobs/job-store.ts';
 import { registerSdk } from '../telemetry/sdk.ts';
 
-/** A job keeps the span that enqueued it through its death and its relaunch, and a repeat in another trace is no conflict. */
+/**
+ * Asserts that a job keeps the span that enqueued it after it is dead and relaunched. A repeated enqueue in another
+ * trace must not conflict.
+ */
 export async function assertKeepsTrace<Tx>(store: JobStore<Tx>): Promise<void> {
   const job = { role: 'traced', kind: 'k', payload: 1, key: 'traced', maxAttempts: 1 };
   const sdk = registerSdk();
@@ -13,7 +16,7 @@ export async function assertKeepsTrace<Tx>(store: JobStore<Tx>): Promise<void> {
     .startActiveSpan('request', (span) => store.submit([job]).then(() => span.spanContext()))
     .finally(sdk.close);
   assert.equal((await store.submit([job]))[0]?.kind, 'repeated');
-  // Its lease is over from the start, so the rescue ends it as dead.
+  // The lease is already expired when the job is claimed, so the rescue marks the job as dead.
   const claim = { roles: [{ role: job.role, leaseMs: -1_000 }], limit: 1, suspect: true, ageingMs: 0 };
   for (const call of [1, 2]) {
     const [run] = (await store.exchange('w', call, { renew: [], settle: [], claim })).claimed;

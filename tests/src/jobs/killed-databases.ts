@@ -1,6 +1,4 @@
-/**
- * The databases of kills.test.ts, and what they hold afterwards, read past the store.
- */
+/** The databases for kills.test.ts, with queries that read their final state without using the store. */
 import assert from 'node:assert/strict';
 import { MongoClient } from 'mongodb';
 import type { Enqueued, NewJob } from '#shared/jobs/job.ts';
@@ -18,11 +16,11 @@ type KilledDatabase = Readonly<{
   task: WorkingTask;
   server: Readonly<{ kill(): Promise<void>; restart(): Promise<void> }>;
   store: Pick<JobStore<unknown>, 'look' | 'dead' | 'relaunch'>;
-  /** In a transaction of the caller's. */
+  /** Enqueues the job in an application transaction. */
   enqueue(job: NewJob): Promise<readonly Enqueued[]>;
   /** Jobs that are unfinished or dead, counted in one read. */
   open(): Promise<number>;
-  /** One for each time that a job was logged as done, and for each effect. */
+  /** `ends` has one entry for each logged completion, and `effects` has one for each effect. */
   ends(): Promise<readonly Readonly<{ id: string; attempts: number }>[]>;
   effects(): Promise<readonly Readonly<{ id: string }>[]>;
   close(): Promise<void>;
@@ -63,7 +61,7 @@ async function postgres(): Promise<KilledDatabase> {
 }
 
 async function mongodb(members: number): Promise<KilledDatabase> {
-  // The transaction of a killed worker holds its job until the server aborts it, by default after a minute.
+  // A killed worker's transaction locks its job until the server aborts it, by default after a minute.
   const server = await startMongodb(['--setParameter=transactionLifetimeLimitSeconds=10'], members);
   const db = new MongoClient(server.url).db();
   await migrateMongodbJobs(db);

@@ -1,6 +1,4 @@
-/**
- * A process that works jobs until it is killed. Started by kills.test.ts; it ends with its parent.
- */
+/** A worker process that runs jobs until it is killed. kills.test.ts starts it, and it exits with its parent. */
 import { flushCompileCache } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 import pg from 'pg';

@@ -1,6 +1,4 @@
-/**
- * Workers that are killed, and then the database itself: what was acknowledged is done, each job with one effect.
- */
+/** Kills workers and the database. Every job whose enqueue was acknowledged must complete with exactly one effect. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,19 +11,19 @@ import { until } from 'pubsub-guarantees-emulator';
 import { end, heard } from '../servers/child-processes.ts';
 import { DATABASES } from './killed-databases.ts';
 
-/** A few by default, since each costs the start of a process; `TEST_KILLS` takes more. */
+/** The default is small because each kill needs a process start. Set `TEST_KILLS` for more. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 3);
-/** At least; they go on coming until the last kill, so that each kill meets work. */
+/** The minimum number of jobs. Enqueuing continues until the last kill, so that each kill interrupts work. */
 const JOBS = KILLS * 30;
-/** No more are pending than the workers do, however slow the machine is: the rest would only take time in the end. */
+/** Limits the pending jobs, so that a slow machine does not need a long time to drain them at the end. */
 const BACKLOG = 40;
-/** Enqueues at a time. */
+/** The number of concurrent enqueues. */
 const AT_ONCE = 10;
 const WORKERS = 3;
 const EVERY_MS = 700;
 
 for (const { name, skip, open } of DATABASES) {
-  test(`T28: ${KILLS} kills of workers and one of ${name} lose no job, and none has two effects`, {
+  test(`T28: no job is lost or has two effects after ${KILLS} worker kills and one kill of ${name}`, {
     skip,
   }, async (t) => {
     const compiled = await mkdtemp(join(tmpdir(), 'jobs-kills-'));
@@ -56,7 +54,7 @@ for (const { name, skip, open } of DATABASES) {
           acknowledged.set(number, answer.id);
         } catch (error) {
           if (error instanceof assert.AssertionError) throw error;
-          // The commit may have gone through: with a key the next try answers so.
+          // The commit may have succeeded. If so, the job's key makes the retry return `repeated`.
           unknown += 1;
           await pause(100);
         }
@@ -77,14 +75,14 @@ for (const { name, skip, open } of DATABASES) {
     let jobs = 0;
     const enqueuing = (async () => {
       while (jobs < JOBS || !isOver) {
-        // While the server is away it goes on trying.
+        // Keeps enqueuing while the server is down.
         const { ready, running } = await store.look().catch(() => ({ ready: 0, running: 0 }));
         const room = Math.min(AT_ONCE, BACKLOG - ready - running);
         await Promise.all(Array.from({ length: room }, () => enqueue((jobs += 1))));
         await pause(EVERY_MS / 10);
       }
     })();
-    /** Until a run is in progress, so that what is killed next has something to lose. */
+    /** Waits until a job is running, so that the next kill interrupts work. */
     const working = (): Promise<unknown> =>
       until(
         () =>
@@ -111,13 +109,13 @@ for (const { name, skip, open } of DATABASES) {
     await enqueuing;
 
     let relaunched = 0;
-    // What three kills hit is dead, as it should be; an operator has it run again.
+    // A job that was interrupted by three kills is correctly dead. Relaunch it, as an operator would.
     while ((await database.open()) > 0) {
       const { items } = await store.dead({ limit: 100 });
       relaunched += await store.relaunch(items.map(({ id }) => id));
       await pause(100);
     }
-    // Those that live end by themselves, and in order.
+    // The surviving workers shut down gracefully.
     for (const worker of workers) {
       const exited = once(worker, 'exit');
       worker.kill('SIGTERM');

@@ -1,6 +1,4 @@
-/**
- * Each rule of limits taken back, to see that the schedules find it.
- */
+/** Mutants that each remove one rule of job limits, to check that the schedules detect it. */
 import { chooseWithin, type Usage } from '#shared/jobs/limits.ts';
 import type { StoreRules } from '#shared/jobs/memory/index.ts';
 import type { Invariant, Way } from './limits-play.ts';
@@ -11,7 +9,7 @@ const judging = (change: (usage: Usage) => Partial<Usage>): Way => ({
   chooseWithin: (records, query, usage) => chooseWithin(records, query, { ...usage, ...change(usage) }),
 });
 type ChooseWithin = StoreRules['chooseWithin'];
-/** With other limits than were asked for. */
+/** Replaces the limits in the claim query. */
 const asking =
   (change: (limits: object) => object): ChooseWithin =>
   (records, query, usage) => {

@@ -1,8 +1,9 @@
 /**
- * Plays one schedule of workers over roles with limits, on virtual time, and says which invariants it broke.
+ * Runs one schedule of workers with limited roles in virtual time, and returns the violated invariants.
  *
- * Three processes share one store, and each claims four jobs at a time. Each is paused, dies at any request and is replaced;
- * requests are lost, late or repeated. What runs is what the store says, so the limits are judged at each of its claims.
+ * Three processes share one store, and each claims four jobs at a time. A process can be paused, or crash at any
+ * request and be replaced. Requests can be lost, late or repeated. The store defines which jobs are running, so the
+ * limits are checked at each claim.
  */
 import fc from 'fast-check';
 import { storeUnavailable, TransientError } from '#shared/core/errors.ts';
@@ -33,7 +34,7 @@ export type Invariant =
   | 'no more of a key start'
   | 'no job is held back for ever';
 
-/** What a mutant changes. */
+/** The store rules that a mutant replaces. */
 export type Way = Partial<StoreRules>;
 export const asBuilt: Way = {};
 
@@ -105,7 +106,7 @@ export async function play(
   const judge = ({ id, limitKey }: JobRecord): void => {
     const nowMs = clock.now();
     starts.push({ atMs: nowMs, limitKey });
-    // The one that is claimed now is not stored as running yet.
+    // The job that is being claimed is not stored as running yet.
     const runs = [...table.jobs.values()].filter((one) => one.id !== id && one.state === 'running');
     const recent = starts.filter(({ atMs }) => atMs > nowMs - PERIOD_MS);
     check('no more of a role run', runs.length + 1, running);

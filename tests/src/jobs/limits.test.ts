@@ -6,18 +6,19 @@ import { search } from '../engine/search.ts';
 import { mutants } from './limits-mutants.ts';
 import { asBuilt, play, schedules, sites } from './limits-play.ts';
 
-/** `npm run test:deep` takes 3,000, with which each request must be died at. */
+/** `npm run test:deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;
-/** Fewer than elsewhere: three workers poll in each schedule. */
+/** Fewer schedules than in other suites, because three workers poll in each schedule. */
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 100);
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-// Before the first test, from which on node:test follows every promise, and without the traces of planted faults.
+// For speed, the search runs without stack traces and before the first test, after which node:test tracks every
+// promise.
 Error.stackTraceLimit = 0;
 const runs = { seed: SEED, numRuns: SCHEDULES };
 const { failure, deaths } = await search(schedules, (one, died) => play(asBuilt, one, died), runs);
 
-test(`T35, T36: ${SCHEDULES} random schedules of workers that die keep the limits and hold nothing back`, (t) => {
+test(`T35, T36: crashing workers respect the limits and starve no job in ${SCHEDULES} random schedules`, (t) => {
   assert.equal(failure, undefined, failure);
   const counts = sites.map((site) => [site, deaths[site] ?? 0] as const);
   diedEverywhere(t, counts, SCHEDULES >= DEEP);

@@ -23,7 +23,7 @@ import { type OpenMongodbJobs, openMongodbJobs } from './mongodb-jobs.ts';
 
 const PLAIN = { publish: [], enqueue: [] };
 
-describe('faults of jobs in MongoDB', { skip: !hasMongod() && NO_MONGOD }, () => {
+describe('jobs in MongoDB under faults', { skip: !hasMongod() && NO_MONGOD }, () => {
   let server: RunningMongodb;
   let subject: OpenMongodbJobs;
   before(async () => {
@@ -63,7 +63,7 @@ describe('faults of jobs in MongoDB', { skip: !hasMongod() && NO_MONGOD }, () =>
     return { proxy, db, open, store };
   };
 
-  test("a write conflict with another worker's transaction is not an attempt, but an aborted transaction is", async (t) => {
+  test('a write conflict with another worker does not count as an attempt, but an aborted transaction does', async (t) => {
     const run = await running();
     await lock(t, run);
     const { tx, rollback } = await subject.store.begin(await running());
@@ -115,7 +115,7 @@ describe('faults of jobs in MongoDB', { skip: !hasMongod() && NO_MONGOD }, () =>
     await until(() => tx.hasEnded, 'the session has ended');
   });
 
-  test('a client with the strict Stable API works, with indexed reads and server time limits', async (t) => {
+  test('the store works with the strict Stable API, and uses indexes and server time limits', async (t) => {
     const serverApi = { version: '1', strict: true, deprecationErrors: true } as const;
     const db = connect(t, server.port, { serverApi, monitorCommands: true });
     await migrateMongodbJobs(db);
@@ -145,7 +145,7 @@ describe('faults of jobs in MongoDB', { skip: !hasMongod() && NO_MONGOD }, () =>
     assert.deepEqual([...unlimited], ['hello']);
   });
 
-  test('IDs above 32 bits and any error text are stored exactly, whatever the client does with 64-bit integers', async (t) => {
+  test('IDs above 32 bits and error text are stored exactly with any client setting for 64-bit integers', async (t) => {
     for (const [n, options] of [{ useBigInt64: true }, { promoteLongs: false }].entries()) {
       const lastId = 2 ** (40 + n);
       await subject.db

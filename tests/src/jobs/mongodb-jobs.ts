@@ -1,6 +1,4 @@
-/**
- * Jobs in a real MongoDB, as the contract suite wants them: in a database of their own, which `close` drops.
- */
+/** Opens a MongoDB job store for the contract suite, in its own database. `close` drops the database. */
 import { randomUUID } from 'node:crypto';
 import { type ClientSession, type Db, MongoClient } from 'mongodb';
 import { PermanentError } from '#shared/core/errors.ts';
@@ -27,7 +25,7 @@ export async function openMongodbJobs(url: string): Promise<OpenMongodbJobs> {
   const written = await db.createCollection<{ name?: string; message?: string }>('written');
   const options: MongodbJobsOptions = {
     rescueAfterStart: '0s',
-    // A busy machine may take its time: the contract is not about that limit.
+    // The timeout is long to allow for a busy machine. The contract does not test it.
     callTimeout: '1m',
     log: silent,
     outbox: {

@@ -1,6 +1,6 @@
 /**
- * Jobs in a real MongoDB: the contract of all stores, and what only MongoDB can get wrong. With `MONGODB_URL` the contract runs
- * in that replica set too.
+ * Tests jobs in a real MongoDB: the store contract and MongoDB-specific failures. If `MONGODB_URL` is set, the contract
+ * also runs in that replica set.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -67,7 +67,7 @@ function suites(): void {
       cwd: import.meta.dirname,
       env: { ...process.env, DATABASE_URL: server.url.replace('/test', `/${subject.db.databaseName}`) },
     });
-  /** Runs a program until `collection` has a document. Rejects where the program fails. */
+  /** Runs a program until `collection` has a document. Rejects if the program fails. */
   const untilWritten = async (t: TestContext, collection: string, ...args: string[]) => {
     const ended = node(...args);
     t.after(() => endProcess(ended.child));
@@ -81,7 +81,7 @@ function suites(): void {
 
   jobsContract('MongoDB', () => openMongodbJobs(server.url));
 
-  test('a job keeps the trace of its enqueue', () => assertKeepsTrace(subject.store));
+  test('a job keeps the trace context in which it was enqueued', () => assertKeepsTrace(subject.store));
 
   test("a handler's transaction commits although its lease was renewed meanwhile", async () => {
     const run = await running();
@@ -91,7 +91,7 @@ function suites(): void {
     assert.deepEqual(await begun.commit(PLAIN), { kind: 'settled', state: 'done' });
   });
 
-  test('T7: a transaction that began before its job was taken over commits nothing, and its session is over', async () => {
+  test('T7: a transaction cannot commit after its job was taken over, and its session is ended', async () => {
     const run = await running();
     const begun = await subject.store.begin(run);
     await subject.put(begun.tx, 'stale');
@@ -104,7 +104,7 @@ function suites(): void {
     );
   });
 
-  test('T7: a rescue that dies between its two writes leaves a lease that cannot be renewed, and the next one finishes', async () => {
+  test('T7: if a rescue crashes between its two writes, the lease is lost and the next rescue completes it', async () => {
     const run = await running();
     await subject.age(LEASE_MS + 1_000);
     const dying = leasesOf({ ...database(), replace: () => Promise.reject(new Error('killed')) }, 0);
@@ -114,7 +114,7 @@ function suites(): void {
     assert.equal((await claim(run.role))[0]?.crashes, 1);
   });
 
-  test('T7: a renewal between the read and the write of a rescue keeps the job', async (t) => {
+  test("T7: a worker keeps its job if it renews the lease between a rescue's read and write", async (t) => {
     const run = await running();
     await subject.age(LEASE_MS + 1_000);
     const db = database();
@@ -127,7 +127,7 @@ function suites(): void {
     assert.deepEqual(await settle(run, { kind: 'done' }), { kind: 'settled', state: 'done' });
   });
 
-  test('a transaction that the server has aborted uses up an attempt, so that its job does not run for ever', async () => {
+  test('a transaction that the server aborts counts as an attempt', async () => {
     const begun = await subject.store.begin(await running());
     await subject.put(begun.tx, 'aborted');
     await subject.db.admin().command({ killSessions: [begun.tx.id] });
@@ -135,7 +135,7 @@ function suites(): void {
     assert.ok(answer.kind === 'refused' && countsAsAttempt(answer.error));
   });
 
-  test("T12: a key that was committed after the caller's transaction began makes it run again, and is a repeat", async () => {
+  test('T12: a key committed during the caller\'s transaction causes a retry, which returns "repeated"', async () => {
     const job = jobOf(roleOf(), { key: 'committed meanwhile' });
     let runs = 0;
     const answers = await subject.db.client.withSession((session) =>
@@ -148,7 +148,7 @@ function suites(): void {
     assert.deepEqual([answers[0]?.kind, runs > 1], ['repeated', true]);
   });
 
-  test('a job that a lost commit still locks holds up no renewal of its worker', async (t) => {
+  test("a job that is locked by a lost commit does not block the worker's other renewals", async (t) => {
     const [locked, other] = [await running(), await running()];
     const session = database().begin();
     t.after(() => session.endSession());
@@ -160,7 +160,7 @@ function suites(): void {
     assert.deepEqual([renewed[0]?.kind, settled[0]?.kind], ['renewed', 'refused']);
   });
 
-  test('T2: while no majority confirms writes, an adoption does not answer that nothing was claimed', async () => {
+  test('T2: adopt fails instead of returning no jobs while a claim lacks majority confirmation', async () => {
     const role = roleOf();
     await enqueue(jobOf(role));
     const lag = (mode: 'alwaysOn' | 'off') =>
@@ -177,7 +177,7 @@ function suites(): void {
     assert.deepEqual(await subject.store.adopt('lagging', 1), (await claiming).claimed);
   });
 
-  test("what the caller's outbox throws refuses the completion, and is no unknown outcome", async () => {
+  test('if the outbox throws, commit returns "refused" with that error', async () => {
     const error = new TypeError('a bug');
     const store = mongodbJobs(subject.db, {
       ...subject.options,
@@ -188,7 +188,7 @@ function suites(): void {
     assert.deepEqual(await begun.commit({ publish, enqueue: [] }), { kind: 'refused', error });
   });
 
-  test('T18: a job that commits behind later ones is found by the next claim', async () => {
+  test('T18: the next claim finds a job that committed after newer jobs', async () => {
     const role = roleOf();
     await subject.transact(async (session) => {
       await subject.store.write(session, [jobOf(role, { payload: 'early' })]);
@@ -198,7 +198,7 @@ function suites(): void {
     assert.equal((await claim(role))[0]?.payload, 'early');
   });
 
-  test('T35: a claim of a limited role that is never committed holds up no other role', async (t) => {
+  test('T35: an uncommitted claim of a limited role does not block other roles', async (t) => {
     const [limited, free] = [roleOf(), roleOf()];
     await enqueue(jobOf(limited), jobOf(free));
     const session = database().begin();
@@ -211,7 +211,7 @@ function suites(): void {
     );
   });
 
-  test('T31: a request that gets no answer is abandoned, and the store goes on over another connection', async (t) => {
+  test('T31: a hung request times out, and the store continues on another connection', async (t) => {
     const proxy = await startHangingProxy(server.port);
     t.after(() => proxy.close());
     const store = mongodbJobs(connect(t, proxy.port, { serverSelectionTimeoutMS: 1_000 }), {
@@ -226,7 +226,7 @@ function suites(): void {
     await answers();
   });
 
-  test('every commit waits for the journal of a majority, also where the client asks for less', async (t) => {
+  test("every commit uses a journaled majority write concern, even if the client's is weaker", async (t) => {
     const db = connect(t, server.port, { monitorCommands: true, w: 1, journal: false });
     const concerns = new Set<string>();
     db.client.on('commandStarted', ({ commandName, command }) => {
@@ -242,7 +242,7 @@ function suites(): void {
     assert.deepEqual([...concerns], ['{"w":"majority","j":true}']);
   });
 
-  test('T25: a store refuses collections that are not migrated, and a session without a transaction', async () => {
+  test('T25: the store rejects unmigrated collections and a session without a transaction', async () => {
     await assert.rejects(mongodbJobs(subject.db, { ...subject.options, collection: 'other' }).look(), {
       code: 'STORE_NOT_MIGRATED',
     });
@@ -259,7 +259,7 @@ function suites(): void {
     assert.match(await command('list', '--role', run.role), new RegExp(`${run.id} +${run.role} +k +ready`));
   });
 
-  test('the command work runs the handlers of a module, and ends with SIGTERM and exit code 0', async (t) => {
+  test('"jobs work" runs a module\'s handlers and exits with code 0 on SIGTERM', async (t) => {
     const folder = await mkdtemp(join(tmpdir(), 'jobs-work-'));
     t.after(() => rm(folder, { recursive: true }));
     const module = join(folder, 'handlers.mjs');
@@ -288,7 +288,7 @@ function suites(): void {
     assert.deepEqual(written, { scene: 42 });
   });
 
-  test('a standalone server is refused, also where it has the restored collections of a replica set', async (t) => {
+  test('the store rejects a standalone server, even with collections restored from a replica set', async (t) => {
     const standalone = await startMongod();
     const db = connect(t, standalone.port);
     t.after(() => standalone.close());
@@ -299,7 +299,7 @@ function suites(): void {
     await assert.rejects(mongodbJobs(db, subject.options).look(), refusal);
   });
 
-  test('T19, T28: after a kill of the server a claim stands, its lease is not judged at once, and listeners hear again', async (t) => {
+  test('T19, T28: after a server kill, a claim keeps its lease for a grace period and listeners reconnect', async (t) => {
     const store = mongodbJobs(subject.db, { ...subject.options, rescueAfterStart: '1h' });
     const [end, heard] = [new AbortController(), new Set<string | undefined>()];
     const listening = store.listen?.((role) => heard.add(role), end.signal);
@@ -310,7 +310,7 @@ function suites(): void {
     await until(() => heard.has(undefined), 'the store listens');
     const run = await running();
     await subject.age(LEASE_MS + 1_000);
-    // The primary before the kill has been there for long.
+    // Simulates a primary that was elected long before the kill.
     await database().numbers.updateMany({ _id: /^election / }, { $set: { n: 0 } });
     const begun = await store.begin(run);
     await subject.put(begun.tx, 'interrupted');
@@ -332,7 +332,7 @@ function suites(): void {
     assert.equal(await renew(run), 'renewed');
   });
 
-  test('a claim reads about as many index entries as it takes jobs, whatever else is ready', async (t) => {
+  test('a claim reads few index entries, even if thousands of other jobs are ready', async (t) => {
     const [crowd, rare] = [roleOf(), roleOf()];
     await enqueue(...Array.from({ length: 2_000 }, () => jobOf(crowd, { limitKey: 'crowd' })));
     await enqueue(jobOf(rare), jobOf(crowd, { limitKey: 'late' }));
@@ -352,7 +352,7 @@ function suites(): void {
     assert.ok(read <= 500, `${read} index entries and documents`);
   });
 
-  test('T35: a claim fetches no more jobs of a key than the key and its role have room for', async (t) => {
+  test('T35: a claim fetches no more jobs of a key than the key and role limits allow', async (t) => {
     const db = connect(t, server.port, { monitorCommands: true });
     let fetched = 0;
     db.client.on('commandSucceeded', ({ reply }) => {

@@ -1,6 +1,4 @@
-/**
- * The lease protocol with one rule removed at a time, to see that the schedules notice.
- */
+/** Mutants that each remove one rule of the lease protocol, to check that the schedules detect it. */
 import { type JobRecord, choose, claim, promote, renew, rescue, settle } from '#shared/jobs/decide.ts';
 import type { Invariant } from './invariants.ts';
 import type { Way } from './play.ts';

@@ -9,7 +9,7 @@ export function mutateStore(
   if (way.renews !== false) return store;
   return {
     ...store,
-    // The worker is told that its leases were renewed.
+    // Reports the leases as renewed without renewing them.
     async exchange(owner, call, what) {
       const answer = await store.exchange(owner, call, { ...what, renew: [] });
       return { ...answer, renewed: what.renew.map(() => ({ kind: 'renewed', cancelAsked: false })) };

@@ -1,8 +1,9 @@
 /**
- * Plays one schedule against a way of working jobs, on virtual time, and says which invariants it broke.
+ * Runs one schedule against the job implementation or a mutant in virtual time, and returns the violated invariants.
  *
- * Three processes share one store. Each enqueues and works; it is paused, or dies at any request or by a job, and is
- * replaced. The store may be away and start again. After a while nothing fails any more: by then every job must have ended.
+ * Three processes share one store, and each enqueues and runs jobs. A process can be paused. It can also crash at any
+ * request or because of a job, and is then replaced. The store can go down and restart. The faults eventually stop, and
+ * every job must then finish.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { storeUnavailable, TransientError } from '#shared/core/errors.ts';
@@ -38,19 +39,19 @@ import {
   FAULTS_END_MS,
 } from './schedule.ts';
 
-/** What a mutant changes. */
+/** The behavior that a mutant replaces. */
 export type Way = Readonly<{
   store?: Partial<StoreRules>;
   worker?: Partial<WorkerRules>;
-  /** The store's own clock, as a process would judge by its wrong one. */
+  /** Chooses the store's clock, so that a mutant can use the process's skewed clock. */
   storeClock?: (right: Clock, wrong: Clock) => Clock;
-  /** How often a lease is renewed: never. */
+  /** Leases are never renewed. */
   renews?: false;
-  /** A start of the store does not keep leases from being judged. */
+  /** The store expires leases right after a restart, without a grace period. */
   judgesAtOnce?: true;
-  /** The store forgets the claims of its last seconds when it goes away. */
+  /** The store loses the claims of the last seconds before an outage. */
   forgets?: true;
-  /** The store judges leases although the worker asks it not to. */
+  /** The store expires leases even if the worker asks for a grace period. */
   ignoresGrace?: true;
 }>;
 
@@ -59,16 +60,16 @@ export const asBuilt: Way = {};
 const SEATS = 3;
 const LEASE_MS = 30_000;
 const MAX_RUN_MS = 150_000;
-/** Longer than all attempts of all jobs, one after the other. */
+/** Longer than all attempts of all jobs run in sequence. */
 const LIMIT_MS = FAULTS_END_MS + 36_000_000;
-/** How long before the end of a lease a fault may begin that ends it. */
+/** A fault can explain a lost lease if it began at most this long before the lease expired. */
 const CAUSE_MS = 3 * LEASE_MS;
 const FORGOTTEN_MS = 20_000;
-/** Of so many calls in a row so many may lose their reply, and no lease ends by that. */
+/** If at most `MOST_LOST` of the last `RECENT` calls lose their reply, no lease may expire because of that. */
 const RECENT = 20;
 const MOST_LOST = 6;
 const RETRY_MS = 10_000;
-/** Of one job, once nothing fails any more: twenty attempts and a few. */
+/** The limit on one job's starts after the faults stop: twenty attempts and a margin. */
 const MOST_STARTS = 25;
 
 type Payload = Readonly<{ workMs: number; number: number }>;
@@ -89,10 +90,10 @@ export async function play(
   const seen: Violation[] = [];
   const confirmed: Readonly<{ id: string; key: number | undefined }>[] = [];
   const say = (invariant: Invariant, text: string): void => void seen.push({ invariant, text });
-  /** By owner: when something happened to the process that may cost it a lease. */
+  /** For each owner, the times of faults that could make the process lose a lease. */
   const disturbances = new Map<string, number[]>();
   const dead = new Set<string>();
-  /** Until when a pause may still be the cause of a lost lease. */
+  /** For each owner, the time until which a pause can explain a lost lease. */
   const pausedUntil = new Map<string, number>();
   const failedAt = new Map<string, number>();
   const cancelledMs = new Map<string, number>();
@@ -111,7 +112,7 @@ export async function play(
   };
 
   const rules: StoreRules = { ...STORE_RULES, ...way.store };
-  /** What the rules decide, looked at while they do. */
+  /** Wraps the store rules to observe their decisions. */
   const watched: StoreRules = {
     ...rules,
     claim(record, request, nowMs) {
@@ -284,7 +285,7 @@ export async function play(
     const { maxAttempts, cancelMs } = planned;
     const key = planned.key === 3 ? undefined : planned.key;
     const base = { role: 'r', maxAttempts } as const;
-    // What has one key is one request.
+    // Jobs with the same key must have the same content.
     const job: NewJob =
       key === undefined
         ? { ...base, kind: planned.kind, payload: { workMs: planned.workMs, number } }
@@ -300,7 +301,7 @@ export async function play(
         await store.cancel(answer.id);
         return;
       } catch {
-        // Without a key it may be there: another try would be another job.
+        // The enqueue may have committed. Without a key, a retry would create a second job.
         if (key === undefined) return;
         await sleep(clock, 1_000);
       }
@@ -308,7 +309,7 @@ export async function play(
   };
   for (const [number, job] of schedule.jobs.entries()) clock.after(job.at, () => void enqueue(number, job));
 
-  // Beyond the last request that is on its way.
+  // Advances past the last request in flight.
   await clock.advance(FAULTS_END_MS + 60_000);
   while (table.jobs.size > 0 && seen.length === 0 && clock.monotonic() < LIMIT_MS)
     await clock.advance(60_000);

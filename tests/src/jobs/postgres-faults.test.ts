@@ -92,7 +92,7 @@ describe('jobs in Postgres under faults', {
     assert.deepEqual([await countRows(pool, effects, role), dead], [count, 0]);
   };
 
-  describe('a connection goes silent', { concurrency: true }, () => {
+  describe('jobs complete exactly once if a connection goes silent', { concurrency: true }, () => {
     for (const [index, statement] of STATEMENTS.entries()) {
       for (const lost of ['request', 'reply'] as const) {
         test(`at the ${lost} of ${statement.replace('\0', '')}`, RECOVERY, async (t) => {
@@ -123,7 +123,7 @@ describe('jobs in Postgres under faults', {
     }
   });
 
-  describe('locks', { concurrency: true }, () => {
+  describe('jobs with locks and long transactions', { concurrency: true }, () => {
     test('a stopped worker loses its locks, and another worker completes its job', RECOVERY, async (t) => {
       await pool.query('create database stopped');
       const config = { ...server.config, database: 'stopped' };
@@ -171,17 +171,21 @@ describe('jobs in Postgres under faults', {
       },
     );
 
-    test('a handler does not wait for the lost error of a failed statement', RECOVERY, async (t) => {
-      const proxy = await startSilentProxy(server.port, (chunk) =>
-        chunk.includes('1 / 0') ? 'reply' : undefined,
-      );
-      const through = poolOf({ ...server.config, port: proxy.port });
-      t.after(() => through.end().then(proxy.close));
-      const limits = { leaseMs: 3_000, runTimeoutMs: 3_600_000 };
-      const { tx, rollback } = await postgresJobs(through).begin({ id: '1', token: '1' }, limits);
-      await assert.rejects(tx.query('select 1 / 0'), { code: 'STORE_UNAVAILABLE' });
-      await rollback();
-    });
+    test(
+      'a statement whose error response is lost fails with STORE_UNAVAILABLE instead of hanging',
+      RECOVERY,
+      async (t) => {
+        const proxy = await startSilentProxy(server.port, (chunk) =>
+          chunk.includes('1 / 0') ? 'reply' : undefined,
+        );
+        const through = poolOf({ ...server.config, port: proxy.port });
+        t.after(() => through.end().then(proxy.close));
+        const limits = { leaseMs: 3_000, runTimeoutMs: 3_600_000 };
+        const { tx, rollback } = await postgresJobs(through).begin({ id: '1', token: '1' }, limits);
+        await assert.rejects(tx.query('select 1 / 0'), { code: 'STORE_UNAVAILABLE' });
+        await rollback();
+      },
+    );
 
     test('a row that another transaction has locked blocks no other job', RECOVERY, async (t) => {
       await submit('locked', 3);
@@ -214,38 +218,45 @@ describe('jobs in Postgres under faults', {
     });
   });
 
-  // Not concurrent with the others: starting a server blocks the event loop, and with it their heartbeats.
-  test('after a promotion, leases get a grace period and all jobs complete', RECOVERY, async (t) => {
-    const resources: Closable[] = [];
-    t.after(async () => {
-      for (const resource of resources.toReversed()) await resource.close();
-    });
-    const pair = await startPostgresPair((resource) => (resources.push(resource), resource));
-    // Tables of version 4, and an account without any privilege on the server.
-    await pair.query(readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'));
-    await pair.query(`insert into jobs.job_version values (4, now()) on conflict do nothing; ${EFFECT_TABLE};
+  // Runs separately from the other tests, because starting a server blocks the event loop and delays their heartbeats.
+  test(
+    'after a standby is promoted, leases get a grace period and all jobs complete',
+    RECOVERY,
+    async (t) => {
+      const resources: Closable[] = [];
+      t.after(async () => {
+        for (const resource of resources.toReversed()) await resource.close();
+      });
+      const pair = await startPostgresPair((resource) => (resources.push(resource), resource));
+      // Sets up version 4 tables and an account without server privileges.
+      await pair.query(readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'));
+      await pair.query(`insert into jobs.job_version values (4, now()) on conflict do nothing; ${EFFECT_TABLE};
         create role app login; grant all on public.effect to app; ${grantsOf('jobs', { app: '*' }).join(';')}`);
-    const app = poolOf({ ...pair.config, user: 'app', application_name: 'app' });
-    const open = () => postgresJobs(app, { rescueAfterStart: '2s' });
-    const store = open();
-    const job = { role: 'r', kind: 'effect', payload: 0 };
-    await store.submit([job, job, job]);
-    // The standby must have been up for longer than the grace period.
-    await pause(2_000);
-    await store.rescue(10);
-    await store.exchange('cut off', 1, { ...NOTHING, claim: claimOf('r', 1) });
+      const app = poolOf({ ...pair.config, user: 'app', application_name: 'app' });
+      const open = () => postgresJobs(app, { rescueAfterStart: '2s' });
+      const store = open();
+      const job = { role: 'r', kind: 'effect', payload: 0 };
+      await store.submit([job, job, job]);
+      // The standby must have been up for longer than the grace period.
+      await pause(2_000);
+      await store.rescue(10);
+      await store.exchange('cut off', 1, { ...NOTHING, claim: claimOf('r', 1) });
 
-    await pair.promote();
-    Object.assign(app.options, { port: pair.port() });
-    for (const one of [store, open()]) assert.equal((await one.rescue(10)).rescued, 0);
-    const running = startWorker(app, 'r', writeEffect);
-    t.after(() => running.stop());
-    await untilNone(app, 'jobs.job');
-    assert.deepEqual([await countRows(app, 'public.effect'), await countRows(app, 'jobs.job_dead')], [3, 0]);
-    await running.stop();
-    await app.end();
-    await until(
-      async () => (await pair.query(`select from pg_stat_activity where usename = 'app'`)).length === 0,
-    );
-  });
+      await pair.promote();
+      Object.assign(app.options, { port: pair.port() });
+      for (const one of [store, open()]) assert.equal((await one.rescue(10)).rescued, 0);
+      const running = startWorker(app, 'r', writeEffect);
+      t.after(() => running.stop());
+      await untilNone(app, 'jobs.job');
+      assert.deepEqual(
+        [await countRows(app, 'public.effect'), await countRows(app, 'jobs.job_dead')],
+        [3, 0],
+      );
+      await running.stop();
+      await app.end();
+      await until(
+        async () => (await pair.query(`select from pg_stat_activity where usename = 'app'`)).length === 0,
+      );
+    },
+  );
 });

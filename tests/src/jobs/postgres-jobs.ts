@@ -1,6 +1,4 @@
-/**
- * Jobs in a real Postgres, as the contract suite wants them.
- */
+/** Opens a Postgres job store for the contract suite. */
 import pg from 'pg';
 import { silent } from '#shared/core/log.ts';
 import type { JobsUnderTest } from '#shared/contracts/jobs/kit.ts';
@@ -13,7 +11,7 @@ import {
   type PostgresTransaction,
 } from '#shared/jobs/postgres/index.ts';
 
-/** Messages become rows of a table of the test. */
+/** A fake outbox that inserts messages into a test table. */
 const outbox: JobOutbox = {
   async add(tx, _held, messages) {
     for (const { data } of messages) {
@@ -31,14 +29,14 @@ const AGED = {
   job_start: ['at', 'expires_at'],
 } as const;
 
-/** A pool that outlives its server. */
+/** Creates a pool that ignores idle connection errors, so that the test can kill the server. */
 export function poolOf(config: pg.PoolConfig): pg.Pool {
   const pool = new pg.Pool({ max: 20, ...config });
   pool.on('error', () => {});
   return pool;
 }
 
-/** `direct`: where `listen` connects to; without it there is none. */
+/** `direct` is the connection for `listen`. If it is undefined, the store does not listen. */
 export async function openJobs(
   config: pg.PoolConfig,
   direct: pg.ClientConfig | undefined,

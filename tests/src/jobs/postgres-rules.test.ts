@@ -1,4 +1,4 @@
-/** Rules that only a database can have. */
+/** Tests job rules that depend on a real Postgres database. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';
@@ -63,7 +63,7 @@ if (binaries === undefined) {
     const count = async (text: string, values: unknown[] = []): Promise<number> =>
       Number((await pool.query<{ count: string }>(text, values)).rows[0]?.count);
 
-    test('T11: a token is above that of a claim which the database has lost', async () => {
+    test('T11: a new claim has a higher token than a claim that the database lost', async () => {
       await enqueue(job('failover'));
       await pool.query(`create table before_claim as select * from jobs.job where role = 'failover'`);
       const [lost] = await claim(open(), 'failover');
@@ -74,8 +74,8 @@ if (binaries === undefined) {
       assert.ok(lost && again && again.id === lost.id && BigInt(again.token) > BigInt(lost.token));
     });
 
-    test('T18: what commits behind the bound of the claims is found by the next one that looks at everything', async () => {
-      // Every claim is slow by this clock.
+    test("T18: the next full scan finds a job that committed behind the claim's lower bound", async () => {
+      // This clock makes every claim appear slow.
       let nowMs = 0;
       const clock = { ...systemClock(), monotonic: () => (nowMs += 30) };
       const store = open({ clock });
@@ -97,7 +97,7 @@ if (binaries === undefined) {
       );
     });
 
-    test('T18: a claim goes on behind a full one, and looks at everything before it leaves a slot empty', async () => {
+    test('T18: a claim resumes after the last full batch, and rescans all jobs if it cannot fill its limit', async () => {
       const store = open({ clock: { ...systemClock(), monotonic: () => 0 } });
       const payloads = async (limit: number) =>
         (await claim(store, 'resumed', limit)).map(({ payload }) => payload);
@@ -108,9 +108,9 @@ if (binaries === undefined) {
       assert.deepEqual([await payloads(1), await payloads(2)], [[2], ['behind', 3]]);
     });
 
-    test('a job keeps the trace of its enqueue', () => assertKeepsTrace(open()));
+    test('a job keeps the trace context in which it was enqueued', () => assertKeepsTrace(open()));
 
-    test('T19: a listener whose connection breaks listens again, and says that it may have missed something', async () => {
+    test('T19: a listener reconnects after its connection breaks and signals possible missed wake-ups', async () => {
       const store = open({ listen: () => new Client({ ...server.config, application_name: 'listener' }) });
       const end = new AbortController();
       const heard: (string | undefined)[] = [];
@@ -136,7 +136,7 @@ if (binaries === undefined) {
       await listening;
     });
 
-    test('T25: a worker goes on beside tables of the next version, and not beside older or later ones', async () => {
+    test('T25: the store accepts tables that are one version ahead, and rejects older or newer tables', async () => {
       await migrate(pool, { schema: 'next' });
       await pool.query('alter table next.job add column later text');
       await pool.query('insert into next.job_version values ($1, now())', [TABLES_VERSION + 1]);
@@ -149,7 +149,7 @@ if (binaries === undefined) {
       assert.throws(() => checkVersion('x', 1, 2), { code: 'STORE_NOT_MIGRATED' });
     });
 
-    test('T25: a migration beside a long transaction lets the statements behind it through, and is done after it', async () => {
+    test('T25: a migration that waits for a long transaction does not block claims, and finishes afterwards', async () => {
       await migrate(pool, { schema: 'busy' });
       const plan = {
         schema: 'busy',
@@ -169,7 +169,7 @@ if (binaries === undefined) {
         () => (isDone = true),
       );
       const store = open({ schema: 'busy' });
-      // Its calls have 5 s each: none waits for the whole transaction.
+      // Each store call has a 5 s timeout, so it would fail if it waited for the long transaction.
       const waits = `select count(*) from pg_locks where relation = 'busy.job'::regclass and not granted`;
       while ((await count(waits)) === 0);
       for (let call = 0; call < 20; call += 1) assert.deepEqual(await claim(store, 'r'), []);
@@ -180,12 +180,12 @@ if (binaries === undefined) {
       await pool.query('select later from busy.job');
     });
 
-    test('migrations that run at once make the tables once', async () => {
+    test('concurrent migrations create the tables once', async () => {
       await Promise.all(Array.from({ length: 4 }, () => migrate(pool, { schema: 'at_once' })));
       assert.equal(await count('select count(*) from at_once.job_version'), TABLES_VERSION);
     });
 
-    test('T30: an account works the roles that it is granted, and no others', async () => {
+    test('T30: an account can only access jobs of the roles that it is granted', async () => {
       await pool.query('create role app_export login; create role app_all login');
       const granted = { app_export: ['export'], app_all: '*' } as const;
       await migrate(pool, { grants: granted });
@@ -230,7 +230,7 @@ if (binaries === undefined) {
       await all.end();
     });
 
-    test('T31: an exchange that gets no answer is abandoned, its connection destroyed, and what it claimed adopted', async () => {
+    test('T31: a hung exchange times out and destroys its connection, and its claim can be adopted', async () => {
       const proxy = await startHangingProxy(server.port);
       const through = poolOf({ ...server.config, port: proxy.port });
       const clock = virtualClock();
@@ -252,11 +252,14 @@ if (binaries === undefined) {
 
     const exchangeText = (schema: string): string =>
       `select claimed from ${schema}.exchange_jobs(null, null, $1, 10, 60000, 'w', 1, true, $2)`;
-    /** How often the transaction has begun to read a table from its first row to its last, or an index. */
+    /** SQL for the number of sequential or index scans that the transaction has started on a relation. */
     const scans = (of: string): string => `pg_stat_get_xact_numscans('jobs.${of}'::regclass)`;
     type Scans = Readonly<{ whole: string; ready: string }>;
 
-    /** Blocks that a claim of ten looks at, without keeping it, on a connection that has its plans. */
+    /**
+     * Measures the blocks that a claim of ten jobs reads on a connection with cached plans. Rolls the claim back by
+     * default.
+     */
     const blocks = async (
       role: string,
       since: number | null,
@@ -291,13 +294,13 @@ if (binaries === undefined) {
         claimed: Number(after.rows[0]?.count) - Number(before.rows[0]?.count),
       };
     };
-    /** As a worker of a role with one slot asks. */
+    /** Claims jobs with a limit of one running job for the role. */
     const limited = async (role: string, schema = 'jobs') => {
       const roles = [{ role, leaseMs: 30_000, limits: { running: 1 } }];
       const asked = { renew: [], settle: [], claim: { ...query(role), roles } };
       return (await open({ schema }).exchange('w', 1, asked)).claimed;
     };
-    /** Claims beside a claim of the same role whose transaction is not over, and ends that one. */
+    /** Claims jobs while another claim of the same role is uncommitted, and then commits that claim. */
     const besideOpenClaim = async (role: string, schema: string) => {
       await inTransaction(pool, (tx) => open({ schema }).write(tx, [job(role), job(role), job(role)]));
       const first = new Client(server.config);
@@ -319,11 +322,11 @@ if (binaries === undefined) {
       return { hasWaited, second: (await second).length, free: free.length };
     };
 
-    test('T35: a claim of a limited role waits for one that is not committed, and counts it; one without limits does not wait', async () => {
+    test('T35: only a claim with limits waits for an uncommitted claim of its role and counts it', async () => {
       assert.deepEqual(await besideOpenClaim('limited', 'jobs'), { hasWaited: true, second: 0, free: 1 });
     });
 
-    test('T35: without its lock, or counting by the snapshot of its statement, a claim takes too many', async () => {
+    test('T35: a claim exceeds its limit if room_of_roles has no lock or is declared STABLE', async () => {
       const mutants = [
         [
           'unlocked',
@@ -337,7 +340,7 @@ if (binaries === undefined) {
         await migrate(pool, { schema });
         const text = `select pg_get_functiondef('${schema}.room_of_roles(jsonb)'::regprocedure) as text`;
         const { rows } = await pool.query<{ text: string }>(text);
-        // Volatile is the default, which the definition does not name.
+        // The function definition omits VOLATILE because it is the default.
         const whole = (rows[0]?.text ?? '').replace('LANGUAGE plpgsql', 'LANGUAGE plpgsql VOLATILE');
         assert.ok(whole.includes(from));
         await pool.query(whole.replace(from, to));
@@ -345,7 +348,7 @@ if (binaries === undefined) {
       }
     });
 
-    test('T35: a claim does not read the jobs of a key that has no room, however many there are', async (t) => {
+    test('T35: a claim does not read the jobs of a key that is at its limit', async (t) => {
       await pool.query(
         `insert into jobs.job (role, kind, payload, state, priority, run_at, limit_key)
           select 'tenants', 'k', '1', 0, 5, clock_timestamp(), case when n < 40000 then 'crowd' else 'key ' || n % 7 end
@@ -372,7 +375,7 @@ if (binaries === undefined) {
         [role, jobsOfRole, state, minutes],
       );
 
-    test('a claim reads the index of each level from its first entry, however many jobs there are', async () => {
+    test('a claim uses the index for each priority and reads few blocks, even with 80,000 jobs', async () => {
       await fill('rare', 100);
       await pool.query('vacuum analyze jobs.job');
       const few = await blocks('rare', null);
@@ -389,7 +392,7 @@ if (binaries === undefined) {
       await pool.query(`delete from jobs.job where role in ('rare', 'crowd')`);
     });
 
-    test('an exchange whose plans were made for empty tables reads full ones by their indexes as well', async (t) => {
+    test('an exchange uses indexes on large tables, even if its plans were cached for empty tables', async (t) => {
       await migrate(pool, { schema: 'grown' });
       const client = await pool.connect();
       const text = `select renewed, settled, claimed
@@ -402,7 +405,7 @@ if (binaries === undefined) {
         JSON.stringify([{ role: 'r', priority: 5, since: null, lease_ms: 30_000 }]),
       ];
       for (let call = 0; call < 10; call += 1) await client.query(text, values);
-      // 20,000 run, of which ten are renewed and ten have ended; 20,000 are ready.
+      // Inserts 20,000 running and 20,000 ready jobs. The exchange renews ten running jobs and completes ten.
       await client.query(
         `insert into grown.job (role, kind, payload, state, priority, run_at, token, claimed_at, lease_until)
           select 'r', 'k', '1', case when n <= 20000 then 1 else 0 end, 5, clock_timestamp(),
@@ -427,7 +430,7 @@ if (binaries === undefined) {
       assert.equal(Number(left.rows[0]?.count), 20_000, 'ten have ended, and ten were claimed');
     });
 
-    test('T32: under a snapshot that is held, a claim with a bound reads no more than before, and health names the holder', async (t) => {
+    test('T32: with an old snapshot open, a bounded claim stays cheap and health reports the holder', async (t) => {
       const holder = new Client(server.config);
       t.after(() => holder.end());
       await holder.connect();
@@ -452,7 +455,7 @@ if (binaries === undefined) {
       assert.equal(health.problems.at(-1)?.code, 'OLD_SNAPSHOT');
     });
 
-    test('T22: a transaction whose statement hangs is abandoned at once, and holds nothing', async () => {
+    test('T22: rollback immediately abandons a hung statement and leaves the job unlocked', async () => {
       await enqueue(job('hangs'));
       const [run] = await claim(open(), 'hangs');
       const begun = await open().begin(run!);
@@ -463,10 +466,10 @@ if (binaries === undefined) {
       assert.equal((await open().exchange('w', 2, { renew: [], settle })).settled[0]?.kind, 'settled');
     });
 
-    test('a statement that comes after the end of its transaction is refused', async () => {
+    test('a statement sent after its transaction has ended fails with TRANSACTION_OVER', async () => {
       const late: Promise<unknown>[] = [];
       const failed = inTransaction(pool, async (tx) => {
-        // Nothing waits for these: the second one comes when the transaction is rolled back.
+        // These queries are not awaited, so the second query is sent after the rollback.
         const first = tx.query('select pg_sleep(0.1)');
         late.push(first.then(() => tx.query('create table public.late ()')).catch((error: unknown) => error));
         throw new Error('abandoned');
@@ -476,7 +479,7 @@ if (binaries === undefined) {
       assert.equal(await count(`select count(*) from pg_class where relname = 'late'`), 0);
     });
 
-    test('a settlement that the database refuses fails alone', async () => {
+    test('a settlement that the database rejects does not fail the others in its exchange', async () => {
       await pool.query(`alter table jobs.job_dead add check (code <> 'REJECTED')`);
       await enqueue(job('mixed'), job('mixed'), job('mixed'));
       const store = open();
@@ -493,7 +496,7 @@ if (binaries === undefined) {
       assert.equal((await store.look('mixed')).running, 1);
     });
 
-    test('psql enqueues by one statement, and repeats answer as they do here', async (t) => {
+    test('psql enqueues a job with one statement, and a duplicate key returns "repeated"', async (t) => {
       const { status } = spawnSync('psql', ['--version'], { stdio: 'ignore' });
       if (status !== 0) return t.skip('no psql on the PATH');
       const { host, port, user, database } = server.config;

@@ -1,4 +1,4 @@
-/** Jobs in a Postgres that has other settings, databases, accounts and writers than the store's own. */
+/** Tests jobs in a Postgres server with non-default settings and other databases, accounts and writers. */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type pg from 'pg';
@@ -15,8 +15,8 @@ import { poolOf } from './postgres-jobs.ts';
 const [binaries] = postgresBinaries();
 
 if (binaries === undefined)
-  test('the surroundings of jobs in Postgres', { skip: 'no postgres on this machine' }, () => {});
-else describe('the surroundings of jobs in Postgres', suite);
+  test('jobs in a shared Postgres server', { skip: 'no postgres on this machine' }, () => {});
+else describe('jobs in a shared Postgres server', suite);
 
 function suite(): void {
   let server: RunningPostgres;
@@ -30,14 +30,14 @@ function suite(): void {
     await pool.end();
     await server.close();
   });
-  /** A pool of one connection, which it keeps. */
+  /** Creates a pool with a single connection that never idles out. */
   const connect = (t: TestContext, config: pg.PoolConfig): pg.Pool => {
     const other = poolOf({ ...server.config, max: 1, idleTimeoutMillis: 0, ...config });
     t.after(() => other.end());
     return other;
   };
 
-  test('T35: above READ COMMITTED a claim with limits is refused, and one without is made', async (t) => {
+  test('T35: above READ COMMITTED, a claim is rejected only if it has limits', async (t) => {
     const other = connect(t, {});
     await other.query(`set default_transaction_isolation = 'repeatable read'`);
     const store = postgresJobs(other);
@@ -53,9 +53,10 @@ function suite(): void {
     assert.equal((await claim({})).claimed.length, 1);
   });
 
-  test('T15: a completion that fails to serialize is not refused, and is settled when it is sent again', async () => {
+  test('T15: a completion that hits a serialization failure succeeds when it is sent again', async () => {
     await migrate(pool, { schema: 'strict' });
-    // The exchange fails, and so does the settlement alone. A rollback does not take back a sequence.
+    // Fails twice: in the exchange, and when the settlement is retried separately. A sequence counts this because
+    // rollbacks do not reset it.
     await pool.query(`create sequence strict.sent;
       create function strict.fail() returns trigger language plpgsql as $$ begin
         if nextval('strict.sent') <= 2 then raise serialization_failure; end if; return old; end $$;
@@ -70,12 +71,12 @@ function suite(): void {
     assert.deepEqual(settled, [{ kind: 'settled', state: 'done' }]);
   });
 
-  test('T2: an exchange that fails after its commit claims no second time', async (t) => {
+  test('T2: an exchange that fails after its commit does not claim a second job', async (t) => {
     const other = connect(t, {});
     const client = await other.connect();
     const send = client.query.bind(client);
     const cancelled = Object.assign(new Error('statement timeout'), { code: '57014' });
-    // The question about a settlement that met no run is a statement of its own.
+    // Fails the separate query that looks up a settlement with no matching run.
     t.mock.method(client, 'query', (text: string, values: unknown[]) =>
       text.includes('job_log') ? Promise.reject(cancelled) : send(text, values),
     );
@@ -91,14 +92,14 @@ function suite(): void {
     assert.deepEqual([known.length, (await postgresJobs(pool).look('committed')).running], [1, 1]);
   });
 
-  test('a role that is named twice is granted once', async () => {
+  test('migrate grants a role once if it is listed twice', async () => {
     await pool.query('create role twice');
     await migrate(pool, { grants: { twice: ['a', 'a'] } });
     const { rows } = await pool.query(`select role from jobs.job_grant where account = 'twice'`);
     assert.deepEqual(rows, [{ role: 'a' }]);
   });
 
-  test('T32: health names a transaction in another database only once it has written', async (t) => {
+  test('T32: health reports a transaction in another database only after it has written', async (t) => {
     await pool.query('create role elsewhere login');
     const other = connect(t, { database: 'template1', user: 'elsewhere' });
     const holder = async () => (await postgresJobs(pool).vitals(60_000)).snapshot?.holder ?? '';
@@ -108,7 +109,7 @@ function suite(): void {
     assert.match(await holder(), /elsewhere/);
   });
 
-  test('a job that waits for ever is listed and shown', async () => {
+  test('the job views list and show a job whose run_at is infinity', async () => {
     await pool.query(`select jobs.enqueue_job('parked', 'k', '1', run_at => 'infinity')`);
     const views = postgresJobViews(pool, 'jobs');
     const [listed] = (await views.list({ role: 'parked', pageSize: 1 })).jobs;
@@ -116,17 +117,17 @@ function suite(): void {
       assert.equal(job?.runAt?.toISOString(), '9999-12-31T00:00:00.000Z');
   });
 
-  test('T12: an enqueue answers each job once, although its key changes meanwhile', async () => {
+  test('T12: enqueue_job returns one row per job if its key is deleted concurrently', async () => {
     await migrate(pool, { schema: 'racing' });
     const enqueue = `select answer from racing.enqueue_job('r', 'k', '1', key => 'a')`;
     await pool.query(enqueue);
-    // The key goes while the enqueue answers for it, as if another process had tidied.
+    // Deletes the key while the enqueue builds its result, as a cleanup in another process could.
     await pool.query(`create or replace function racing.state_of_job(job_id bigint) returns text language sql
       as $$ delete from racing.job_key returning 'done' $$`);
     assert.deepEqual((await pool.query(enqueue)).rows, [{ answer: 'repeated' }]);
   });
 
-  test('T30: a recurrence of a role that is not granted holds up no other', async (t) => {
+  test('T30: a recurrence with an ungranted role does not block other recurrences', async (t) => {
     await pool.query('create role app login');
     await migrate(pool, { grants: { app: ['granted'] } });
     const store = postgresJobs(connect(t, { user: 'app' }));

@@ -27,7 +27,7 @@ const settle = (store: Store, claimed: readonly ClaimedJob[], ending: Ending) =>
 
 const [binaries] = postgresBinaries();
 
-describe('values of jobs in Postgres', {
+describe('job values in Postgres', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, () => {
   let server: RunningPostgres;
@@ -68,7 +68,7 @@ describe('values of jobs in Postgres', {
     assert.deepEqual(rows, [row, row]);
   });
 
-  test('enqueue_jobs rejects a list with anything that it would ignore, and names the job', async () => {
+  test('enqueue_jobs rejects the whole list if one job is invalid, and identifies that job', async () => {
     const job = { role: 'rejected', kind: 'k', payload: 1 };
     const nested = (depth: number): unknown => JSON.parse('['.repeat(depth) + ']'.repeat(depth));
     for (const [bad, message] of [
@@ -83,7 +83,7 @@ describe('values of jobs in Postgres', {
     await enqueueList({ ...job, payload: nested(1_000) });
   });
 
-  test('numbers that a double cannot hold keep their digits in every reader', async () => {
+  test('payload numbers that a double cannot hold keep their digits on every read path', async () => {
     const store = postgresJobs(pool);
     for (const payload of [
       '-9223372036854775807',
@@ -108,7 +108,7 @@ describe('values of jobs in Postgres', {
     }
   });
 
-  test('numbers that JavaScript wrote come back as numbers', async () => {
+  test('payload numbers written by JavaScript are read back as numbers', async () => {
     const store = postgresJobs(pool);
     const payload = [0.1 + 0.2, 2 ** 60, 1e21, -1.5e300, 5e-324, Number.MAX_SAFE_INTEGER, 0];
     await store.submit([{ role: 'doubles', kind: 'k', payload }]);
@@ -129,7 +129,7 @@ describe('values of jobs in Postgres', {
       assert.match(JSON.stringify(printed.object), /not shown: the payload is nested more than 1000/);
   });
 
-  test('an error that the database cannot store is escaped', async (t) => {
+  test('error text with characters that the database cannot store is escaped', async (t) => {
     await pool.query(`create database latin encoding 'LATIN1' template template0`);
     const latin = connect(t, { database: 'latin' });
     await migrate(latin);
@@ -148,7 +148,7 @@ describe('values of jobs in Postgres', {
     }
   });
 
-  test('a Cloud SQL IAM account works its role in a schema with a long, hyphenated name', async (t) => {
+  test("a Cloud SQL IAM account can claim its role's jobs in a schema with a long, hyphenated name", async (t) => {
     const [user, schema] = ['worker-run@shop.iam', 'my-jobs'.padEnd(63, 's')];
     await pool.query(`create role "${user}" login`);
     await migrate(pool, { schema, grants: { [user]: ['iam'] } });
@@ -159,7 +159,7 @@ describe('values of jobs in Postgres', {
     await assert.rejects(store.submit([{ role: 'other', kind: 'k', payload: 1 }]), { code: 'STORE_DENIED' });
   });
 
-  test('expired leases are rescued although the service withholds the WAL functions', async (t) => {
+  test('expired leases are rescued if the account cannot call the WAL functions', async (t) => {
     await pool.query('create role managed login; revoke execute on function pg_walfile_name from public');
     await migrate(pool, { grants: { managed: ['managed'] } });
     const store = postgresJobs(connect(t, { user: 'managed' }), { rescueAfterStart: '0s' });
@@ -171,7 +171,7 @@ describe('values of jobs in Postgres', {
     }
   });
 
-  test('version 4 works unmigrated, and its migration keeps jobs and makes every table publishable', async (t) => {
+  test('version 4 tables work, and migrating them keeps jobs and adds replica identities', async (t) => {
     await pool.query('create database published');
     await connect(t, { database: 'published' }).query(
       readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'),

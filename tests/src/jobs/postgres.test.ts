@@ -17,7 +17,7 @@ for (const binary of binaries) {
 const [first] = binaries;
 const program = pgbouncerProgram();
 if (first === undefined || program === undefined) {
-  test('T29: the contract holds through PgBouncer', {
+  test('T29: the job store contract holds through PgBouncer', {
     skip: 'no postgres or no pgbouncer on this machine',
   }, () => {});
 } else {

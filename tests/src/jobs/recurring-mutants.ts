@@ -1,6 +1,4 @@
-/**
- * Each rule of recurring jobs taken back, to see that the schedules find it.
- */
+/** Mutants that each remove one rule of recurring jobs, to check that the schedules detect it. */
 import { dueOf, keyOf } from '#shared/jobs/recurrence.ts';
 import type { Invariant, Way } from './recurring-play.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Runs the cases of a suite, each in a world of its own, and keeps the result of each. A case that fails, or does not
- * end within its limit, is an outcome like any other: the run goes on.
+ * Runs each case of a suite in a fresh environment and records its result. The run continues if a case fails or times
+ * out.
  */
 import type { Case, Suite, World } from './case.ts';
 
@@ -8,15 +8,18 @@ export type Outcome = Readonly<{
   feature: string;
   title: string;
   source: string;
-  /** `not asked` has the reason in `seen`; `refused` is what a case says that this server refuses, and it did. */
+  /**
+   * For `not asked`, `seen` holds the reason. `refused` means that the server rejected an unsupported feature, as the
+   * case expects.
+   */
   verdict: 'as documented' | 'refused' | 'differs' | 'not asked';
-  /** One line of what the server did instead; empty where it did as documented. */
+  /** The server's actual behavior, in one line. Empty if the server behaved as documented. */
   seen: string;
 }>;
 
-/** Longer than two ack deadlines of the shortest kind, which Google's emulator waits for in real time. */
+/** Longer than two minimum ack deadlines, which pass in real time on Google's emulator. */
 const CASE_LIMIT_MS = 60_000;
-/** Google's emulators wait in real time: their cases wait side by side. */
+/** Cases on Google's emulators run concurrently, because they wait in real time. */
 const OFFICIAL_AT_ONCE = 8;
 const LONGEST_LINE = 200;
 
@@ -31,7 +34,7 @@ export async function runEmbedded<Own extends World>(suite: Suite<Own>): Promise
   return outcomes;
 }
 
-/** Undefined where the suite has no emulator of Google's to ask. */
+/** Returns `undefined` if Google has no emulator for the suite's service. */
 export async function runOfficial<Own extends World>(
   suite: Suite<Own>,
   address: string,

@@ -1,10 +1,10 @@
-/** The outcomes of a run as `emulator/conformance.md`. */
+/** Formats the results of a run as `emulator/conformance.md`. */
 import type { Outcome } from './run.ts';
 
 export type Section = Readonly<{
   service: string;
   embedded: readonly Outcome[];
-  /** Undefined where there is no emulator of Google's. */
+  /** Undefined if Google has no emulator for the service. */
   official: readonly Outcome[] | undefined;
 }>;
 
@@ -29,7 +29,7 @@ function summary(sections: readonly Section[]): string {
   ].join('\n');
 }
 
-/** What is refused by intention is counted beside: it is neither. */
+/** Intentionally rejected features are counted separately, so they are neither passes nor failures here. */
 export const asDocumented = (outcomes: readonly Outcome[]): string => {
   const asked = outcomes.filter(({ verdict }) => verdict === 'as documented' || verdict === 'differs');
   return `${asked.filter(({ verdict }) => verdict === 'as documented').length} of ${asked.length}`;

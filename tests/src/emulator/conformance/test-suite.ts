@@ -1,4 +1,4 @@
-/** For the tests of each suite: every case is a test on the embedded server. */
+/** Registers each case of a suite as a test against the embedded server. */
 import { test } from 'node:test';
 import type { Suite, World } from './case.ts';
 

@@ -1,7 +1,10 @@
 /**
- * `npm run differential -- [--programs N] [--seed N] [--only SERVICE]`: random programs against the local servers and Google's emulators,
- * half of them for each service. Prints how often each decided difference occurred, and the shortest programs of the first
- * undecided ones; ends with 1 if there is one. Skipped in a line where Google's emulators are not installed.
+ * `npm run differential -- [--programs N] [--seed N] [--only SERVICE]` runs random programs against the local servers
+ * and Google's emulators, half of them for each service.
+ *
+ * It prints the count of each known (decided) difference, and the shortest programs for the first unknown differences.
+ * It exits with 1 if it finds an unknown difference. If Google's emulators are not installed, it prints one line and
+ * skips the run.
  */
 import { parseArgs } from 'node:util';
 import fc from 'fast-check';
@@ -30,14 +33,15 @@ import { firestoreSession } from './firestore.ts';
 import { pubsubPrograms, pubsubSession } from './pubsub.ts';
 
 const AT_ONCE = 8;
-/** Shrinking runs a program dozens of times. */
+/** Only a few differences are shrunk, because shrinking runs a program dozens of times. */
 const MOST_SHRUNK = 5;
 const CALL_LIMIT_MS = 120_000;
-/** What a step takes by the clock of a local server: longer than its pause after a nack. */
+/** How far each step advances a local server's clock. Longer than the server's backoff after a nack. */
 const STEP_MS = 60;
 
 const START = {
-  // Google's emulator gains threads with the programs that it runs: thousands of them bring a machine to a halt.
+  // Google's emulator is restarted regularly. It accumulates threads with each program, and thousands of threads stall
+  // the machine.
   pubsub: { ours: startPubsub, google: startOfficialPubsub, programsPerStart: 250 },
   firestore: { ours: startFirestore, google: startOfficialFirestore, programsPerStart: 2_500 },
 };
@@ -76,7 +80,7 @@ async function fuzz<Step>(
   const decided: Decision<Step>[] = [];
   let [projects, alike, undecided] = [0, 0, 0];
 
-  /** Each worker has a server and a clock of its own, so that no program moves the clock of another. */
+  /** Each worker has its own server and clock, so that programs do not advance each other's clocks. */
   async function work(queue: Iterable<readonly Step[]>, google: Caller): Promise<void> {
     const clock = manualClock();
     const server = await START[service].ours({ clock });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compare, type Decision, type Open, shrink } from './compare.ts';
 
-/** Two counters, of which the second stops at 2. */
+/** Two counters as fake servers. The second counter stops at 2. */
 const open: Open<string> = () => {
   const counter =
     (most: number, count = 0) =>
@@ -26,7 +26,7 @@ test('shrinks a difference to the shortest program that shows it', async () => {
   });
 });
 
-test('a decided difference in a read hides no later one', async () => {
+test('compare continues after a known difference in a read-only step', async () => {
   const four: Decision<string> = { what: '', why: '', covers: ({ ours }) => ours === 4 };
   const { decided, undecided } = await compare(PROGRAM, open, { decisions: [four], isReadOnly });
   assert.deepEqual([decided, undecided?.ours], [[four], 5]);

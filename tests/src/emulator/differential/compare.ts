@@ -1,17 +1,17 @@
 /**
- * Runs one program of calls against two servers, step by step, and compares what they answer. A difference is either
- * decided, which means that a person has judged it against the documentation, or it is shrunk and reported.
+ * Runs a program of calls against two servers and compares their responses at each step. A difference is "decided" if
+ * it has been checked against the documentation. Any other difference is shrunk and reported.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type ServiceError, status } from '@grpc/grpc-js';
 
-/** Carries out a step, and gives what of its answer must be the same on every server. */
+/** Runs a step and returns the part of the response that must be equal on every server. */
 export type Session<Step> = (step: Step) => Promise<unknown>;
 
-/** Two sessions in a project that no program has used. */
+/** Opens a session on each server, in an unused project. */
 export type Open<Step> = () => Readonly<{ ours: Session<Step>; google: Session<Step> }>;
 
-/** An answer that is an error is the name of its code. */
+/** An error response is represented by the name of its status code. */
 export type Difference<Step> = Readonly<{
   before: readonly Step[];
   step: Step;
@@ -20,21 +20,21 @@ export type Difference<Step> = Readonly<{
 }>;
 
 export type Decision<Step> = Readonly<{
-  /** What Google's emulator does. */
+  /** The behavior of Google's emulator. */
   what: string;
-  /** Why the local server does otherwise, with the source. */
+  /** The reason that the local server differs, with a source. */
   why: string;
   covers(difference: Difference<Step>): boolean;
 }>;
 
 export type Rules<Step> = Readonly<{
   decisions: readonly Decision<Step>[];
-  /** After a difference in any other step the two states may differ, so the program ends there. */
+  /** A difference in a step that writes ends the program, because the servers' states may have diverged. */
   isReadOnly(step: Step): boolean;
 }>;
 
 export type Compared<Step> = Readonly<{
-  /** How many steps both servers answered alike. */
+  /** The number of steps with equal responses from both servers. */
   alike: number;
   decided: readonly Decision<Step>[];
   undecided?: Difference<Step>;
@@ -66,7 +66,7 @@ export async function compare<Step>(
   return { alike, decided };
 }
 
-/** Removes steps until no single one can go without the undecided difference going too. */
+/** Removes steps until every remaining step is needed to reproduce an undecided difference. */
 export async function shrink<Step>(
   found: Difference<Step>,
   open: Open<Step>,
@@ -80,7 +80,7 @@ export async function shrink<Step>(
   return shortest.before.length < found.before.length ? await shrink(shortest, open, rules) : shortest;
 }
 
-/** Anything but a status is a bug of the session, and ends the run. */
+/** An error without a gRPC status is a bug in the session, so it ends the run. */
 function codeOf(error: unknown): string {
   const name = status[(error as ServiceError).code];
   if (name === undefined) throw error;

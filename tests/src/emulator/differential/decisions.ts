@@ -1,13 +1,13 @@
 /**
- * The differences from Google's emulators (Pub/Sub 0.8.20, Firestore 1.19.9) that stay, each with its reason. A decision
- * covers as little as it can, so that it hides no other difference.
+ * The intentional differences from Google's emulators (Pub/Sub 0.8.20, Firestore 1.19.9), each with its reason. Each
+ * rule is as narrow as possible, so that it hides no other difference.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Difference, Rules } from './compare.ts';
 import type { FirestoreStep } from './firestore-programs.ts';
 import type { PubsubStep } from './pubsub.ts';
 
-/** Whether steps that pass these tests came in this order before the difference, all about its subscription. */
+/** Whether earlier steps on the same subscription match these predicates, in this order. */
 function follows(
   { before, step }: Difference<PubsubStep>,
   ...tests: ((step: PubsubStep) => boolean)[]

@@ -1,6 +1,7 @@
 /**
- * Random programs for Firestore, in Google's JSON form. Names begin with `~` for the root of the program's database.
- * Fields and values are few, so that filters match, and are those at the edges of the order over all types.
+ * Random programs for Firestore, in Google's JSON form. In names, `~` stands for the root of the program's database.
+ * There are few fields and values, so that filters match. The values are edge cases of Firestore's ordering across
+ * types.
  */
 import fc from 'fast-check';
 

@@ -1,6 +1,6 @@
 /**
- * Carries out the steps of a program for Firestore. Transactions do not overlap: Google's emulator answers contention with
- * timeouts in real time, so the conformance cases cover that.
+ * Runs the steps of a Firestore program. Transactions do not overlap, because Google's emulator resolves contention
+ * with real-time timeouts. The conformance cases cover contention.
  */
 import type { Caller } from '../../../../emulator/src/edge/grpc-call.ts';
 import { fromJson, toJson } from '../../../../emulator/src/edge/proto-json.ts';
@@ -10,7 +10,7 @@ import type { FirestoreStep } from './firestore-programs.ts';
 
 type Document = Readonly<{ name: string }>;
 
-/** The fields of all answers that a step looks at. */
+/** The response fields that the steps read. */
 type Answer = Readonly<{
   transaction?: string;
   document?: Document;
@@ -29,7 +29,7 @@ export function firestoreSession(client: Caller, project: string): Session<Fires
   const rpcOf = (method: string) => firestoreDefinition()[method] as Rpc;
   const toRequest = (method: string, json: object): object =>
     fromJson(rpcOf(method).request, JSON.parse(JSON.stringify(json).replaceAll('~', root)));
-  /** Without its times, which are the server's own. */
+  /** Converts a response to JSON and removes its timestamps, which differ between servers. */
   const toAnswer = (method: string, message: unknown): Answer =>
     JSON.parse(
       JSON.stringify(toJson(rpcOf(method).response, message as object)).replaceAll(root, '~'),
@@ -41,13 +41,16 @@ export function firestoreSession(client: Caller, project: string): Session<Fires
   const query = async (structuredQuery: object): Promise<readonly Document[]> =>
     (await call('RunQuery', { parent: '~', structuredQuery })).flatMap(({ document }) => document ?? []);
   const set = (update: object) => call('Commit', { database, writes: [{ update }] });
-  /** With all documents after it, so that a difference shows in the step that makes it. */
+  /** Commits and then reads all documents, so that a difference appears in the step that causes it. */
   const commit = async (request: object) => ({
     results: await call('Commit', { database, ...request }),
     documents: await query(EVERYTHING),
   });
 
-  /** What a listener shows after a write. A second target that becomes current marks the end of what the write caused. */
+  /**
+   * Returns the documents that a listener sees after a write. When a second target becomes current, all changes from
+   * the write have arrived.
+   */
   async function listen(structuredQuery: object, written: object): Promise<readonly Document[]> {
     const stream = client.stream('Listen', { 'google-cloud-resource-prefix': database });
     const add = (addTarget: object) => stream.write(toRequest('Listen', { database, addTarget }));
@@ -109,7 +112,7 @@ export function firestoreSession(client: Caller, project: string): Session<Fires
         try {
           return { first, ...(await commit({ writes: step.writes, transaction })) };
         } catch (error) {
-          // As Google's clients do after a commit that failed.
+          // Google's clients also roll back after a failed commit.
           await rollback().catch(() => {});
           throw error;
         }

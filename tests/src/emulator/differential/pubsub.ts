@@ -1,7 +1,9 @@
 /**
- * Random programs for Pub/Sub. Ack deadlines are ten minutes and a receive takes all that can be had, so that no answer
- * depends on how fast a server is. Filters and retry policies are left to the conformance cases: Google's emulator ignores
- * the first, and waits in real time for the second.
+ * Random programs for Pub/Sub. Ack deadlines are ten minutes and each receive drains the subscription, so that no
+ * response depends on a server's speed.
+ *
+ * The conformance cases cover filters and retry policies. Google's emulator ignores filters and waits in real time for
+ * retries.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import fc from 'fast-check';
@@ -64,7 +66,7 @@ export const pubsubPrograms: fc.Arbitrary<readonly PubsubStep[]> = fc
 type Pulled = Readonly<{ receivedMessages: readonly ReceivedMessage[] }>;
 
 const DEADLINE_SECONDS = 600;
-/** Google's emulator serves a stream every 50 ms. What a stream has not got by then is pulled. */
+/** Google's emulator serves a stream every 50 ms. Messages that have not arrived after this time are pulled. */
 const STREAM_MS = 80;
 
 export function pubsubSession(
@@ -75,7 +77,7 @@ export function pubsubSession(
   const topicName = (id: string): string => `projects/${project}/topics/${id}`;
   const snapshot = `projects/${project}/snapshots/kept`;
   const startMs = now() - 60_000;
-  /** By subscription: the latest ack ID of each message that was received and not answered. */
+  /** For each subscription, the latest ack ID of each message that was received but not yet acked or nacked. */
   const held = { first: new Map<number, string>(), second: new Map<number, string>() };
   let published = 0;
   const run = async (method: string, request: object): Promise<string> =>

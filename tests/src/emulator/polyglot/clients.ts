@@ -1,6 +1,6 @@
 /**
- * `npm run test:polyglot`: Google's Python and Go clients against the stack, each as its users have it. A language that
- * is not on this machine is skipped with a line; one that is there and cannot get its libraries is a failure.
+ * `npm run test:polyglot` runs Google's unmodified Python and Go clients against the local stack. A language that is
+ * not installed is skipped. An installed language fails if it cannot fetch its libraries.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -16,14 +16,14 @@ const CACHE = fileURLToPath(new URL('../../../../node_modules/.cache/pubsub-guar
 /** The first build of the Go clients takes minutes. */
 const LIMIT_MS = 600_000;
 
-// Each language has a stack of its own, whose clock it moves.
+// Each language gets its own stack, because its checks advance the stack's clock.
 let stack: Stack;
 beforeEach(async () => {
   stack = await startStack();
 });
 afterEach(() => stack?.close());
 
-void test('Google’s Python clients', { timeout: LIMIT_MS }, async (t) => {
+void test('Google’s Python clients work against the local stack', { timeout: LIMIT_MS }, async (t) => {
   if (!answers('python3', '-c', 'import venv, ensurepip'))
     return t.skip('python3 with venv is not installed');
   const requirements = join(PROGRAMS, 'python/requirements.txt');
@@ -47,7 +47,7 @@ void test('Google’s Python clients', { timeout: LIMIT_MS }, async (t) => {
   await run(t, python, [join(PROGRAMS, 'python/check.py')]);
 });
 
-void test('Google’s Go clients', { timeout: LIMIT_MS }, async (t) => {
+void test('Google’s Go clients work against the local stack', { timeout: LIMIT_MS }, async (t) => {
   if (!answers('go', 'version')) return t.skip('go is not installed');
   const program = join(CACHE, 'polyglot-go');
   await run(t, 'go', ['build', '-o', program, '.'], join(PROGRAMS, 'go'));
@@ -62,7 +62,7 @@ function fingerprint(file: string): string {
   return createHash('sha256').update(readFileSync(file)).digest('hex').slice(0, 12);
 }
 
-/** Rejects with what the program wrote unless it ends with 0. */
+/** Rejects with the program's output if its exit code is not 0. */
 async function run(t: TestContext, command: string, args: readonly string[], cwd = PROGRAMS): Promise<void> {
   const { pubsub, firestore, tasks, control } = stack.addresses;
   const child = spawn(command, args, {

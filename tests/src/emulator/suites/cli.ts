@@ -1,7 +1,9 @@
 /**
- * `npm run suites -- [NAME…]`: test suites that others wrote, against Google's emulators and against the local servers.
- * `npm run suites -- --in FOLDER -- COMMAND…` does the same for a suite that no registry has; `--ours` leaves Google's out.
- * Ends with 1 where a suite ran no test, or a test fails on the local servers without a reason in suites/reasons.yaml.
+ * `npm run suites -- [NAME…]` runs third-party test suites against Google's emulators and the local servers. `npm run
+ * suites -- --in FOLDER -- COMMAND…` runs a suite that is not in a registry. `--ours` skips Google's emulators.
+ *
+ * Exits with 1 if a suite ran no tests, or if a test fails on the local servers without a reason in
+ * suites/reasons.yaml.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,12 +18,15 @@ import { startStack } from '../../../../emulator/src/stack/stack.ts';
 import { CACHE, type Command, FOLDER, type Suite, SUITES } from './fetch.ts';
 import { type Outcome, outcomesIn } from './outcomes.ts';
 
-/** By suite and side: reasons by a pattern of test names. */
+/** Reasons for known failures, keyed by suite, server side and test name pattern. */
 type Reasons = Record<string, Partial<Record<Side | 'both', Record<string, string>>> | undefined>;
 type Side = 'google' | 'ours';
 
 const LIMIT_MS = 1_800_000;
-/** The suites want a login before they look at the emulator variables. This one is no account, so it reaches no project. */
+/**
+ * The suites require credentials before they read the emulator variables. These dummy credentials cannot access any
+ * project.
+ */
 const NO_LOGIN = { type: 'authorized_user', client_id: 'none', client_secret: 'none', refresh_token: 'none' };
 
 const { values, positionals } = parseArgs({

@@ -1,6 +1,6 @@
 /**
- * The suites that Google's clients and watermill publish with their packages: Go modules and Python source distributions hold their
- * tests. Each is fetched once by the language's own tool, and runs unchanged.
+ * The test suites of Google's clients and watermill, which ship in their Go modules and Python source distributions.
+ * Each suite is fetched once with the language's package tool and runs unchanged.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 export type Command = Readonly<{ cwd: string; words: readonly string[] }>;
 
 export type Suite = Readonly<{
-  /** The program without which it is skipped. */
+  /** The program that the suite requires. The suite is skipped if the program is missing. */
   needs: string;
   services: readonly ('pubsub' | 'firestore')[];
   fetch(): Command;
@@ -20,9 +20,9 @@ export const FOLDER = fileURLToPath(new URL('../../../../emulator/suites', impor
 export const CACHE = fileURLToPath(
   new URL('../../../../node_modules/.cache/pubsub-guarantees/suites', import.meta.url),
 );
-/** Pins the Go clients. */
+/** The module that pins the versions of the Go clients. */
 const GO_MODULE = join(FOLDER, '../polyglot/go');
-/** These Go tests name a regional endpoint of Google's, which wins over the emulator variable. */
+/** These Go tests use a regional Google endpoint, which overrides the emulator variable. */
 const REGIONAL = '^TestIntegration_Order(edKeys|ingWith)';
 
 export const SUITES: Readonly<Record<string, Suite>> = {
@@ -68,7 +68,7 @@ function python(name: string, tests: string): Command {
   const program = join(CACHE, 'venv/bin/python');
   if (!existsSync(cwd)) {
     run(CACHE, 'python3', '-m', 'venv', 'venv');
-    // Isolated: pip would leave out what it finds on the caller's PYTHONPATH, which the suites do not get.
+    // Without `-I`, pip would skip packages on the caller's PYTHONPATH, which the suites do not inherit.
     run(CACHE, program, '-I', '-m', 'pip', 'install', '-r', requirements);
     run(CACHE, program, '-m', 'pip', 'download', '--no-deps', `--no-binary=${name}`, pinned);
     run(CACHE, 'tar', 'xf', `${cwd}.tar.gz`);

@@ -4,7 +4,7 @@ import { outcomesIn } from './outcomes.ts';
 
 const read = (...lines: string[]) => Object.fromEntries(outcomesIn(lines.join('\n')));
 
-test('counts the subtests of Go, a parent that fails by itself, and a test that never ends', () => {
+test('outcomesIn reports Go subtests, a failed parent test and an unfinished test', () => {
   assert.deepEqual(
     read('=== RUN   A', '=== RUN   A/b', '--- PASS: A (0s)', '    --- PASS: A/b (0s)', '=== RUN   C'),
     { 'A/b': 'passed', C: 'failed' },
@@ -15,15 +15,15 @@ test('counts the subtests of Go, a parent that fails by itself, and a test that 
   });
 });
 
-test('a test of pytest whose clean-up fails has failed', () => {
+test('outcomesIn reports a pytest test as failed if its teardown fails', () => {
   assert.deepEqual(read('t.py::a[x y] PASSED [1%]', 't.py::a[x y] ERROR [1%]'), { 'a[x y]': 'failed' });
 });
 
-test('a test of watermill has the outcome of its subtest, without the random name', () => {
+test('outcomesIn gives a watermill test the result of its randomly named subtest', () => {
   assert.deepEqual(read('--- PASS: A (0s)', `    --- SKIP: A/${crypto.randomUUID()} (0s)`), { A: 'skipped' });
 });
 
-test('reads TAP', () => {
+test('outcomesIn parses TAP output', () => {
   assert.deepEqual(read('ok 1 a', 'not ok 2 - b', 'ok 3 c # SKIP -'), {
     a: 'passed',
     b: 'failed',

@@ -1,8 +1,11 @@
-/** Reads what a test runner printed: `go test -v`, `pytest -v`, or TAP, which mocha and node:test can write. */
+/** Parses the output of `go test -v` and `pytest -v`, and TAP output from mocha or node:test. */
 
 export type Outcome = 'passed' | 'failed' | 'skipped';
 
-/** The first that matches a line counts. A Go test that began has failed until a line says otherwise: it may have hung. */
+/**
+ * The first matching pattern wins. A started Go test counts as failed until a later line gives its result, because it
+ * may hang.
+ */
 const LINES: readonly (readonly [RegExp, Outcome])[] = [
   [/^=== RUN +(\S+)/, 'failed'],
   [/^ *--- PASS: (\S+)/, 'passed'],
@@ -18,7 +21,7 @@ const LINES: readonly (readonly [RegExp, Outcome])[] = [
 /** watermill runs each test within a subtest that has a random name. */
 const RUN_ID = /\/[0-9a-f-]{36}/;
 
-/** By the names of the tests. A Go test with subtests is left out where one of them has the same outcome. */
+/** Returns the results by test name. A Go parent test is omitted if one of its subtests has the same result. */
 export function outcomesIn(output: string): ReadonlyMap<string, Outcome> {
   const found = new Map<string, Outcome>();
   for (const line of output.split('\n')) {

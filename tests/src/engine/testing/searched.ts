@@ -1,4 +1,4 @@
-/** A search for the engine's own test: each schedule is a death in a place named by its seed. */
+/** A search for the engine's own test. Each schedule reports one crash, at a crash point named after its seed. */
 import fc from 'fast-check';
 import { asThread, type Runs, search } from '../search.ts';
 

@@ -1,17 +1,20 @@
-/** A push endpoint on the loopback interface that keeps what it gets. */
+/** A push endpoint on the loopback interface that records the requests it receives. */
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
 export type Pushed = Readonly<{ headers: IncomingHttpHeaders; body: Buffer }>;
 
-/** The wrapped form. */
+/** The body of a wrapped push request. */
 export type Envelope = Readonly<{
   subscription: string;
   deliveryAttempt?: number;
   message: Readonly<Record<string, unknown>> & Readonly<{ data?: string }>;
 }>;
 
-/** A status, `undefined` for no answer at all, or what answers by itself; `index` counts requests from 0. */
+/**
+ * Returns the response status, or `undefined` to send no response or to write `response` directly. `index` counts
+ * requests from 0.
+ */
 export type Answering = (
   pushed: Pushed,
   index: number,
@@ -21,7 +24,7 @@ export type Answering = (
 export type Endpoint = Readonly<{
   url: string;
   got: Pushed[];
-  /** Requests that are not answered yet. */
+  /** The number of requests that have no response yet. */
   open(): number;
   close(): Promise<void>;
 }>;
@@ -60,6 +63,6 @@ export async function startEndpoint(answer: Answering = () => 204): Promise<Endp
 
 export const envelope = ({ body }: Pushed): Envelope => JSON.parse(body.toString()) as Envelope;
 
-/** The data of a wrapped push. */
+/** Decodes the message data of a wrapped push request. */
 export const pushedText = (pushed: Pushed): string =>
   Buffer.from(envelope(pushed).message.data ?? '', 'base64').toString();

@@ -1,4 +1,4 @@
-/** Assertions whose messages say what the server did instead. */
+/** Assertions whose failure messages describe the server's actual behavior. */
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import { inspect, isDeepStrictEqual } from 'node:util';
@@ -10,7 +10,7 @@ export type PubsubCase = Case<PubsubWorld>;
 
 type Code = keyof typeof status;
 
-/** The call must answer this status, or one of them where no document says which. */
+/** Asserts that the call fails with this status code. Pass several codes if the documentation does not specify one. */
 export async function refused(
   answer: Promise<unknown>,
   codes: Code | readonly Code[],
@@ -27,14 +27,14 @@ export async function refused(
     assert.fail(`${what} is answered ${seen}, not ${wanted.join(' or ')}`);
 }
 
-/** Deeply equal, with a message of one line. */
+/** Asserts deep equality, with a one-line failure message. */
 export function same(seen: unknown, wanted: unknown, what = 'seen'): void {
   if (!isDeepStrictEqual(seen, wanted)) assert.fail(`${what}: ${shown(seen)}; documented: ${shown(wanted)}`);
 }
 
 const shown = (value: unknown): string => inspect(value, { breakLength: Infinity, compact: true, depth: 4 });
 
-/** The call must answer OK. */
+/** Asserts that the call succeeds, and returns its response. */
 export async function accepted<T>(answer: Promise<T>, what: string): Promise<T> {
   try {
     return await answer;
@@ -46,16 +46,19 @@ export async function accepted<T>(answer: Promise<T>, what: string): Promise<T> 
 
 const LOOK_MS = 5;
 
-/** For what takes real time and does not depend on the server's clock. `what` is what is missing at the end. */
+/**
+ * Waits in real time for a condition that does not depend on the server's clock. `what` describes the condition in the
+ * timeout message.
+ */
 export async function until(condition: () => boolean, what: string, limitMs = 10_000): Promise<void> {
-  // By looks: a busy machine makes fewer of them.
+  // The limit counts polls instead of elapsed time, so a busy machine gets longer.
   for (let waited = 0; !condition(); waited += LOOK_MS) {
     if (waited > limitMs) assert.fail(`within ${limitMs / 1_000} s not ${what}`);
     await wait(LOOK_MS);
   }
 }
 
-/** Nothing of the kind may happen for a while of real time. */
+/** Asserts that the condition stays false for `forMs` of real time. */
 export async function never(condition: () => boolean, what: string, forMs = 150): Promise<void> {
   for (let waited = 0; waited < forMs; waited += LOOK_MS) {
     assert.ok(!condition(), what);
@@ -64,7 +67,7 @@ export async function never(condition: () => boolean, what: string, forMs = 150)
   assert.ok(!condition(), what);
 }
 
-/** Cases of one feature. */
+/** Returns a function that creates the cases of one feature. */
 export const of =
   (feature: string) =>
   (title: string, source: string, run: PubsubCase['run'], embeddedOnly?: string): PubsubCase => ({
@@ -75,7 +78,10 @@ export const of =
     ...(embeddedOnly !== undefined && { embeddedOnly }),
   });
 
-/** The service does it, the embedded server says UNIMPLEMENTED; `run` is what the service does. */
+/**
+ * Creates a case for a feature that the embedded server rejects with UNIMPLEMENTED. `run` checks the real service's
+ * behavior.
+ */
 export const refusedHere = (
   title: string,
   source: string,

@@ -1,4 +1,4 @@
-/** For cases about schemas: definitions, and calls with the names filled in. */
+/** Schema definitions and request helpers for the schema cases. */
 import assert from 'node:assert/strict';
 import type { Answer } from './calls.ts';
 import type { Fields, PubsubWorld } from './world.ts';
@@ -31,7 +31,7 @@ export async function revisions(world: PubsubWorld): Promise<readonly string[]> 
   return (schemas as readonly { revisionId: string }[]).map(({ revisionId }) => revisionId);
 }
 
-/** Of a definition, without a schema. */
+/** Validates a message against an inline definition, without a stored schema. */
 export const validate = (
   world: PubsubWorld,
   [type, definition]: readonly [Kind, string],
@@ -45,7 +45,7 @@ export const validate = (
     message: Buffer.from(message as string),
   });
 
-/** The topic `orders` with the schema, and its subscription `orders-sub`. */
+/** Creates the topic `orders` with the schema, and its subscription `orders-sub`. */
 export async function topicWith(world: PubsubWorld, settings: Fields): Promise<void> {
   const schemaSettings = { schema: schemaName(world), ...settings };
   await world.call('CreateTopic', { name: world.topic('orders'), schemaSettings });

@@ -22,7 +22,7 @@ export const SCHEMAS = 'https://cloud.google.com/pubsub/docs/schemas';
 export const COMMIT_SCHEMA = 'https://cloud.google.com/pubsub/docs/commit-schema-revision';
 export const DELETE_REVISION = 'https://cloud.google.com/pubsub/docs/delete-schema-revision';
 export const TOPIC_SCHEMA = 'https://cloud.google.com/pubsub/docs/associate-schema-topic';
-/** A program's record of what the service answered. */
+/** A bug report that quotes the real service's error response. */
 export const RECORDED_REFUSAL = 'https://github.com/googleapis/google-cloud-go/issues/8179';
 export const IAM = 'https://github.com/googleapis/googleapis/blob/master/google/iam/v1/iam_policy.proto';
 export const POLICY = 'https://github.com/googleapis/googleapis/blob/master/google/iam/v1/policy.proto';

@@ -1,4 +1,4 @@
-/** Streams as the cases open them. */
+/** Helpers that open and check StreamingPull streams. */
 import assert from 'node:assert/strict';
 import { status } from '@grpc/grpc-js';
 import type { Stream } from './calls.ts';
@@ -18,7 +18,7 @@ export async function endsWith(stream: Stream, code: keyof typeof status, what: 
   if (seen !== code) assert.fail(`${what} ends the stream with ${seen}, not ${code}`);
 }
 
-/** A stream that has answered, so that what is sent next is a subsequent request. */
+/** Opens a stream and waits for its first message, so that the next request is not the stream's first. */
 export async function opened(world: PubsubWorld, rest: Request = {}): Promise<Stream> {
   await world.create('orders', SUB);
   const stream = open(world, rest);

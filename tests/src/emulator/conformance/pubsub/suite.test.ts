@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { testSuite } from '../test-suite.ts';
 import { pubsubSuite } from './suite.ts';
 
-test('no two cases have one title, and each names a document', () => {
+test('every Pub/Sub conformance case has a unique title and links to its source', () => {
   const titles = pubsubSuite.cases.map(({ feature, title }) => `${feature}: ${title}`);
   assert.deepEqual(
     titles.filter((title, index) => titles.indexOf(title) !== index),

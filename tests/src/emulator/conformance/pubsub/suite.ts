@@ -1,6 +1,6 @@
 /**
- * Pub/Sub: google.pubsub.v1.Publisher, Subscriber and SchemaService, case by case. Where documents disagree the case says which one it
- * follows, and why.
+ * The conformance cases for google.pubsub.v1.Publisher, Subscriber and SchemaService. If documents disagree, the case
+ * states which document it follows and why.
  */
 import type { Suite } from '../case.ts';
 import { deadLetters } from './cases/dead-letters.ts';

@@ -1,6 +1,8 @@
 /**
- * What a case has in its hands: a server, the real client of it, plain gRPC calls, and time. The embedded server is on a
- * clock that runs with real time and that `pass` moves; Google's emulator is asked in a project of the case's own, and `pass` waits.
+ * The test environment of a Pub/Sub case: a server, the real client, plain gRPC calls and a clock.
+ *
+ * The embedded server's clock follows real time, and `pass` advances it. On Google's emulator, each case has its own
+ * project and `pass` sleeps.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { PubSub } from '@google-cloud/pubsub';
@@ -12,7 +14,7 @@ import type { World } from '../case.ts';
 import { type Calls, connect, type Connection, throughClient } from './calls.ts';
 import { startEndpoint, type Answering, type Endpoint } from './endpoint.ts';
 
-/** A request with any of its fields; the proto loader checks them. */
+/** Any subset of a request's fields. The proto loader validates them. */
 export type Fields = Readonly<Record<string, unknown>>;
 type Jwks = Readonly<{ keys: readonly object[] }>;
 
@@ -25,36 +27,41 @@ export type PubsubWorld = World &
     topic(id: string): string;
     subscription(id: string): string;
     snapshot(id: string): string;
-    /** Creates the topic unless it exists, and the subscription to it. Ids have three characters and more. */
+    /** Creates the topic if it is missing, and then the subscription. IDs need at least three characters. */
     create(topic: string, subscription: string, options?: Fields): Promise<void>;
-    /** One request; a string is a message of these data. Returns the message IDs. */
+    /** Publishes the messages in one request and returns their IDs. A string is used as the message data. */
     publish(topic: string, ...messages: readonly (string | Fields)[]): Promise<string[]>;
-    /** What can be had at once. */
+    /** Pulls the messages that are available now, without waiting. */
     pull(subscription: string, maxMessages?: number): Promise<ReceivedMessage[]>;
-    /** Pulls until so many have come, or nothing more comes in 120 pulls. */
+    /** Pulls until `count` messages have arrived or 120 pulls were empty. */
     receive(subscription: string, count: number): Promise<ReceivedMessage[]>;
     ack(subscription: string, ...received: readonly ReceivedMessage[]): Promise<void>;
     modify(subscription: string, seconds: number, ...received: readonly ReceivedMessage[]): Promise<void>;
     nack(subscription: string, ...received: readonly ReceivedMessage[]): Promise<void>;
     /** Milliseconds since the epoch, on the server's clock. */
     now(): number;
-    /** Lets the server's time go on. */
+    /** Advances the server's clock. */
     pass(milliseconds: number): Promise<void>;
-    /** Something that pushes go to; it acknowledges with 204 unless the case says otherwise. */
+    /** Starts a push endpoint. By default it acknowledges each request with 204. */
     endpoint(answer?: Answering): Promise<Endpoint>;
-    /** The public keys of push tokens. */
+    /** The public keys that verify push tokens. */
     keys(): Jwks;
   }>;
 
-/** Of pulls that find nothing, for what does not depend on the server's clock: a process that gets no time makes none. */
+/**
+ * The limit on empty pulls in `receive`. It is a count instead of a duration, so that a CPU-starved process does not
+ * time out.
+ */
 const LOOKS = 120;
 const LOOK_EVERY_MS = 25;
 const TICK_MS = 10;
-/** At most, in one tick: time in which this process got no processor is not its clients'. */
+/**
+ * The maximum clock advance per tick, so that time in which this process had no CPU does not count against its clients.
+ */
 const LONGEST_TICK_MS = 20;
 
 export async function embeddedWorld(): Promise<PubsubWorld> {
-  // Google's emulator knows no time but the real one, so that both begin now.
+  // Starts at the current time, because Google's emulator only supports real time.
   const clock = manualClock(Date.now());
   let last = Date.now();
   const passing = setInterval(() => {
@@ -66,7 +73,7 @@ export async function embeddedWorld(): Promise<PubsubWorld> {
   const server = await startPubsub({ clock, identity: signer });
   const pass = async (milliseconds: number): Promise<void> => {
     clock.advance(milliseconds);
-    // What fell due may have started a request.
+    // A timer that fired may have started a request.
     await wait(5);
   };
   const time = { now: clock.now, pass, keys: () => signer.jwks() };
@@ -84,7 +91,7 @@ const REAL_TIME = {
 
 export async function officialWorld(address: string, project: string): Promise<PubsubWorld> {
   const made = world(connect(address, project), project, REAL_TIME, async () => {
-    // It would push to endpoints that are gone, for ever.
+    // Deletes the subscriptions, or the emulator would push to closed endpoints forever.
     const { subscriptions } = await made.call('ListSubscriptions', { project: `projects/${project}` });
     for (const { name } of subscriptions as readonly { name: string }[]) {
       await made.call('DeleteSubscription', { subscription: name }).catch(() => {});
@@ -94,8 +101,8 @@ export async function officialWorld(address: string, project: string): Promise<P
 }
 
 /**
- * A world in a real project, for cases that only create, publish, pull and acknowledge. Cases share the project, so
- * their topics and subscriptions start with `prefix`.
+ * Creates an environment in a real project, for cases that only create, publish, pull and acknowledge. Cases share the
+ * project, so their topics and subscriptions start with `prefix`.
  */
 export const serviceWorld = (pubsub: PubSub, project: string, prefix: string): PubsubWorld =>
   world(throughClient(pubsub), project, REAL_TIME, async () => {}, prefix);

@@ -1,4 +1,6 @@
-/** What a client steers on a stream: deadlines, flow control, and acknowledgements of what another stream delivered. */
+/**
+ * Cases for client control of a stream: deadlines, flow control, and acks of messages that another stream delivered.
+ */
 import assert from 'node:assert/strict';
 import { never, of, until, type PubsubCase, same } from '../expect.ts';
 import { ERROR_CODES, PROTO } from '../sources.ts';
@@ -7,17 +9,19 @@ import { texts, type PubsubWorld, type ReceivedMessage } from '../world.ts';
 
 const make = of('StreamingPull, control');
 
-/** What was sent on a stream has been read when a later call of the same connection is answered. */
+/**
+ * Waits until the server has read the stream's requests. A later call on the same connection returns only after that.
+ */
 const taken = (world: PubsubWorld) =>
   world.call('GetSubscription', { subscription: world.subscription(SUB) });
 const idsOf = (received: readonly ReceivedMessage[]): string[] => received.map(({ ackId }) => ackId);
 
-/** How often "a" came, over several streams. */
+/** Counts the deliveries of message "a" across the streams. */
 const countOfA = (...streams: readonly ReturnType<typeof open>[]): number =>
   streams.flatMap((stream) => stream.received()).filter((each) => texts([each]) === 'a').length;
 
 export const streamControl: readonly PubsubCase[] = [
-  make('A later request changes the deadline of what is delivered after it', PROTO, async (world) => {
+  make('A new stream deadline applies to messages that are delivered afterwards', PROTO, async (world) => {
     const stream = await opened(world);
     await world.ack(SUB, ...stream.received());
     stream.send({ streamAckDeadlineSeconds: 60 });
@@ -27,7 +31,7 @@ export const streamControl: readonly PubsubCase[] = [
     await world.pass(15_000);
     await never(() => stream.received().length > 2, 'it came again after 15 s of 60 s');
   }),
-  make('Takes acknowledgements of what another stream delivered', PROTO, async (world) => {
+  make('A stream accepts acks for messages that another stream delivered', PROTO, async (world) => {
     const first = await opened(world);
     const second = open(world);
     second.send({ ackIds: idsOf(first.received()) });
@@ -35,15 +39,19 @@ export const streamControl: readonly PubsubCase[] = [
     await world.pass(11_000);
     await never(() => countOfA(first, second) > 1, 'the message came again', 300);
   }),
-  make('Takes deadlines of what another stream delivered', PROTO, async (world) => {
-    const first = await opened(world);
-    const second = open(world);
-    second.send({ modifyDeadlineAckIds: idsOf(first.received()), modifyDeadlineSeconds: [60] });
-    await taken(world);
-    await world.pass(15_000);
-    await never(() => countOfA(first, second) > 1, 'it came again after 15 s of 60 s', 300);
-  }),
-  make('Each deadline of a request is that of the ID in its place', PROTO, async (world) => {
+  make(
+    'A stream accepts deadline changes for messages that another stream delivered',
+    PROTO,
+    async (world) => {
+      const first = await opened(world);
+      const second = open(world);
+      second.send({ modifyDeadlineAckIds: idsOf(first.received()), modifyDeadlineSeconds: [60] });
+      await taken(world);
+      await world.pass(15_000);
+      await never(() => countOfA(first, second) > 1, 'it came again after 15 s of 60 s', 300);
+    },
+  ),
+  make('Each deadline in a request applies to the ack ID at the same index', PROTO, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a', 'b');
     const stream = open(world);
@@ -64,7 +72,7 @@ export const streamControl: readonly PubsubCase[] = [
     await world.publish('orders', 'b');
     await until(() => stream.received().length > 1, 'a later message');
   }),
-  make('A nack makes room within max_outstanding_messages', PROTO, async (world) => {
+  make('A nack frees a slot under max_outstanding_messages', PROTO, async (world) => {
     await world.create('orders', SUB, {
       retryPolicy: { minimumBackoff: { seconds: '600' }, maximumBackoff: { seconds: '600' } },
     });
@@ -86,11 +94,15 @@ export const streamControl: readonly PubsubCase[] = [
       }),
     ),
   ),
-  make('Turning the subscription into a push one ends its streams', ERROR_CODES, async (world) => {
-    const stream = await opened(world);
-    const { url } = await world.endpoint();
-    const pushConfig = { pushEndpoint: url };
-    await world.call('ModifyPushConfig', { subscription: world.subscription(SUB), pushConfig });
-    await endsWith(stream, 'FAILED_PRECONDITION', 'the push config');
-  }),
+  make(
+    'Changing the subscription to push ends its streams with FAILED_PRECONDITION',
+    ERROR_CODES,
+    async (world) => {
+      const stream = await opened(world);
+      const { url } = await world.endpoint();
+      const pushConfig = { pushEndpoint: url };
+      await world.call('ModifyPushConfig', { subscription: world.subscription(SUB), pushConfig });
+      await endsWith(stream, 'FAILED_PRECONDITION', 'the push config');
+    },
+  ),
 ];

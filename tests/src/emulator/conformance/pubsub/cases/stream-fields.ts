@@ -1,4 +1,4 @@
-/** What the fields of StreamingPull requests may be, in the first and in later ones. */
+/** Cases for the validation of fields in the first and later StreamingPull requests. */
 import assert from 'node:assert/strict';
 import { of, type PubsubCase } from '../expect.ts';
 import { PROTO } from '../sources.ts';

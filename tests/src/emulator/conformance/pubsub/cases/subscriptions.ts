@@ -1,4 +1,4 @@
-/** The methods of Subscriber that manage subscriptions, but for their limits. */
+/** Cases for the Subscriber methods that manage subscriptions. Limits are covered separately. */
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import { ERROR_CODES, EXACTLY_ONCE, FILTERS, PROTO } from '../sources.ts';
 import type { Fields, PubsubWorld } from '../world.ts';
@@ -16,7 +16,7 @@ const update = (world: PubsubWorld, fields: Fields, ...paths: readonly string[])
     updateMask: { paths },
   });
 
-/** Each with what it is changed to. */
+/** The update mask paths that can be changed, each with a new value. */
 const CHANGEABLE: readonly (readonly [string, (world: PubsubWorld) => Fields])[] = [
   ['ack_deadline_seconds', () => ({ ackDeadlineSeconds: 30 })],
   ['message_retention_duration', () => ({ messageRetentionDuration: seconds(3600) })],
@@ -33,7 +33,7 @@ const CHANGEABLE: readonly (readonly [string, (world: PubsubWorld) => Fields])[]
 
 export const subscriptions: readonly PubsubCase[] = [
   make(
-    'CreateSubscription gives the defaults: 10 s and 7 days, and the state ACTIVE',
+    'CreateSubscription defaults to a 10 s ack deadline, 7 days of retention and the state ACTIVE',
     PROTO,
     async (world) => {
       await world.create('orders', 'orders-sub');
@@ -54,7 +54,7 @@ export const subscriptions: readonly PubsubCase[] = [
     await subscription.delete();
     same(await subscription.exists(), [false]);
   }),
-  make('CreateSubscription of one that exists is ALREADY_EXISTS', PROTO, async (world) => {
+  make('CreateSubscription of an existing subscription is ALREADY_EXISTS', PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     await refused(world.create('orders', 'orders-sub'), 'ALREADY_EXISTS', 'the second creation');
   }),
@@ -62,7 +62,7 @@ export const subscriptions: readonly PubsubCase[] = [
     const request = { name: world.subscription('orders-sub'), topic: world.topic('missing') };
     return refused(world.call('CreateSubscription', request), 'NOT_FOUND', 'it');
   }),
-  make('A subscription may belong to another project than its topic', PROTO, async (world) => {
+  make('A subscription may be in a different project from its topic', PROTO, async (world) => {
     await world.pubsub.createTopic('orders');
     const name = `projects/${world.project}-other/subscriptions/orders-sub`;
     await accepted(world.call('CreateSubscription', { name, topic: world.topic('orders') }), 'it');
@@ -82,7 +82,7 @@ export const subscriptions: readonly PubsubCase[] = [
       refused(world.call(method, { subscription: world.subscription('missing') }), 'NOT_FOUND', method),
     ),
   ),
-  make('DeleteSubscription drops the messages: a new one of the name is empty', PROTO, async (world) => {
+  make('A subscription that is deleted and recreated has no messages', PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     await world.publish('orders', 'a');
     await world.pubsub.subscription('orders-sub').delete();
@@ -108,21 +108,29 @@ export const subscriptions: readonly PubsubCase[] = [
     await update(world, { pushConfig: { pushEndpoint: NOWHERE } }, 'push_config');
     same(((await get(world))['pushConfig'] as { pushEndpoint: string } | null)?.pushEndpoint, NOWHERE);
   }),
-  make('UpdateSubscription leaves alone what is not in the mask', PROTO, async (world) => {
+  make('UpdateSubscription does not change fields that are not in the mask', PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     await update(world, { ackDeadlineSeconds: 30, retainAckedMessages: true }, 'retain_acked_messages');
     same((await get(world))['ackDeadlineSeconds'], 10);
   }),
-  make('UpdateSubscription sets a masked field that is left out to its default', PROTO, async (world) => {
+  make('UpdateSubscription resets a field that is in the mask but has no value', PROTO, async (world) => {
     await world.create('orders', 'orders-sub', { ackDeadlineSeconds: 30 });
     await update(world, {}, 'ack_deadline_seconds');
     same((await get(world))['ackDeadlineSeconds'], 10);
   }),
-  make('UpdateSubscription of the filter is INVALID_ARGUMENT: it never changes', FILTERS, async (world) => {
-    await world.create('orders', 'orders-sub', { filter: 'attributes:a' });
-    await refused(update(world, { filter: 'attributes:b' }, 'filter'), 'INVALID_ARGUMENT', 'the mask filter');
-    same((await get(world))['filter'], 'attributes:a');
-  }),
+  make(
+    'UpdateSubscription of the filter is INVALID_ARGUMENT and keeps the old filter',
+    FILTERS,
+    async (world) => {
+      await world.create('orders', 'orders-sub', { filter: 'attributes:a' });
+      await refused(
+        update(world, { filter: 'attributes:b' }, 'filter'),
+        'INVALID_ARGUMENT',
+        'the mask filter',
+      );
+      same((await get(world))['filter'], 'attributes:a');
+    },
+  ),
   ...(
     [
       ['topic', { topic: 'projects/p/topics/other' }],
@@ -139,11 +147,11 @@ export const subscriptions: readonly PubsubCase[] = [
     await world.create('orders', 'orders-sub');
     await refused(update(world, { ackDeadlineSeconds: 30 }), 'INVALID_ARGUMENT', 'an empty mask');
   }),
-  make('UpdateSubscription of one that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('UpdateSubscription of a missing subscription is NOT_FOUND', ERROR_CODES, (world) =>
     refused(update(world, { ackDeadlineSeconds: 30 }, 'ack_deadline_seconds'), 'NOT_FOUND', 'it'),
   ),
   make(
-    'UpdateSubscription keeps to the limits, and changes nothing when it refuses',
+    'UpdateSubscription rejects an ack deadline above the limit and keeps the old value',
     PROTO,
     async (world) => {
       await world.create('orders', 'orders-sub');

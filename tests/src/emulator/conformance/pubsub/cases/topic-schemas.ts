@@ -1,4 +1,4 @@
-/** Topics with schemas: settings, and what becomes of what is published. */
+/** Cases for topics with schemas: the schema settings and the validation of published messages. */
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import {
   attributesOf,
@@ -25,25 +25,25 @@ const update = (world: PubsubWorld, schemaSettings: Fields | null, path: string)
     updateMask: { paths: [path] },
   });
 
-/** Two revisions: the second has a field more. */
+/** Creates a schema with two revisions. The second revision adds a field. */
 async function twoRevisions(world: PubsubWorld): Promise<readonly [first: string, second: string]> {
   const first = String((await createSchema(world, 'AVRO', AVRO))['revisionId']);
   return [first, String((await commit(world, 'AVRO', AVRO_WITH_DEFAULT))['revisionId'])];
 }
 
 export const topicSchemas: readonly PubsubCase[] = [
-  make('CreateTopic keeps the schema settings, and GetTopic shows them', PROTO, async (world) => {
+  make('CreateTopic stores the schema settings, and GetTopic returns them', PROTO, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     const [revision] = await revisions(world);
     await topicWith(world, { encoding: 'JSON', firstRevisionId: revision });
     const wanted = { encoding: 'JSON', firstRevisionId: revision, lastRevisionId: '' };
     same(await settingsOf(world), { schema: schemaName(world), ...wanted });
   }),
-  make('A topic with a schema that does not exist is NOT_FOUND, and is not made', CODES, async (world) => {
+  make('CreateTopic with a missing schema is NOT_FOUND and creates no topic', CODES, async (world) => {
     await refused(topicWith(world, { encoding: 'JSON' }), 'NOT_FOUND', 'CreateTopic');
     await refused(world.call('GetTopic', { topic: world.topic('orders') }), 'NOT_FOUND', 'GetTopic');
   }),
-  make('A topic with a revision that does not exist is NOT_FOUND', CODES, async (world) => {
+  make('CreateTopic with a missing schema revision is NOT_FOUND', CODES, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     await refused(
       topicWith(world, { encoding: 'JSON', firstRevisionId: 'deadbeef' }),
@@ -55,7 +55,7 @@ export const topicSchemas: readonly PubsubCase[] = [
     await createSchema(world, 'AVRO', AVRO);
     await refused(topicWith(world, {}), 'INVALID_ARGUMENT', 'CreateTopic');
   }),
-  make('A first revision behind the last one is INVALID_ARGUMENT', PROTO, async (world) => {
+  make('A first revision that is newer than the last revision is INVALID_ARGUMENT', PROTO, async (world) => {
     const [firstId, secondId] = await twoRevisions(world);
     await refused(
       topicWith(world, { encoding: 'JSON', firstRevisionId: secondId, lastRevisionId: firstId }),
@@ -64,7 +64,7 @@ export const topicSchemas: readonly PubsubCase[] = [
     );
   }),
   make(
-    'A message that fits is delivered with the schema, the revision and the encoding',
+    'A valid message is delivered with attributes for the schema, revision and encoding',
     TOPIC_SCHEMA,
     async (world) => {
       await createSchema(world, 'AVRO', AVRO);
@@ -80,7 +80,7 @@ export const topicSchemas: readonly PubsubCase[] = [
     },
   ),
   make(
-    'A message that does not fit is INVALID_ARGUMENT, and nothing of its request is stored',
+    'Publish with one invalid message is INVALID_ARGUMENT and stores none of the messages',
     TOPIC_SCHEMA,
     async (world) => {
       await createSchema(world, 'AVRO', AVRO);
@@ -90,7 +90,7 @@ export const topicSchemas: readonly PubsubCase[] = [
     },
   ),
   make(
-    'The refusal says "Invalid data in message: Message failed schema validation."',
+    'An invalid message fails with "Invalid data in message: Message failed schema validation."',
     RECORDED_REFUSAL,
     async (world) => {
       await createSchema(world, 'AVRO', AVRO);
@@ -102,33 +102,41 @@ export const topicSchemas: readonly PubsubCase[] = [
       same(details, 'Invalid data in message: Message failed schema validation.');
     },
   ),
-  make('A message without data does not fit an Avro schema', TOPIC_SCHEMA, async (world) => {
+  make('A message without data fails validation against an Avro schema', TOPIC_SCHEMA, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     await topicWith(world, { encoding: 'JSON' });
     await refused(world.publish('orders', { attributes: { a: 'x' } }), 'INVALID_ARGUMENT', 'Publish');
   }),
-  make('A binary message of Protocol Buffers is judged', TOPIC_SCHEMA, async (world) => {
+  make('A binary message is validated against a Protocol Buffers schema', TOPIC_SCHEMA, async (world) => {
     await createSchema(world, 'PROTOCOL_BUFFER', PROTO3);
     await topicWith(world, { encoding: 'BINARY' });
     await accepted(world.publish('orders', '\x0a\x01x'), 'what fits');
     await refused(world.publish('orders', '{"a":"x"}'), 'INVALID_ARGUMENT', 'Publish');
   }),
-  make('Without a range every revision counts, the latest first', TOPIC_SCHEMA, async (world) => {
-    const [firstId, secondId] = await twoRevisions(world);
-    await topicWith(world, { encoding: 'JSON' });
-    await world.publish('orders', '{"a":"x"}');
-    same((await attributesOf(world))['googclient_schemarevisionid'], firstId, 'of the older form');
-    await world.publish('orders', '{"a":"x","b":1}');
-    same((await attributesOf(world))['googclient_schemarevisionid'], secondId, 'of the newer form');
-  }),
-  make('What fits a revision outside of the range is refused', TOPIC_SCHEMA, async (world) => {
-    const [firstId, secondId] = await twoRevisions(world);
-    await topicWith(world, { encoding: 'JSON', firstRevisionId: secondId, lastRevisionId: secondId });
-    await refused(world.publish('orders', '{"a":"x"}'), 'INVALID_ARGUMENT', 'Publish');
-    await update(world, { firstRevisionId: firstId }, 'schema_settings.first_revision_id');
-    await accepted(world.publish('orders', '{"a":"x"}'), 'what is in the range now');
-  }),
-  make('UpdateTopic gives a topic another schema, and takes it away', PROTO, async (world) => {
+  make(
+    'Without a revision range, a message is validated against every revision, newest first',
+    TOPIC_SCHEMA,
+    async (world) => {
+      const [firstId, secondId] = await twoRevisions(world);
+      await topicWith(world, { encoding: 'JSON' });
+      await world.publish('orders', '{"a":"x"}');
+      same((await attributesOf(world))['googclient_schemarevisionid'], firstId, 'of the older form');
+      await world.publish('orders', '{"a":"x","b":1}');
+      same((await attributesOf(world))['googclient_schemarevisionid'], secondId, 'of the newer form');
+    },
+  ),
+  make(
+    'Publish rejects a message that only matches a revision outside the range',
+    TOPIC_SCHEMA,
+    async (world) => {
+      const [firstId, secondId] = await twoRevisions(world);
+      await topicWith(world, { encoding: 'JSON', firstRevisionId: secondId, lastRevisionId: secondId });
+      await refused(world.publish('orders', '{"a":"x"}'), 'INVALID_ARGUMENT', 'Publish');
+      await update(world, { firstRevisionId: firstId }, 'schema_settings.first_revision_id');
+      await accepted(world.publish('orders', '{"a":"x"}'), 'what is in the range now');
+    },
+  ),
+  make("UpdateTopic adds and removes a topic's schema", PROTO, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     await world.create('orders', 'orders-sub');
     await update(world, { schema: schemaName(world), encoding: 'JSON' }, 'schema_settings');
@@ -138,7 +146,7 @@ export const topicSchemas: readonly PubsubCase[] = [
     await accepted(world.publish('orders', 'free'), 'Publish without a schema');
   }),
   make(
-    'After DeleteSchema a topic names its schema _deleted-schema_, and Publish fails',
+    "After DeleteSchema, the topic's schema is _deleted-schema_ and Publish fails",
     PROTO,
     async (world) => {
       await createSchema(world, 'AVRO', AVRO);

@@ -1,4 +1,4 @@
-/** Settings of topics that concern Google's clouds: kept and given back. */
+/** Cases for topic settings that refer to cloud services. The server stores and returns these settings. */
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import { PROTO } from '../sources.ts';
 import type { Fields, PubsubWorld } from '../world.ts';
@@ -51,7 +51,7 @@ const ingesting = (source: Fields): Fields => ({ ingestionDataSourceSettings: so
 const sourceOf = async (world: PubsubWorld, name: string): Promise<Fields> =>
   ((await get(world))['ingestionDataSourceSettings'] as Record<string, Fields>)[name] ?? {};
 
-/** The fields that were given, as the server shows them. */
+/** Asserts that the server returns the given fields of an ingestion source. */
 async function shows(world: PubsubWorld, name: string, given: Fields): Promise<void> {
   const seen = await sourceOf(world, name);
   same(Object.fromEntries(Object.keys(given).map((field) => [field, seen[field]])), given);
@@ -75,19 +75,19 @@ export const topicSettings: readonly PubsubCase[] = [
       wrong(`Ingestion from ${source} without ${field}`, ingesting({ [source]: { ...fields, [field]: '' } })),
     ),
   ),
-  make('A topic keeps what it is to ingest from Cloud Storage', PROTO, async (world) => {
+  make('A topic stores its ingestion settings for Cloud Storage', PROTO, async (world) => {
     const minimumObjectCreateTime = { seconds: '1700000000', nanos: 0 };
     const given = { bucket: 'bucket-of-mine', matchGlob: '**/*.txt', minimumObjectCreateTime };
     await accepted(create(world, ingesting({ cloudStorage: { ...given, avroFormat: {} } })), 'CreateTopic');
     await shows(world, 'cloudStorage', { ...given, avroFormat: {} });
   }),
-  make('Cloud Storage is read as text with line ends unless told otherwise', PROTO, async (world) => {
+  make('Cloud Storage ingestion defaults to newline-delimited text', PROTO, async (world) => {
     await create(world, ingesting({ cloudStorage: { bucket: 'bucket-of-mine' } }));
     const { textFormat } = await sourceOf(world, 'cloudStorage');
     same((textFormat as Fields | undefined)?.['delimiter'], '\n');
   }),
   make(
-    'A topic that cannot read its source says so in its state and in that of the source',
+    'If an ingestion source is unreadable, the topic and the source report an error state',
     PROTO,
     async (world) => {
       await create(world, ingesting({ awsKinesis: KINESIS }));
@@ -95,19 +95,19 @@ export const topicSettings: readonly PubsubCase[] = [
       same((await sourceOf(world, 'awsKinesis'))['state'], 'KINESIS_PERMISSION_DENIED');
     },
   ),
-  make('A topic that is to ingest takes what is published to it', PROTO, async (world) => {
+  make('A topic with an ingestion source accepts published messages', PROTO, async (world) => {
     await create(world, ingesting({ awsKinesis: KINESIS }));
     await world.create('orders', 'orders-sub');
     await world.publish('orders', 'a');
     same((await world.receive('orders-sub', 1)).length, 1);
   }),
-  make('Ingestion keeps its settings of platform logs', PROTO, async (world) => {
+  make('A topic stores the platform log settings of its ingestion', PROTO, async (world) => {
     const platformLogsSettings = { severity: 'WARNING' };
     await create(world, ingesting({ awsKinesis: KINESIS, platformLogsSettings }));
     const settings = (await get(world))['ingestionDataSourceSettings'] as Fields;
     same(settings['platformLogsSettings'], platformLogsSettings);
   }),
-  make('UpdateTopic changes what a topic is to ingest, and takes it away', PROTO, async (world) => {
+  make('UpdateTopic adds and removes an ingestion source', PROTO, async (world) => {
     await create(world, {});
     await update(world, ingesting({ awsKinesis: KINESIS }), 'ingestion_data_source_settings');
     await shows(world, 'awsKinesis', KINESIS);
@@ -117,29 +117,32 @@ export const topicSettings: readonly PubsubCase[] = [
   }),
   wrong('Ingestion without a source', ingesting({})),
   wrong('Ingestion from a bucket without a name', ingesting({ cloudStorage: { textFormat: {} } })),
-  wrong('Ingestion from a bucket with a prefix', ingesting({ cloudStorage: { bucket: 'gs://mine' } })),
   wrong(
-    'A delimiter of two characters',
+    'Ingestion from a bucket name with a gs:// prefix',
+    ingesting({ cloudStorage: { bucket: 'gs://mine' } }),
+  ),
+  wrong(
+    'An ingestion delimiter of two characters',
     ingesting({ cloudStorage: { bucket: 'mine', textFormat: { delimiter: 'ab' } } }),
   ),
-  make('A topic keeps where its messages may be stored', PROTO, async (world) => {
+  make('A topic stores its message storage policy', PROTO, async (world) => {
     const messageStoragePolicy = { allowedPersistenceRegions: ['europe-west1'], enforceInTransit: true };
     await accepted(create(world, { messageStoragePolicy }), 'CreateTopic');
     same((await get(world))['messageStoragePolicy'], messageStoragePolicy);
   }),
-  make('UpdateTopic changes where messages may be stored', PROTO, async (world) => {
+  make('UpdateTopic changes the message storage policy', PROTO, async (world) => {
     await create(world, {});
     const messageStoragePolicy = { allowedPersistenceRegions: ['us-east1'], enforceInTransit: false };
     await accepted(update(world, { messageStoragePolicy }, 'message_storage_policy'), 'UpdateTopic');
     same((await get(world))['messageStoragePolicy'], messageStoragePolicy);
   }),
   wrong('A storage policy without regions', { messageStoragePolicy: { allowedPersistenceRegions: [] } }),
-  wrong('A storage policy with what is no region', {
+  wrong('A storage policy with an invalid region', {
     messageStoragePolicy: { allowedPersistenceRegions: ['nowhere'] },
   }),
-  make('A topic keeps the name of its key', PROTO, async (world) => {
+  make('A topic stores its KMS key name', PROTO, async (world) => {
     await accepted(create(world, { kmsKeyName: KEY }), 'CreateTopic');
     same((await get(world))['kmsKeyName'], KEY);
   }),
-  wrong('The name of a key in another form', { kmsKeyName: 'my-key' }),
+  wrong('A malformed KMS key name', { kmsKeyName: 'my-key' }),
 ];

@@ -10,13 +10,13 @@ const update = (world: PubsubWorld, fields: Fields, ...paths: readonly string[])
   world.call('UpdateTopic', { topic: { name: world.topic('orders'), ...fields }, updateMask: { paths } });
 
 export const topics: readonly PubsubCase[] = [
-  make('CreateTopic answers the topic, in the state ACTIVE', PROTO, async (world) => {
+  make('CreateTopic creates a topic in the state ACTIVE', PROTO, async (world) => {
     const [topic] = await world.pubsub.createTopic('orders');
     same(topic.name, world.topic('orders'));
     const { name, state } = await world.call('GetTopic', { topic: world.topic('orders') });
     same([name, state], [world.topic('orders'), 'ACTIVE']);
   }),
-  make('CreateTopic keeps labels and retention, and GetTopic shows them', PROTO, async (world) => {
+  make('CreateTopic stores labels and retention, and GetTopic returns them', PROTO, async (world) => {
     const wanted = { labels: { team: 'blue' }, messageRetentionDuration: HOUR };
     await world.call('CreateTopic', { name: world.topic('orders'), ...wanted });
     const { labels, messageRetentionDuration } = await world.call('GetTopic', {
@@ -43,7 +43,7 @@ export const topics: readonly PubsubCase[] = [
     const { messageRetentionDuration } = await world.call('GetTopic', { topic: world.topic('orders') });
     same(messageRetentionDuration, HOUR);
   }),
-  make('UpdateTopic leaves alone what is not in the mask', PROTO, async (world) => {
+  make('UpdateTopic does not change fields that are not in the mask', PROTO, async (world) => {
     await world.call('CreateTopic', { name: world.topic('orders'), labels: { team: 'blue' } });
     const changed = { labels: { team: 'red' }, messageRetentionDuration: HOUR };
     await update(world, changed, 'message_retention_duration');
@@ -54,7 +54,7 @@ export const topics: readonly PubsubCase[] = [
     await world.pubsub.createTopic('orders');
     await refused(update(world, { messageRetentionDuration: HOUR }), 'INVALID_ARGUMENT', 'an empty mask');
   }),
-  make('UpdateTopic of a field that no topic has is INVALID_ARGUMENT', PROTO, async (world) => {
+  make('UpdateTopic of an unknown field is INVALID_ARGUMENT', PROTO, async (world) => {
     await world.pubsub.createTopic('orders');
     await refused(update(world, {}, 'colour'), 'INVALID_ARGUMENT', 'the mask colour');
   }),
@@ -77,7 +77,7 @@ export const topics: readonly PubsubCase[] = [
   make('DeleteTopic of a topic that does not exist is NOT_FOUND', PROTO, (world) =>
     refused(world.pubsub.topic('missing').delete(), 'NOT_FOUND', 'DeleteTopic'),
   ),
-  make('After DeleteTopic a subscription names its topic _deleted-topic_', PROTO, async (world) => {
+  make("After DeleteTopic, a subscription's topic is _deleted-topic_", PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     await world.pubsub.topic('orders').delete();
     const { topic } = await world.call('GetSubscription', { subscription: world.subscription('orders-sub') });
@@ -90,7 +90,7 @@ export const topics: readonly PubsubCase[] = [
     const got = await world.receive('orders-sub', 1);
     same(got.length, 1, 'the message is gone');
   }),
-  make('A topic created anew has none of the old subscriptions', PROTO, async (world) => {
+  make("A recreated topic has none of the deleted topic's subscriptions", PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     await world.pubsub.topic('orders').delete();
     await world.pubsub.createTopic('orders');
@@ -107,7 +107,7 @@ export const topics: readonly PubsubCase[] = [
     await topic.delete();
     await refused(world.publish('orders', 'a'), 'NOT_FOUND', 'Publish');
   }),
-  make('Topics of one name in two projects are two topics', PROTO, async (world) => {
+  make('Topics with the same ID in different projects are independent', PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     const other = `projects/${world.project}-other/topics/orders`;
     await accepted(world.call('CreateTopic', { name: other }), 'the topic of the other project');

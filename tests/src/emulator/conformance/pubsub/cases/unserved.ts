@@ -1,6 +1,6 @@
 /**
- * What the service does and a local server may leave out. The embedded one refuses each with UNIMPLEMENTED, which tells
- * the user; what must not be is an option that is taken and then ignored.
+ * Cases for service features that a local server may omit. The embedded server rejects each with UNIMPLEMENTED. It must
+ * never accept an option and then ignore it.
  */
 import assert from 'node:assert/strict';
 import { refused, refusedHere, type PubsubCase, same } from '../expect.ts';
@@ -41,7 +41,7 @@ async function shouts(world: PubsubWorld): Promise<void> {
   same((await world.receive('orders-sub', 1)).map(text), ['A'], 'the transform was not carried out');
 }
 
-/** Where there is nothing to write to or read from, the service does not take it either. */
+/** Asserts that the attempt fails. The real service also rejects a source or destination that does not exist. */
 const failing = async (attempt: Promise<unknown>): Promise<void> =>
   attempt.then(
     () => assert.fail('it is answered OK, although what it names does not exist'),
@@ -59,7 +59,7 @@ const exports: readonly (readonly [field: string, config: (world: PubsubWorld) =
 
 export const unserved: readonly PubsubCase[] = [
   refusedHere(
-    'A transform of a topic is carried out: this server refuses it',
+    "A topic's message transform is applied (the embedded server rejects it)",
     PROTO,
     withTopic(transform),
     async (world) => {
@@ -69,7 +69,7 @@ export const unserved: readonly PubsubCase[] = [
     },
   ),
   refusedHere(
-    'A transform of a subscription is carried out: this server refuses it',
+    "A subscription's message transform is applied (the embedded server rejects it)",
     PROTO,
     withSubscription(() => transform),
     async (world) => {
