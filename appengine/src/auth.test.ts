@@ -31,17 +31,17 @@ async function verdict(headers: Record<string, string>, callers = elsewhere, sou
 }
 const withToken = (value: string) => ({ authorization: `Bearer ${value}` });
 
-test('B40: a token of the account, for the audience, from either spelling of the issuer, is taken', async () => {
+test('B40: accepts a token with the configured account and audience, from either Google issuer string', async () => {
   assert.equal(await verdict(withToken(token())), 200);
   assert.equal(await verdict(withToken(token({ iss: 'accounts.google.com' }))), 200);
 });
 
-test('B40: accepts a token that expired on its way', async () => {
+test('B40: accepts a token that expired one second ago', async () => {
   const now = Math.floor(Date.now() / 1_000);
   assert.equal(await verdict(withToken(token({ iat: now - 3_601, exp: now - 1 }))), 200);
 });
 
-test('B40: no proof is 401, whatever headers of a queue are beside it', async () => {
+test('B40: returns 401 without a well-formed bearer token, even if queue headers are present', async () => {
   assert.equal(await verdict({}), 401);
   assert.equal(await verdict({ 'x-cloudtasks-queuename': 'delay' }), 401);
   assert.equal(await verdict({ 'x-appengine-queuename': 'delay' }), 401);
@@ -51,7 +51,7 @@ test('B40: no proof is 401, whatever headers of a queue are beside it', async ()
   assert.equal(await verdict(withToken('nothing')), 401);
 });
 
-test('B40: a token that does not hold is 401', async () => {
+test('B40: returns 401 for a token with a wrong audience, issuer, lifetime or signature', async () => {
   const now = Math.floor(Date.now() / 1_000);
   const bad: Record<string, string> = {
     'another audience': token({ aud: 'https://other.example' }),
@@ -77,7 +77,7 @@ test('B40: a token that does not hold is 401', async () => {
   for (const [name, value] of Object.entries(bad)) assert.equal(await verdict(withToken(value)), 401, name);
 });
 
-test('B40: a good token of another account is 403', async () => {
+test('B40: returns 403 for a valid token whose email is not the verified, configured account', async () => {
   assert.equal(await verdict(withToken(token({ email: 'other@p.iam.gserviceaccount.com' }))), 403);
   assert.equal(await verdict(withToken(token({ email: undefined }))), 403);
   assert.equal(await verdict(withToken(token({ email: ACCOUNT.toUpperCase() }))), 403);
@@ -86,7 +86,7 @@ test('B40: a good token of another account is 403', async () => {
   assert.equal(await verdict(withToken(token({ email_verified: 'true' }))), 403);
 });
 
-test("B40: on App Engine the queue's header is the proof, and X-CloudTasks-* is not", async () => {
+test('B40: on App Engine, accepts X-AppEngine-QueueName but not X-CloudTasks-QueueName', async () => {
   const appEngine: Callers = { appEngine: { queues: ['delay-queue', 'draining'] } };
   assert.equal(await verdict({ 'x-appengine-queuename': 'delay-queue' }, appEngine), 200);
   assert.equal(await verdict({ 'x-appengine-queuename': 'draining' }, appEngine), 200);
@@ -96,7 +96,7 @@ test("B40: on App Engine the queue's header is the proof, and X-CloudTasks-* is 
   assert.equal(await verdict({}, appEngine), 403);
 });
 
-test('another queue of the application is refused, and the verdict says that the proof was refused', async () => {
+test('on App Engine, returns 403 with a reason for a queue that is not configured', async () => {
   const appEngine: Callers = { appEngine: { queues: ['delay-queue'] } };
   const answer = await authentication(appEngine, keys)({ 'x-appengine-queuename': 'mails' });
   assert.deepEqual(answer, {
@@ -107,19 +107,19 @@ test('another queue of the application is refused, and the verdict says that the
   });
 });
 
-test('on App Engine a token is taken too, where one is configured', async () => {
+test('on App Engine, also accepts a token if OIDC is configured', async () => {
   const both: Callers = { ...elsewhere, appEngine: { queues: ['delay-queue'] } };
   assert.equal(await verdict(withToken(token()), both), 200);
   assert.equal(await verdict({ 'x-appengine-queuename': 'delay-queue' }, both), 200);
   assert.equal(await verdict({}, both), 401);
 });
 
-test('keys that cannot be read are 503, so that the queue tries again', async () => {
+test('returns 503 if the signing keys cannot be fetched, so that the queue retries', async () => {
   const down: KeyReader = () => Promise.reject(new Error('down'));
   assert.equal(await verdict(withToken(token()), elsewhere, down), 503);
 });
 
-test('no reason holds the token', async () => {
+test('a rejection reason does not contain the token', async () => {
   const value = token({ aud: 'https://other.example' });
   const answer = await authentication(elsewhere, keys)(withToken(value));
   assert.ok(!JSON.stringify(answer).includes(value.slice(0, 20)));

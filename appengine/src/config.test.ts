@@ -17,7 +17,7 @@ const elsewhere = {
   OIDC_SERVICE_ACCOUNT: 'caller@p-1.iam.gserviceaccount.com',
 };
 
-test('on App Engine: full names from short ones, its own service as target, its headers as proof', () => {
+test("on App Engine, readConfig expands short names and targets the republisher's own service", () => {
   assert.deepEqual(readConfig({ ...onAppEngine, PORT: '8081', GAE_MEMORY_MB: '384' }), {
     project: 'p-1',
     port: 8081,
@@ -28,19 +28,19 @@ test('on App Engine: full names from short ones, its own service as target, its 
     callers: { appEngine: { queues: ['delay-queue'] } },
     firestore: { database: '(default)', collectionPrefix: 'pubsub-guarantees' },
     emulators: {},
-    // (384 MB - 160 MiB) / 5
+    // The expected limit is (384 MB - 160 MiB) / 5.
     maxBytesInFlight: 43_245_568,
   });
 });
 
-test('queues that drain may still call, and are sent nothing', () => {
+test('DRAINING_QUEUES are accepted as callers but receive no new tasks', () => {
   const drains = { ...onAppEngine, DRAINING_QUEUES: 'old,projects/p-1/locations/us-central1/queues/older' };
   const { callers, queues } = readConfig(drains);
   assert.deepEqual(callers.appEngine, { queues: ['delay-queue', 'old', 'older'] });
   assert.deepEqual(queues, ['projects/p-1/locations/us-central1/queues/delay-queue']);
 });
 
-test('elsewhere: a token of one account is needed, and the next task carries one', () => {
+test('outside App Engine, the OIDC variables configure both accepted callers and new tasks', () => {
   const { callers, target, port } = readConfig(elsewhere);
   const oidc = {
     audience: 'https://republisher.example',
@@ -58,7 +58,7 @@ test('elsewhere: a token of one account is needed, and the next task carries one
   });
 });
 
-test('several audiences and accounts are accepted, and new tasks are made with the first', () => {
+test('accepts several audiences and accounts, and creates tasks with the first of each', () => {
   const { callers, target } = readConfig({
     ...elsewhere,
     OIDC_AUDIENCE: 'https://new.example, https://republisher.example',
@@ -75,7 +75,7 @@ test('several audiences and accounts are accepted, and new tasks are made with t
   });
 });
 
-test('several queues: full names from short ones', () => {
+test('expands the queue IDs in DELAY_QUEUES to full names', () => {
   const { queues } = readConfig({
     ...onAppEngine,
     DELAY_QUEUE: '',
@@ -87,7 +87,7 @@ test('several queues: full names from short ones', () => {
   ]);
 });
 
-test('on Cloud Run the headers of App Engine prove nothing, whatever else is set', () => {
+test('on Cloud Run, App Engine headers are not trusted even if GAE_ENV is set', () => {
   const { callers } = readConfig({ ...elsewhere, GAE_ENV: 'standard', K_SERVICE: 'republisher' });
   assert.equal(callers.appEngine, false);
   const alone = { ...onAppEngine, K_SERVICE: 'republisher' };
@@ -97,16 +97,16 @@ test('on Cloud Run the headers of App Engine prove nothing, whatever else is set
   );
 });
 
-test('a local Cloud Tasks server binds the republisher to the loopback interface', () => {
+test('CLOUD_TASKS_EMULATOR_HOST binds the republisher to the loopback interface', () => {
   const { host, emulators } = readConfig({ ...onAppEngine, CLOUD_TASKS_EMULATOR_HOST: '127.0.0.1:8123' });
   assert.deepEqual({ host, emulators }, { host: '127.0.0.1', emulators: { tasks: '127.0.0.1:8123' } });
 });
 
-test('a limit of attempts is taken where the queue has one', () => {
+test('QUEUE_MAX_ATTEMPTS sets maxAttempts', () => {
   assert.equal(readConfig({ ...onAppEngine, QUEUE_MAX_ATTEMPTS: '100' }).maxAttempts, 100);
 });
 
-test('an instance on App Engine or Cloud Run is not led to an emulator', () => {
+test('rejects PUBSUB_EMULATOR_HOST on a deployed App Engine or Cloud Run instance', () => {
   const emulator = { PUBSUB_EMULATOR_HOST: '127.0.0.1:8085' };
   for (const [variable, environment] of [
     ['GAE_INSTANCE', { ...onAppEngine, GAE_INSTANCE: 'i-1' }],
@@ -234,7 +234,7 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
 ];
 
 for (const [name, environment, text] of refused) {
-  test(`refuses to start: ${name}`, () => {
+  test(`readConfig throws a one-line ConfigError: ${name}`, () => {
     assert.throws(
       () => readConfig(environment),
       (error) => error instanceof ConfigError && text.test(error.message) && !error.message.includes('\n'),

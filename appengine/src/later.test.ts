@@ -15,7 +15,9 @@ const QUEUES = ['delay-queue', 'delay-queue-2', 'delay-queue-3'].map((id) => `${
 const TOPIC = 'projects/demo-project/topics/out';
 const DAY_MS = 86_400_000;
 
-/** The delay stage, a local Cloud Tasks server, and the republisher behind real sockets, all on one virtual clock. */
+/**
+ * Starts the delay middleware, a local Cloud Tasks server and the republisher, with real sockets and one virtual clock.
+ */
 async function later(t: TestContext, queues = QUEUES.slice(0, 1)) {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const clock = virtualClock();
@@ -24,7 +26,7 @@ async function later(t: TestContext, queues = QUEUES.slice(0, 1)) {
   const tasks = await startCloudTasks({ clock, appEngine: () => url });
   const client = cloudTasksClient({ projectId: 'demo-project', emulatorHost: tasks.address });
   for (const name of queues) await client.createQueue({ parent: LOCATION, queue: { name } });
-  // Their time limits run on real time, because the calls do.
+  // The call timeouts use real time, because the calls go over real sockets.
   const queueOf = (queue: string) =>
     cloudTasksQueue(client, { queue, target: { appEngine: {} }, callTimeout: '5s' });
   const queue = severalQueues(queues.map((name) => ({ name, queue: queueOf(name) })));
@@ -83,7 +85,7 @@ test('B25, B29: a delayed message arrives after its delay, byte for byte, with i
   ]);
 });
 
-test('B22: 90 days go in hops that the server takes, and arrive once, when they are due', async (t) => {
+test('B22: a 90-day delay is split into hops, and the message is published once when due', async (t) => {
   const { clock, publisher, tasks, deliver } = await later(t);
   assert.deepEqual(await deliver({ delay: String(90 * 86_400) }), ack('scheduled'));
   for (let hop = 1; hop <= 3; hop += 1) {
@@ -99,7 +101,7 @@ test('B22: 90 days go in hops that the server takes, and arrive once, when they 
   assert.equal(tasks.stats().pending, 0);
 });
 
-test('B21: the reply to the queue is lost: the task comes again and has the same dedupId', async (t) => {
+test('B21: after a lost publish response, the retried task publishes with the same dedupId', async (t) => {
   const { clock, publisher, tasks, deliver } = await later(t);
   publisher.failOn(1, 'reply lost');
   await deliver({ delay: '1' });
@@ -114,7 +116,7 @@ test('B21: the reply to the queue is lost: the task comes again and has the same
   );
 });
 
-test('B24: 750,000 bytes arrive whole where the cap allows them', async (t) => {
+test('B24: a 750,000-byte message arrives intact if maxTaskBytes allows it', async (t) => {
   const { clock, publisher, tasks, deliver } = await later(t);
   const data = Buffer.alloc(750_000, 0xfe);
   assert.deepEqual(await deliver({ delay: '60' }, { data }), ack('scheduled'));
@@ -123,7 +125,7 @@ test('B24: 750,000 bytes arrive whole where the cap allows them', async (t) => {
   assert.ok(data.equals(publisher.published[0]!.data));
 });
 
-test('several queues: each message, delivered twice, has one task, hops go their own ways, and each arrives once', async (t) => {
+test('with several queues, a message that is delivered twice gets one task and is published once', async (t) => {
   const { clock, publisher, tasks, client, deliver } = await later(t, QUEUES);
   const ids = Array.from({ length: 12 }, (_, n) => String(n));
   for (const id of [...ids, ...ids]) {

@@ -51,13 +51,13 @@ const portOf = ({ text }: Process): Promise<number> =>
     return port === undefined ? undefined : Number(port);
   });
 
-test('a variable that is wrong ends it with 1 and one line that names it', async (t) => {
+test('the republisher exits with code 1 and names an invalid environment variable', async (t) => {
   const started = run(t, { ALLOWED_TOPICS: '' });
   assert.equal(await started.ended, 1);
   assert.match(started.text.err, /^cannot start: ALLOWED_TOPICS is not set\. Expected: [^\n]+\n$/);
 });
 
-test('a port that is taken ends it with 1 and one line that names it', async (t) => {
+test('the republisher exits with code 1 and names the port if it is in use', async (t) => {
   const other = createServer().listen(0, '127.0.0.1');
   await once(other, 'listening');
   t.after(() => other.close());
@@ -67,7 +67,7 @@ test('a port that is taken ends it with 1 and one line that names it', async (t)
   assert.match(started.text.err, new RegExp(`^cannot start: Cannot listen on port ${port}: [^\\n]+\\n$`));
 });
 
-test('it answers its health page, refuses strangers, and ends with 0 on SIGTERM', async (t) => {
+test('the republisher serves /healthz, rejects unauthenticated tasks and exits with 0 on SIGTERM', async (t) => {
   const started = run(t);
   const base = `http://127.0.0.1:${await portOf(started)}`;
   assert.equal((await fetch(`${base}/healthz`)).status, 200);
@@ -78,7 +78,7 @@ test('it answers its health page, refuses strangers, and ends with 0 on SIGTERM'
   assert.equal(started.text.err, '');
 });
 
-test('B40: off App Engine the header of App Engine is no proof', async (t) => {
+test('B40: outside App Engine, X-AppEngine-QueueName does not authenticate a request', async (t) => {
   const started = run(t, {
     GAE_ENV: '',
     ALLOW_UNAUTH: '1',
@@ -92,7 +92,7 @@ test('B40: off App Engine the header of App Engine is no proof', async (t) => {
   assert.equal(await started.ended, 0);
 });
 
-test('a delayed message goes through queue and process to its topic, an unreadable task to the dead letters', async (t) => {
+test('the republisher process publishes a delayed message and dead-letters an unreadable task', async (t) => {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const clock = systemClock();
   let url = '';
@@ -102,7 +102,7 @@ test('a delayed message goes through queue and process to its topic, an unreadab
   const pubsub = new PubSub({ projectId: 'demo-project', apiEndpoint: broker.address });
   const subscriptions: Subscription[] = [];
   t.after(async () => {
-    // First: a client whose server has gone looks for it for a long time.
+    // Close the clients first, because they keep reconnecting for a long time after their server stops.
     await Promise.all(subscriptions.map((subscription) => subscription.close()));
     await client.close();
     await pubsub.close();

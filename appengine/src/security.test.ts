@@ -20,7 +20,7 @@ const COMMON = {
   DELAY_QUEUE: 'delay-queue',
   TASKS_LOCATION: 'us-central1',
 };
-/** As Cloud Run starts it, with a variable that was copied from App Engine. */
+/** A Cloud Run environment in which GAE_ENV was copied from App Engine. */
 const CLOUD_RUN = {
   ...COMMON,
   K_SERVICE: 'republisher',
@@ -54,7 +54,7 @@ const HOUR_MS = 3_600_000;
 const closing: (() => Promise<void>)[] = [];
 after(() => Promise.all(closing.map((close) => close())));
 
-/** The republisher as its environment says, over real HTTP; its keys, clock, queue and broker are the test's. */
+/** Starts a republisher over real HTTP, configured by `environment`, with fake keys, clock, queue and publisher. */
 async function republisher(
   environment: Record<string, string>,
   keys: KeyReader = async () => ({ certificates: { k1: pem(google) }, maxAgeMs: HOUR_MS }),
@@ -86,7 +86,7 @@ async function republisher(
     { port: 0, host: '127.0.0.1' },
   );
   closing.push(close);
-  /** A real task's body: what the delay stage makes for `topic`. */
+  /** Returns the task body that the delay middleware creates for `topic`. */
   const bodyFor = async (topic: string): Promise<Uint8Array> => {
     const handler = compose(async () => ack(), [delay(queue, { clock, topic })]);
     const context = { consumer: 'c', source: 's', log: silent } as unknown as Context;
@@ -152,22 +152,22 @@ const REFUSED: readonly (readonly [what: string, status: 401 | 403, headers: Rec
   ['no key ID', 401, bearer(token({}, { kid: undefined }))],
 ];
 
-test('security: on Cloud Run each forged or wrong proof is refused over HTTP, and nothing is published', async (t) => {
+test('security: on Cloud Run, forged or invalid credentials are rejected and nothing is published', async (t) => {
   const { post, published, lines } = await republisher(CLOUD_RUN);
   for (const [what, status, headers] of REFUSED) {
-    await t.test(`${what}: ${status}`, async () => {
+    await t.test(`returns ${status} for ${what}`, async () => {
       assert.equal(await post(headers), status);
       assert.deepEqual(published, []);
     });
   }
-  // These two are good: the republisher does publish, so the refusals above are due to their tokens.
+  // Valid tokens are accepted, which shows that the rejections above were caused by the credentials.
   assert.equal(await post(bearer(token())), 204);
   assert.equal(await post(bearer(token({ iss: 'accounts.google.com' }))), 204);
   assert.equal(published.length, 2);
   assert.doesNotMatch(lines.join('\n'), /SECRET|PAYLOAD|eyJ|PUBLIC KEY/);
 });
 
-test('a proof that is refused is an event of the log, a request without one is not, because any caller can send it', async () => {
+test('logs caller_refused for a rejected token, but not for a request without a token', async () => {
   const { post, lines } = await republisher(CLOUD_RUN);
   for (const [what, , headers] of REFUSED) {
     await post(headers);
@@ -179,7 +179,7 @@ test('a proof that is refused is an event of the log, a request without one is n
   assert.match(onAppEngine.lines.join('\n'), /^Rejected a caller that failed authentication\.\{"status":403/);
 });
 
-test('security: on App Engine the platform’s header counts, and neither X-CloudTasks-* nor a token that was not asked for', async () => {
+test("security: on App Engine without OIDC, only the platform's queue header authenticates", async () => {
   const { post, published } = await republisher(APP_ENGINE);
   for (const headers of [{}, HEADERS, bearer(token()), { 'X-AppEngine-QueueName': '' }]) {
     assert.equal(await post(headers), 403, JSON.stringify(headers));
@@ -189,7 +189,7 @@ test('security: on App Engine the platform’s header counts, and neither X-Clou
   assert.equal(published.length, 1);
 });
 
-test('security: a topic that is not on the list is 403 for a good caller too, and nothing is published anywhere', async () => {
+test('security: returns 403 for a topic outside ALLOWED_TOPICS, even to an authenticated caller', async () => {
   for (const [environment, proof] of [
     [CLOUD_RUN, bearer(token())],
     [APP_ENGINE, GAE_HEADERS],
@@ -204,7 +204,7 @@ test('security: a topic that is not on the list is 403 for a good caller too, an
   }
 });
 
-test('a key that Google rotates while the process runs is read when its first token comes', async () => {
+test('fetches a rotated Google key when the first token signed with it arrives', async () => {
   let served: Record<string, string> = { k1: pem(google) };
   let reads = 0;
   let time = 0;
@@ -227,7 +227,7 @@ test('a key that Google rotates while the process runs is read when its first to
   assert.equal(published.length, 5);
 });
 
-test('tokens of unknown keys cannot make it read the keys more than once a minute', async () => {
+test('tokens with unknown key IDs trigger at most one key fetch per minute', async () => {
   let time = 0;
   let reads = 0;
   const keys: KeyReader = async () => {
@@ -243,7 +243,7 @@ test('tokens of unknown keys cannot make it read the keys more than once a minut
   assert.equal(reads, 2);
 });
 
-test('while an audience or an account is changed, tasks of before and after are both taken', async () => {
+test('accepts tokens for both the old and the new audience and account during a migration', async () => {
   const { post, published } = await republisher({
     ...CLOUD_RUN,
     OIDC_AUDIENCE: `https://new.example,${AUDIENCE}`,

@@ -66,7 +66,7 @@ function call(
   });
 }
 
-test('a task is handed on with its bytes and what its headers say, and answered without a body', async () => {
+test("passes the task's body, ETA and retry count to the handler and responds without a body", async () => {
   const { running, received } = await server();
   const body = Buffer.from([0x00, 0xff, 0xfe, 0x80, 0xc3, 0x28]);
   const headers = { ...QUEUE, 'X-AppEngine-TaskETA': '1900000000.123456', 'X-AppEngine-TaskRetryCount': '3' };
@@ -75,24 +75,24 @@ test('a task is handed on with its bytes and what its headers say, and answered 
   assert.deepEqual(received, [{ body, etaMs: 1_900_000_000_123, retryCount: 3 }]);
 });
 
-test('B24: a body of a full task arrives whole', async () => {
+test('B24: a 1 MiB task body reaches the handler intact', async () => {
   const { running, received } = await server();
   const body = Buffer.alloc(1_048_576, 0xfe);
   assert.equal((await call(running, { body })).status, 204);
   assert.ok(Buffer.from(received[0]!.body).equals(body));
 });
 
-test('a body larger than any task is answered 413 and nothing is handed on', async () => {
+test('rejects a body over 8 MiB with 413 without calling the handler', async () => {
   const { running, received } = await server();
   const answer = await call(running, { body: Buffer.alloc(8 * 1_048_576 + 1) }).catch(
     (error: unknown) => error,
   );
-  // The server stops reading, so the caller may see the broken connection before the answer.
+  // The server stops reading, so the client may see a broken connection before the response.
   if (!(answer instanceof Error)) assert.equal((answer as Answer).status, 413);
   assert.equal(received.length, 0);
 });
 
-test('a body of unknown length is bounded too', async () => {
+test('rejects a chunked body over 8 MiB without calling the handler', async () => {
   const { running, received } = await server();
   const socket = connect(running.port, '127.0.0.1');
   socket.on('error', () => {});
@@ -114,7 +114,7 @@ test('a body of unknown length is bounded too', async () => {
   assert.equal(received.length, 0);
 });
 
-test('B40: a caller without proof is refused and nothing is handed on', async () => {
+test('B40: rejects an unauthenticated request without calling the handler', async () => {
   const { running, received, lines } = await server();
   assert.equal((await call(running, { headers: {} })).status, 403);
   assert.equal((await call(running, { headers: { 'X-CloudTasks-QueueName': 'delay' } })).status, 403);
@@ -124,7 +124,7 @@ test('B40: a caller without proof is refused and nothing is handed on', async ()
   assert.doesNotMatch(lines.join('\n'), /SECRET/);
 });
 
-test('health and warm-up pages answer 200, other paths 404, other methods 405', async () => {
+test('returns 200 for health and warm-up routes, 404 for other paths and 405 for other methods', async () => {
   const { running, received } = await server();
   for (const path of ['/health', '/healthz', '/_ah/warmup', '/_ah/start', '/healthz?probe=1']) {
     assert.equal((await call(running, { method: 'GET', path, headers: {} })).status, 200, path);
@@ -137,7 +137,7 @@ test('health and warm-up pages answer 200, other paths 404, other methods 405', 
   assert.equal(received.length, 0);
 });
 
-test('each answer of the core is the status, and a failure of the core is 409', async () => {
+test("responds with the handler's status, or with 409 if the handler throws", async () => {
   for (const status of [200, 204, 409, 503] as const) {
     const { running } = await server(async () => ({ status }));
     assert.equal((await call(running)).status, status);
@@ -146,7 +146,7 @@ test('each answer of the core is the status, and a failure of the core is 409', 
   assert.equal((await call(running)).status, 409);
 });
 
-test('a port that is taken is an error that names it', async () => {
+test('startServer rejects with an error that names the port if it is in use', async () => {
   const { running } = await server();
   const ports = {
     authenticate: authentication({ appEngine: { queues: ['delay-queue'] } }, async () => ({
@@ -161,7 +161,7 @@ test('a port that is taken is an error that names it', async () => {
   );
 });
 
-test('closing waits for what is in flight, and not for connections that are kept alive', async () => {
+test('close waits for running requests but not for idle keep-alive connections', async () => {
   const arrived = Promise.withResolvers<void>();
   const finish = Promise.withResolvers<TaskAnswer>();
   const { running } = await server(() => {

@@ -1,7 +1,9 @@
 /**
- * `npm run bench -- --list` names the benchmarks, `npm run bench -- NAME` runs one, and `--size 0.1` behind it a tenth of
- * one that has sizes. Both sides of every ratio run in the same call, in turn, because machines are noisy; the last line
- * is one JSON object with the figures.
+ * Runs a benchmark. `npm run bench -- --list` lists them, and `npm run bench -- NAME` runs one. Some accept `--size
+ * 0.1` after the name to run a tenth of the workload.
+ *
+ * Both sides of every ratio alternate in the same run, because machines are noisy. The last output line is a JSON
+ * object with the results.
  */
 import { coldStart } from './cold-start/cold-start.ts';
 import { deskFlood } from './desk/flood.ts';
@@ -31,7 +33,7 @@ import { upgradeBench } from './upgrade/upgrade.ts';
 
 type Benchmark = Readonly<{
   what: string;
-  /** `size` is given to those that have sizes: 1 is the whole. */
+  /** `size` scales the workload if `hasSizes` is set. 1 is the full workload. */
   run(print: (line: string) => void, size: number): Promise<object>;
   hasSizes?: boolean;
 }>;
@@ -175,7 +177,7 @@ if (name === '--list' && rest.length === 0) {
   console.log(JSON.stringify(figures));
 }
 
-/** Undefined: what stands behind the name is none. */
+/** Returns undefined if the arguments after the benchmark name are invalid. */
 function sizeOf({ hasSizes = false }: Benchmark, rest: readonly string[]): number | undefined {
   if (rest.length === 0) return 1;
   const [flag, value = '', ...more] = rest;

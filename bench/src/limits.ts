@@ -1,4 +1,4 @@
-/** The figures that have a limit: each is a line that says whether it is met. */
+/** Checks benchmark results against their targets, and prints whether each target is met. */
 
 export type Limits = Readonly<{
   atMost(what: string, value: number, limit: number): void;

@@ -1,16 +1,16 @@
 /**
- * What is started: each packaged function as its environment configures it, the clients that this configuration needs,
- * and the first request, which goes all the way: claimed or numbered, and published, or made a task.
+ * The cold-start cases. Each defines a packaged function's environment, the client libraries that it needs, and a first
+ * request that is processed fully, up to a publish or a task creation.
  */
 import { ack, compose, type Context, silent, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
 
 export type Case = Readonly<{
   name: string;
-  /** Undefined: the republisher. */
+  /** The function's entry point, or undefined for the republisher. */
   target?: string;
   env: Readonly<Record<string, string>>;
-  /** What a program that does nothing else would import as well. */
+  /** The client libraries that the baseline program also imports. */
   clients: readonly string[];
   attributes?: Readonly<Record<string, string>>;
 }>;
@@ -23,7 +23,7 @@ export const LOCATION = 'projects/demo-project/locations/us-central1';
 export const QUEUE = `${LOCATION}/queues/delay-queue`;
 export const TOPICS = ['incoming', 'out', 'dead-letters'];
 
-/** `redisPort` undefined: without the case that needs it. */
+/** Omits the Redis case if `redisPort` is undefined. */
 export function cases(redisPort: number | undefined): readonly Case[] {
   const later = { DELAY_QUEUE: QUEUE, REPUBLISHER_SERVICE: 'republisher' };
   return [
@@ -61,7 +61,7 @@ export function cases(redisPort: number | undefined): readonly Case[] {
   ];
 }
 
-/** A message of its own each time: a key or an ID that was seen before would be another path. */
+/** Builds a unique push request, because a repeated key or ID would take a different code path. */
 export function pushBody({ attributes = {} }: Case, unique: string): Buffer {
   const own = Object.entries(attributes).map(([key, value]) => [key, value === 'KEY' ? unique : value]);
   const message = {
@@ -75,7 +75,7 @@ export function pushBody({ attributes = {} }: Case, unique: string): Buffer {
   );
 }
 
-/** The body of a task that is due, made as the function makes it. */
+/** Uses the delay middleware to build the body of a task that is already due. */
 export async function taskBody(unique: string): Promise<Buffer> {
   let body: Uint8Array = Buffer.alloc(0);
   const queue = {

@@ -1,9 +1,10 @@
 /**
- * Process start to first answered push: each packaged function, beside a hello-world on the same framework, and beside
- * a program that only imports the same clients and answers. They run in turn; the medians are compared.
+ * Measures the time from process start to the first push response for each packaged function. The baselines are a
+ * hello-world on the same framework and a program that only imports the same clients. The programs alternate, and their
+ * medians are compared.
  *
- * The packages are those of `npm run package`; they find the third-party packages in the repository's node_modules,
- * the same versions as in their lock files.
+ * The packages come from `npm run package`. They load third-party packages from the repository's node_modules, which
+ * has the same versions as their lock files.
  */
 import { execFile } from 'node:child_process';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
@@ -32,7 +33,7 @@ type Sides = Readonly<{ ours: Start[]; hello: Start[]; clients: Start[] }>;
 
 export async function coldStart(print: (line: string) => void, size: number): Promise<object> {
   const rounds = Math.ceil(ROUNDS * size);
-  // Google's clients would look for credentials that the local servers do not ask for.
+  // Stops Google's clients from searching for credentials, which the local servers do not need.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   await promisify(execFile)(process.execPath, ['--conditions=source', join(ROOT, 'packaging/src/cli.ts')]);
   const clock = systemClock();
@@ -84,7 +85,7 @@ async function compared(
   const clients = await bareProgram(join(bare, 'clients'), each, each.clients);
   const ours = join(DIST, each.target === undefined ? 'republisher' : 'functions');
   const sides: Sides = { ours: [], hello: [], clients: [] };
-  // The first round is not counted: files get into the page cache.
+  // The first round only warms the page cache and is not counted.
   for (let round = 0; round <= rounds; round += 1) {
     const unique = `${each.name.replaceAll(' ', '-')}-${round}`;
     for (const [side, folder] of Object.entries({ ours, clients, hello }) as [keyof Sides, string][]) {
@@ -115,7 +116,10 @@ async function server(each: Case, folder: string, env: Environment, unique: stri
   };
 }
 
-/** On what the deployable stands on: the framework, or Node's own server. Imports, and answers 204. */
+/**
+ * Writes a baseline program that imports `clients` and returns 204. Like the real package, it uses the Functions
+ * Framework or Node's HTTP server.
+ */
 async function bareProgram(folder: string, each: Case, clients: readonly string[]): Promise<string> {
   const imports = clients.map((name) => `import ${JSON.stringify(name)};\n`).join('');
   const program =

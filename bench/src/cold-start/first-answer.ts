@@ -1,6 +1,6 @@
 /**
- * A server process from its start to its first answered request: wall-clock time, and the CPU time that it took by
- * then, which other work on the machine disturbs less.
+ * Measures a server process from its start to its first response. It reports wall-clock time and CPU time, which is
+ * less sensitive to other load on the machine.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,18 +10,18 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { freePort } from 'pubsub-guarantees-emulator';
 
 export type Server = Readonly<{
-  /** Behind `node`; the port is in the variable PORT. */
+  /** The arguments for `node`. The port is passed in the PORT environment variable. */
   args: readonly string[];
   env: Readonly<Record<string, string>>;
   first: Readonly<{ path: string; headers: Readonly<Record<string, string>>; body: Buffer }>;
 }>;
 
-/** `cpuMs` in steps of 10 ms; NaN where /proc does not say. */
+/** `cpuMs` has a resolution of 10 ms, and is NaN if /proc is unavailable. */
 export type Start = Readonly<{ wallMs: number; cpuMs: number }>;
 
 const LIMIT_MS = 60_000;
 const POLL_MS = 3;
-/** Ticks of /proc are hundredths of a second on every Linux that Node runs on. */
+/** A /proc clock tick is 10 ms on every Linux that Node supports. */
 const TICK_MS = 10;
 
 export async function firstAnswer({ args, env, first }: Server): Promise<Start> {
@@ -67,11 +67,11 @@ function post(port: number, { path, headers, body }: Server['first']): Promise<n
   });
 }
 
-/** Of all threads of the process so far, in steps of 10 ms; NaN where /proc does not say. */
+/** Returns the CPU time of all the process's threads with a resolution of 10 ms, or NaN if /proc is unavailable. */
 export async function cpuMs({ pid }: Pick<ChildProcess, 'pid'>): Promise<number> {
   try {
     const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
-    // Fields 14 and 15, counted behind the name, which may hold spaces.
+    // Reads fields 14 and 15. Counting starts after the process name, which may contain spaces.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
   } catch {

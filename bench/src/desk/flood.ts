@@ -1,6 +1,6 @@
 /**
- * 4,000 dead letters of three causes within 40 s, stored by the function `dead-letters` in a process of its own. Its sweep
- * then relaunches the largest group at 50 a second, and the process is killed at 30 %.
+ * Publishes 4,000 dead letters with three causes in 40 s. The `dead-letters` function stores them in a separate
+ * process. Its sweep then relaunches the largest group at 50 per second, and the process is killed at 30 % progress.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

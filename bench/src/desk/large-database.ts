@@ -1,6 +1,6 @@
 /**
- * 1,000,000 dead letters, 100,000 streams and 1,000,000 schedules as a saved state of the local stack. The library's own
- * encoders make the documents. A load spares each of them the client's checks and the wire.
+ * Builds a local stack snapshot with 1,000,000 dead letters, 100,000 streams and 1,000,000 schedules, using the
+ * library's encoders. Loading a snapshot avoids the client's validation and the network for each document.
  */
 import { type DocumentData, FieldPath, FieldValue, Timestamp } from '@google-cloud/firestore';
 import { deadLetterWrites, groupOf } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
@@ -22,7 +22,7 @@ const NOW = Date.now();
 const MESSAGE = { id: '1', data: Buffer.from('{"order":17}'), attributes: {}, publishTime: new Date(NOW) };
 const BYTES = encodeMessage(MESSAGE);
 const sourceOf = (consumer: string): string => `projects/demo-project/subscriptions/${consumer}-in-sub`;
-/** More than a page of groups, each beyond the count's limit. */
+/** Produces more groups than fit on a page, each larger than the count limit. */
 const causeOf = (index: number) => ({
   consumer: 'dedup',
   source: sourceOf('dedup'),
@@ -107,7 +107,7 @@ const KINDS = [
   },
 ];
 
-/** `size` is the share of the full numbers. */
+/** `size` is the fraction of the full document counts to generate. */
 export function largeDatabase(size: number) {
   const time = new Date(NOW).toISOString();
   const documents = KINDS.flatMap(({ count, collection, idOf, make }) =>
@@ -117,7 +117,7 @@ export function largeDatabase(size: number) {
         name: `${DATABASE}/documents/${collection}/${id}`,
         createTime: time,
         updateTime: time,
-        // Made when the server reads them, so that the heap never holds all fields twice.
+        // The fields are created lazily, so that the heap never holds two copies of them all.
         get fields() {
           return jsonFields(make(index, id));
         },
@@ -133,7 +133,7 @@ function jsonFields(fields: DocumentData): object {
   return json;
 }
 
-/** In Google's JSON form. These documents have no fractions. */
+/** Converts a value to Firestore's JSON format. All numbers in these documents are integers. */
 function jsonValue(value: unknown): object {
   if (typeof value === 'string') return { stringValue: value };
   if (typeof value === 'number') return { integerValue: String(value) };

@@ -1,9 +1,9 @@
-/** The benchmark on a small scale: each list has more rows than its first page may read. */
+/** Runs the benchmark at a small size, at which each list still has more rows than its first page may read. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deskPages } from './pages.ts';
 
-test('the first page of each list of the desk takes at most 120 reads, and that of the groups 300', async () => {
+test('the first page of each Desk list costs at most 120 reads, or 300 for the group list', async () => {
   const figures = (await deskPages(() => undefined, 0.0035)) as Record<string, { reads: number }>;
   const lists = Object.entries(figures).filter(([page]) => page.includes('/'));
   assert.ok(lists.length > 0);

@@ -1,8 +1,9 @@
 /**
- * Time and reads of the first page of each list of the desk, over a large database on the local stack.
+ * Measures the latency and Firestore reads of the first page of each Desk list, with a large database on the local
+ * stack.
  *
- * The local server sorts an index when a query first asks for it, whereas Firestore maintains its indexes from the start.
- * So the first look at each page is reported apart from the others.
+ * The local server sorts an index on its first query, whereas Firestore maintains indexes continuously. The first
+ * request for each page is therefore reported separately.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,15 +25,17 @@ const PAGES = [
   'streams/list?state=waiting',
   'schedules/list',
   'schedules/list?prefix=key-7',
-  // The stack's own pages, which read its memory.
+  // These pages exist only on the local stack and read its memory.
   'streams',
   'waiting',
   'documents',
 ];
 
-/** As Firestore bills them: a read for each document and for each 1,000 that are counted, and one at least. */
+/**
+ * Counts reads as Firestore bills them: one per document, one per 1,000 counted documents, and at least one per query.
+ */
 async function readsOf(work: () => Promise<unknown>): Promise<number> {
-  // The package does not export the class of aggregations.
+  // The package does not export the aggregate query class, so its prototype is taken from an instance.
   const aggregation = new Firestore().collection('any').count();
   const [gets, queries, counts] = [
     mock.method(Firestore.prototype, 'getAll'),
@@ -71,7 +74,7 @@ async function millisecondsOf(work: () => Promise<unknown>): Promise<number> {
 }
 
 async function measure(print: (line: string) => void, size: number): Promise<object> {
-  // Sweeps would work on the streams that are made up here.
+  // Sweeps are disabled, because they would process the synthetic streams.
   const toolkit = await startToolkit({ swept: [] });
   const hasRows = async (page: string): Promise<boolean> =>
     (await (await fetch(`${toolkit.addresses.control}/desk/${page}`)).text()).includes('<td');
@@ -79,7 +82,7 @@ async function measure(print: (line: string) => void, size: number): Promise<obj
     await toolkit.load({ ...toolkit.save(), firestore: { databases: [largeDatabase(size)] } });
     print(`loaded after ${Math.round(process.cpuUsage().user / 1e6)} s of CPU`);
     const firstMs: number[] = [];
-    // A store may give its call up before the index is sorted.
+    // The request is retried, because a store call may time out while the index is being sorted.
     for (const page of PAGES)
       firstMs.push(await millisecondsOf(() => until(() => hasRows(page), `${page} has rows`)));
     print(

@@ -1,26 +1,26 @@
 /**
- * What a replay does to live messages: their time from the publish to the subscriber behind `dedup`.
- * Three kinds of period take turns: live messages alone, beside the replay, and beside as many further messages that are
- * simply published. The last shows what the function's own work on those messages costs on this machine.
+ * Measures how a replay affects the latency of live messages, from publish to the subscriber after `dedup`. Three kinds
+ * of period alternate: live messages only, with the replay, and with the same number of ordinary extra publishes. The
+ * last kind shows what processing the extra messages costs on this machine.
  *
- * The servers, the function, the function `dead-letters` that drives the plan, and the clients that take the time have
- * a process each. Unlike in a deployment they share the machine's cores, so the benchmark also says how busy these were.
- * `--size` is the share of the default rate.
+ * The servers, `dedup`, the `dead-letters` function that runs the plan, and the measuring clients each have a process.
+ * They share the machine's cores, unlike in a deployment, so the benchmark also reports CPU load. `--size` scales the
+ * default replay rate.
  */
 import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { type Rig, startFunction, startRig } from './rig.ts';
 
-/** Slow deliveries come in bunches, so a p95 needs many periods. */
+/** Slow deliveries occur in bursts, so a stable p95 needs many periods. */
 const ROUNDS = 8;
 const PERIOD_MS = 4_000;
-/** No divisor of a second, so that live messages meet every phase of a plan's round. */
+/** The interval does not divide a second, so live messages arrive during every phase of a plan's round. */
 const LIVE_EVERY_MS = 23;
 const DEFAULT_RATE = 20;
-/** Those that are done also warm the processes up. */
+/** The number of messages that are processed before the replay. They also warm up the processes. */
 const DONE = 500;
-/** Outlasts all rounds, and what each resume does before its round begins. */
+/** The replay must outlast all rounds, including the work that each resume does before its round. */
 const REPLAY_SECONDS = 60;
 const ROWS = [
   ['busy cores', 'cores'],
@@ -34,7 +34,7 @@ async function delaysOf({ publish, effects }: Rig, name: string, everyMs: number
   for (const end = performance.now() + PERIOD_MS; performance.now() < end; ) {
     const at = performance.now();
     sent.push(at);
-    // A publisher that waited for the answer would send fewer messages just when they are slow.
+    // The publish is not awaited, because that would lower the send rate exactly when responses are slow.
     published.push(publish('dedup-in', `${name} ${at}`));
     await sleep(everyMs);
   }
@@ -43,7 +43,7 @@ async function delaysOf({ publish, effects }: Rig, name: string, everyMs: number
   return sent.map((at) => (effects.get(`${name} ${at}`)?.[0] ?? NaN) - at);
 }
 
-/** `cores`: how many were busy on average, with whatever else the machine did. */
+/** `cores` is the average number of busy cores, including unrelated load on the machine. */
 type Period = Readonly<{ delays: readonly number[]; cores: number }>;
 
 const busyMs = (): number => cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
@@ -61,18 +61,18 @@ function summaryOf(periods: readonly Period[]) {
   return { median: at(0.5), p95: at(0.95), cores };
 }
 
-/** Answers an hour in which the function has done some messages and missed the others. */
+/** Makes the function process some messages and miss the rest. Returns the one-hour range that contains them all. */
 async function missMessages({ publish, pubsub, effects, toolkit }: Rig, missed: number) {
   const publishAll = (name: string, length: number) =>
     Promise.all(Array.from({ length }, (_, index) => publish('dedup-in', `${name} ${index}`)));
   await pubsub.topic('dedup-in').setMetadata({ messageRetentionDuration: { seconds: 86_400 } });
   await publishAll('done', DONE);
   await until(() => effects.size === DONE, 'the first messages are done');
-  // A seek to the present purges the backlog, as a slip of an operator does.
+  // Seeking to the present purges the backlog, which simulates an operator's mistake.
   const source = pubsub.subscription('dedup-in-sub');
   await source.modifyPushConfig({});
   await publishAll('missed', missed);
-  // The client's seek is exact to a second only.
+  // The client's seek has a precision of only one second.
   await sleep(1_100);
   const to = new Date();
   await source.seek(to);
@@ -98,7 +98,7 @@ export async function deskReplay(print: (line: string) => void, size: number): P
     });
     await ask('plans apply', { id, reason: 'benchmark' });
     let driving = sweep();
-    // A period that warms the driver up.
+    // This period only warms up the driver process.
     await live();
     const periods = { alone: [] as Period[], replay: [] as Period[], published: [] as Period[] };
     for (let round = 1; round <= ROUNDS; round += 1) {

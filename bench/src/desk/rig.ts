@@ -1,4 +1,4 @@
-/** A toolkit that stores its dead letters, with a desk and clients of the benchmark's own. */
+/** Starts a local stack that stores its dead letters, with a Desk instance and clients for the benchmark. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { PubSub } from '@google-cloud/pubsub';
@@ -17,7 +17,7 @@ export type PlanReport = Readonly<{
 const ACTOR = { name: 'benchmark', how: 'script', role: 'operator' } as const;
 
 export async function startRig() {
-  // In this process the servers would share an event loop and a heap with the clients that time them.
+  // The servers run in a child process, so that they do not share an event loop and heap with the measuring clients.
   const { ready, close } = await beside<Toolkit['addresses']>(new URL('./serve.ts', import.meta.url));
   const toolkit = { addresses: ready, close };
   const { control, project, ...addresses } = toolkit.addresses;
@@ -30,7 +30,7 @@ export async function startRig() {
   });
   const desk = openDesk(parseDescription(described), { environment: process.env });
   const pubsub = new PubSub({ projectId: project });
-  /** By data: when the function `dedup` forwarded each copy. */
+  /** Maps each message's data to the arrival times of the copies that `dedup` forwarded. */
   const effects = new Map<string, number[]>();
   const subscription = pubsub.subscription('dedup-out-sub').on('message', (message) => {
     effects.set(String(message.data), [...(effects.get(String(message.data)) ?? []), performance.now()]);
@@ -54,7 +54,10 @@ export async function startRig() {
   };
 }
 
-/** The function `dead-letters`, which stores dead letters and drives plans, with the variables that `startRig` has set. */
+/**
+ * Starts the `dead-letters` function, which stores dead letters and runs plans. It uses the environment variables that
+ * `startRig` sets.
+ */
 export async function startFunction(port: number): Promise<ChildProcess> {
   const framework = fileURLToPath(
     new URL('main.js', import.meta.resolve('@google-cloud/functions-framework')),

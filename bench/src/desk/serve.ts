@@ -1,7 +1,7 @@
-/** The toolkit of a rig in a process of its own. It writes its addresses, and ends with its standard input. */
+/** Runs the local stack for the Desk benchmarks. It prints its addresses and exits when standard input closes. */
 import { startToolkit } from 'pubsub-guarantees-emulator';
 
-// Only `dedup` gets messages.
+// No sweeps are needed, because only `dedup` receives messages.
 const toolkit = await startToolkit({ keepDeadLetters: true, swept: [] });
 process.stdin.resume().once('end', () => void toolkit.close());
 process.stdout.write(`${JSON.stringify(toolkit.addresses)}\n`);

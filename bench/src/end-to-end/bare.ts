@@ -1,10 +1,10 @@
-/** What the guarantees are compared with: a function that forwards each push, written as Google's samples do. */
+/** The baseline function. It only forwards each push, in the style of Google's samples. */
 import { http } from '@google-cloud/functions-framework';
 import { PubSub } from '@google-cloud/pubsub';
 
 type Push = Readonly<{ message: Readonly<{ data: string; attributes: Record<string, string> }> }>;
 
-// As short a wait for a batch as the guarantees have: the default of 10 ms would flatter them.
+// Uses the same batching delay as the packaged functions. The default of 10 ms would make the baseline unfairly slow.
 const topic = new PubSub().topic(process.env['TARGET_TOPIC'] ?? '', { batching: { maxMilliseconds: 1 } });
 
 http('bare', async (request, response) => {

@@ -1,14 +1,14 @@
-/** What each guarantee adds to a function that only forwards: CPU time, which Cloud Functions bill, and latency. */
+/** Measures the latency and billable CPU time that each guarantee adds to a function that only forwards messages. */
 import { percentile } from '../median.ts';
 import { type Run, subjects } from './functions.ts';
 
-/** Messages of a run, by the number of pushes that are outstanding. */
+/** Maps the number of concurrent pushes to the number of messages in the run. */
 const LOADS = new Map([
   [1_000, 6_000],
   [20, 3_000],
   [1, 500],
 ]);
-/** Messages that are not counted: V8 compiles the function's hot paths meanwhile. */
+/** The number of unmeasured messages that let V8 compile the function's hot paths. */
 const WARM_UP = 4_000;
 const LATENCY_SAMPLES = 500;
 const STORE_DELAY_MS = 15;
@@ -37,7 +37,10 @@ export async function endToEnd(print: (line: string) => void, size: number): Pro
   return { rows };
 }
 
-/** One push at a time, to its acknowledgement. Firestore and Cloud Tasks answer 15 ms late; Pub/Sub and Redis do not. */
+/**
+ * Measures the time from push to ack, one message at a time. Firestore and Cloud Tasks calls are delayed by 15 ms, but
+ * Pub/Sub and Redis calls are not.
+ */
 export async function latency(print: (line: string) => void, size: number): Promise<object> {
   const action = { type: 'delay', ms: STORE_DELAY_MS };
   const rows: object[] = [];

@@ -1,4 +1,7 @@
-/** The `fifo` function on one key against the bare function: rate, CPU time and Publish requests, each with its goal. */
+/**
+ * Compares the `fifo` function on one key with the baseline function. Throughput, CPU time and Publish requests each
+ * have a target.
+ */
 import { limits } from '../limits.ts';
 import { median } from '../median.ts';
 import { type Subject, subjects } from './functions.ts';

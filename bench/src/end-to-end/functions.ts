@@ -1,6 +1,6 @@
 /**
- * The packaged functions and the bare one, each in turn in a process of its own on functions-framework. This process
- * holds the servers and sends the pushes.
+ * Runs the baseline and each packaged function, one at a time, in a child process on the Functions Framework. This
+ * process runs the servers and sends the pushes.
  */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -14,17 +14,17 @@ import { cpuMs } from '../cold-start/first-answer.ts';
 import { startRedis } from '../servers/redis.ts';
 
 export type Run = Readonly<{
-  /** Of the function's process, for each message. */
+  /** The function's CPU time per message. */
   cpuMs: number;
   perSecond: number;
-  /** From each push to its acknowledgement. */
+  /** The time from each push to its acknowledgement. */
   latenciesMs: readonly number[];
 }>;
 
 export type Subject = Readonly<{
   name: string;
   stack: Stack;
-  /** Pushes new messages. Rejects unless the function has passed on exactly `count`. */
+  /** Pushes new messages. Rejects unless the function forwards exactly `count` messages. */
   push: (count: number, outstanding: number) => Promise<Run>;
 }>;
 
@@ -66,8 +66,8 @@ function cases(redisPort: number | undefined): readonly Case[] {
 }
 
 /**
- * The bare function comes first. Each runs, beside empty servers, until the caller asks for the next.
- * `names` selects functions; the default is all of them.
+ * Yields the baseline function first. Each function starts with empty servers and runs until the caller requests the
+ * next. `names` selects the functions, and defaults to all.
  */
 export async function* subjects(
   print: (line: string) => void,
@@ -130,14 +130,14 @@ function pusher({ name, attributes }: Case, running: Started, stack: Stack): Sub
       }
     };
     await Promise.all(Array.from({ length: outstanding }, send));
-    // A message that was held is acknowledged before it is published.
+    // Waits for the publishes, because a held message is acknowledged before it is published.
     await until(() => passedOn(stack) - before === count, `${name} has passed on each message once`);
     const perSecond = (1_000 * count) / (performance.now() - begun);
     return { cpuMs: ((await cpuMs(running)) - cpuBefore) / count, perSecond, latenciesMs };
   };
 }
 
-/** Messages on the target topic, and tasks in the queue. */
+/** Counts the messages on the target topic plus the tasks in the queue. */
 function passedOn(stack: Stack): number {
   const { pubsub, tasks } = stack.state();
   return (pubsub as { backlog: number }).backlog + (tasks as { pending: number }).pending;
@@ -145,7 +145,7 @@ function passedOn(stack: Stack): number {
 
 const MOST_ATTEMPTS = 5;
 
-/** Again after a failure, as Pub/Sub would. */
+/** Sends a push and retries after a failure, as Pub/Sub would. */
 async function deliver(url: string, agent: Agent, body: string): Promise<void> {
   const options = { method: 'POST', agent, headers: { 'content-type': 'application/json' } };
   for (let attempt = 1; ; attempt++) {

@@ -1,6 +1,6 @@
 /**
- * How long the test kit takes for a handler of five steps: 1,000 runs in memory, and 100 on the local stack. The first
- * figure in memory includes the time in which V8 compiles the kit, as the first test of a file does.
+ * Measures the test kit with a five-step handler: 1,000 runs in memory and 100 on the local stack. The first in-memory
+ * result includes V8's compilation time, as the first test in a file does.
  */
 import { type Explored, effect, explore } from 'pubsub-guarantees/testing';
 import { exploreOnStack } from 'pubsub-guarantees/testing/stack';
@@ -24,7 +24,7 @@ export async function exploreBench(print: (line: string) => void): Promise<objec
   const memoryFirst = await timed('memory, first time', inMemory);
   const memoryAgain = await timed('memory, second time', inMemory);
   const stack = await startStack();
-  // One message has 19 single faults there: six have enough for a hundred runs.
+  // On the stack, each message has 19 possible single faults, so six messages are enough for 100 runs.
   const module = new URL('service.ts', import.meta.url);
   const onStack = await timed('local stack', () =>
     exploreOnStack(stack, { ...common, module, messages: orders(6), runs: 100 }),

@@ -1,4 +1,4 @@
-/** The handler of the benchmark on the local stack: claims in Firestore, by Google's client. */
+/** The benchmark's handler on the local stack. It stores claims in Firestore through Google's client. */
 import { Firestore } from '@google-cloud/firestore';
 import { compose } from 'pubsub-guarantees';
 import { dedup } from 'pubsub-guarantees/dedup';

@@ -1,4 +1,4 @@
-/** A handler of five steps behind `once`: claim, charge, mail, complete, ack. */
+/** A handler that takes five steps when wrapped in `once`: claim, charge, mail, complete and ack. */
 import { ack, type Handler } from 'pubsub-guarantees';
 
 export type Keyed = Readonly<{ send(key: string): Promise<void> }>;

@@ -1,6 +1,6 @@
 /**
- * One hot stream on many instances, with 15 ms a call of the store. Every hold writes the stream's document, so the
- * yardstick is what one document takes: as many instances that do nothing but count it up in transactions.
+ * Measures one busy stream on many instances, with 15 ms per store call. Holding a message writes the stream's
+ * document. The baseline is therefore the same number of instances that only increment one document in transactions.
  */
 import type { Firestore } from '@google-cloud/firestore';
 import { orderedDelivery } from 'pubsub-guarantees/order';
@@ -20,7 +20,10 @@ type Rows = Readonly<Record<string, Row>>;
 const UNPACED = '20 × 1';
 const CALM = '20 × 1, 10 a second';
 const BUSY = '20 × 1, 25 a second';
-/** The unpaced row comes first as a warm-up. A cold start would raise the calm p99 and flatter the ratio. */
+/**
+ * The unthrottled case runs first as a warm-up. A cold start would raise the low-load p99 and make the ratio look too
+ * good.
+ */
 const TWENTY_INSTANCES: Spreads = {
   [UNPACED]: { instances: 20, outstanding: 1, messages: 300 },
   [CALM]: { instances: 20, outstanding: 1, messages: 100, perSecond: 10 },

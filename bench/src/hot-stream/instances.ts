@@ -1,6 +1,6 @@
 /**
- * One stream whose messages are spread over many instances, as a push subscription spreads them over a function. Each
- * instance has a stage of its own and shares nothing with the others but the store.
+ * Spreads one stream's messages over many instances, as a push subscription does. Each instance has its own middleware,
+ * and the instances share only the store.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,19 +12,19 @@ export type Spread = Readonly<{
   /** Deliveries in flight at each instance. */
   outstanding: number;
   messages: number;
-  /** How many places late a message may come; by default all come in turn. */
+  /** The maximum number of positions by which a message arrives late. By default, all messages arrive in order. */
   window?: number;
-  /** Without it, the publisher sends the next message as soon as an instance can take it. */
+  /** The publish rate. By default, the next message is sent as soon as an instance is free. */
   perSecond?: number;
 }>;
 
 export type Figures = Readonly<{
   perSecond: number;
-  /** From the publish of a message to the start of its handler. */
+  /** The p99 time from a message's publish to the start of its handler. */
   p99Ms: number;
 }>;
 
-/** Rejects where the stage refuses a delivery, or runs a number twice, out of turn or not at all. */
+/** Rejects if a delivery is not acknowledged, or if a sequence number runs twice, out of order or never. */
 export async function spreadOver(newStage: () => Middleware, spread: Spread): Promise<Figures> {
   const { instances, outstanding, messages, window = 0, perSecond } = spread;
   const consumer = `bench-${randomUUID()}`;

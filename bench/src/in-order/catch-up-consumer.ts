@@ -1,6 +1,6 @@
 /**
- * A consumer that was stopped and starts again: it does nothing but the sweep, as a process of its own, and says how long
- * the stream took and how much memory the process had at most.
+ * Simulates a restarted consumer in a separate process. It only runs the sweep, then prints the elapsed time and its
+ * peak memory.
  */
 import { ack, type Handler, silent } from 'pubsub-guarantees';
 import { orderedDelivery } from 'pubsub-guarantees/order';
@@ -8,7 +8,7 @@ import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
 import { withClient } from '../once-firestore/clients.ts';
 import { CONSUMER } from './receiving.ts';
 
-/** What the sweep of the functions has. */
+/** The same time limit as the packaged functions' sweep. */
 const SWEEP_MS = 60_000;
 
 const [firestorePort, total] = process.argv.slice(2);
@@ -31,6 +31,6 @@ const elapsedMs = await withClient(Number(firestorePort), async (firestore) => {
   }
   return performance.now() - begun;
 });
-// In kilobytes, on every system but Windows.
+// `maxRSS` is in kilobytes on every system except Windows.
 const peakMb = Math.round(process.resourceUsage().maxRSS / 1_024);
 process.stdout.write(`${JSON.stringify({ elapsedMs, peakMb, ran: last })}\n`);

@@ -1,4 +1,4 @@
-/** A stopped consumer with many messages of one stream held: how long it takes to catch up, and its memory. */
+/** Measures the time and memory that a restarted consumer needs to process many held messages of one stream. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
@@ -13,13 +13,13 @@ export type CatchUp = Readonly<{ held: number; elapsedMs: number; perMessageMs: 
 
 const CONSUMER_FILE = fileURLToPath(new URL('./catch-up-consumer.ts', import.meta.url));
 /**
- * The heap that Node gives itself in a container of 256 MiB or a little more: 128 MiB for what is old, and V8's share of
- * that for what is young (`YoungGenerationSizeFromOldGenerationSize` in its `heap.cc`: two halves of 1 MiB each).
+ * Sets the heap that Node chooses in a container of about 256 MiB: a 128 MiB old generation and two 1 MiB semi-spaces
+ * (`YoungGenerationSizeFromOldGenerationSize` in V8's `heap.cc`).
  *
- * Both are said, because each would come from the machine's memory. With much of that, garbage is left for long, and the
- * size of the process says little about what it needs. And the young halves grow to 64 MiB beside an old generation of
- * 128: V8 collects it without pause as soon as less than a half's size is free in it. That is after some thousands of
- * messages, and a long run is slow then where a short one ends before.
+ * Both sizes are explicit, because their defaults depend on the machine's memory. A large old generation keeps garbage
+ * for a long time, so the process size would overstate the need. Default semi-spaces grow to 64 MiB, and V8 collects
+ * continuously once the old generation has less than one semi-space free. That happens after a few thousand messages,
+ * so it would slow only the long runs.
  */
 const FLAGS = ['--conditions=source', '--max-old-space-size=128', '--max-semi-space-size=1'];
 const LIMIT_MS = 600_000;
@@ -41,7 +41,10 @@ export async function catchUp(servers: RunningServers, held: number): Promise<Ca
   return { held, elapsedMs, peakMb, perMessageMs: elapsedMs / held };
 }
 
-/** The missing number has run, and the stream is as a process leaves it whose time was over: due, without a lease. */
+/**
+ * Marks the missing message as handled. The stream is left due and without a lease, as if a process had run out of
+ * time.
+ */
 async function released(store: StreamStore, key: string): Promise<void> {
   const ref = refOf(key);
   const { state, version } = await store.read(ref);

@@ -1,6 +1,6 @@
 /**
- * Consumes what waits for one key, in one of the ways, and says how many deliveries and how much time it took. Throws when a
- * number is missing, and `OutOfOrder` when its first run is not in its turn.
+ * Consumes one key's backlog with the given ordering strategy, and reports the deliveries and elapsed time. Throws if a
+ * message is missing, and throws `OutOfOrder` if a message runs out of order.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { ack, compose, type Middleware, TransientError } from 'pubsub-guarantees';
@@ -14,27 +14,27 @@ export type Consumed = Readonly<{
   elapsedMs: number;
   perSecond: number;
   deliveriesPerMessage: number;
-  /** Deliveries at the endpoint at the same time, at most. */
+  /** The peak number of concurrent deliveries. */
   outstanding: number;
-  /** Fewer than there are where the time was over. */
+  /** Less than the message count if the time limit ended the run. */
   handled: number;
 }>;
 
 export type ConsumeOptions = Readonly<{
-  /** Each so-manieth message fails once. */
+  /** Every nth message fails once. */
   failEvery?: number;
-  /** What the handler does for a message (default: nothing). */
+  /** The handler's work for each message. Default: none. */
   work?: (number: number) => Promise<void>;
-  /** Ends the run, which then counts as far as it got (default: an error after 120 s). */
+  /** Stops the run after this time and reports partial results. By default, the run throws after 120 s. */
   limitMs?: number;
-  /** How messages come (default: streaming pull). */
+  /** How messages are received. Default: streaming pull. */
   receiving?: Receiving;
 }>;
 
 export class OutOfOrder extends Error {}
 
 const LIMIT_MS = 120_000;
-/** Without a delivery for so long, nothing comes any more. */
+/** The run is considered finished after this long without a delivery. */
 const QUIET_MS = 100;
 
 export async function consume(
@@ -68,7 +68,7 @@ export async function consume(
         failed.add(number);
         throw new TransientError('BENCH', 'this one fails once');
       }
-      // A second run would be a repeat after a lost lease: none is expected here.
+      // A message runs twice only after a lost lease, which is not expected here.
       if (number !== handled + 1) done.reject(new OutOfOrder(`${way.name}: ${number} ran after ${handled}`));
       await work?.(number);
       handled = number;

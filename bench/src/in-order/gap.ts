@@ -1,6 +1,6 @@
 /**
- * How long the last message waits that waited for a missing number: from the call of the endpoint with that number to the
- * start of the last handler. Linear in the number of messages that waited.
+ * Measures how long it takes to drain the messages held behind a gap, from the delivery of the missing message to the
+ * start of the last handler. The time is linear in the number of held messages.
  */
 import { ack, type Handler, silent, systemClock } from 'pubsub-guarantees';
 import { orderedDelivery } from 'pubsub-guarantees/order';
@@ -12,7 +12,7 @@ import type { World } from './world.ts';
 
 export type Closing = Readonly<{ waiting: number; p50: number; p99: number; perMessageMs: number }>;
 
-/** A delivery's budget is half of this: the largest gap closes within it. */
+/** A delivery may drain for half of this timeout, which is enough for the largest gap. */
 const TIMEOUT = '590s';
 
 export async function closings(world: World, waiting: number, rounds: number): Promise<Closing> {

@@ -1,8 +1,8 @@
 /**
- * A stream of which everything but the first number is held, and no process works on it: as after hours without a consumer.
+ * Creates an idle stream in which every message except the first is held, as after hours without a consumer.
  *
- * The middleware holds the messages in a store in memory, and what it has stored there is copied through the store's port,
- * hundreds in one commit: one delivery each would take minutes and would leave the same documents.
+ * The middleware holds the messages in a memory store, and they are then copied to the real store, hundreds per commit.
+ * Delivering them individually would produce the same documents but take minutes.
  */
 import { randomUUID } from 'node:crypto';
 import { ack, type Context, type Message, silent, systemClock } from 'pubsub-guarantees';
@@ -11,9 +11,9 @@ import { memoryStreams } from 'pubsub-guarantees/testing';
 import { inLanes } from '../once-redis/messages.ts';
 import { CONSUMER } from './receiving.ts';
 
-/** Held messages in one commit, with the stream's document. */
+/** The number of held messages per commit. Each commit also writes the stream's document. */
 const BATCH = 400;
-/** Streams are held apart in memory: its lists are short then. */
+/** The number of messages per memory store. Using several stores keeps their lists short. */
 const PART = 500;
 const SOURCE = 'projects/bench/subscriptions/held';
 
@@ -27,7 +27,7 @@ export const messageOf = (key: string, number: number): Message => ({
 
 export const refOf = (key: string): StreamRef => ({ consumer: CONSUMER, source: SOURCE, key });
 
-/** Numbers 2 to `waiting` + 1 are held, and counted; the first is missing. Answers the key. */
+/** Holds sequence numbers 2 to `waiting` + 1, with number 1 missing. Returns the stream's key. */
 export async function heldStream(store: StreamStore, waiting: number): Promise<string> {
   const ref = refOf(randomUUID());
   let [version, held]: [string | undefined, number] = [undefined, 0];

@@ -1,4 +1,4 @@
-/** The benchmark in small: that it runs, and that what it counts is right. Its limits of speed are for the whole one. */
+/** Runs the benchmark at a small size to check its counts. The speed targets apply only to the full size. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startEmbedded } from '../servers/start.ts';
@@ -19,7 +19,7 @@ const SMALL = {
   judgedBy: 'bound',
 } as const;
 
-test('measures three ways on servers of their own, and what waits for a missing number', async () => {
+test('the throughput, gap and catch-up benchmarks run at a small size and count all messages', async () => {
   const servers = await startEmbedded();
   const world = connect(servers);
   const lines: string[] = [];
@@ -47,7 +47,7 @@ test('measures three ways on servers of their own, and what waits for a missing 
   }
 });
 
-test('shuffles every number once, none further than the window before its place', () => {
+test('shuffled returns each number once, at most one window before its position', () => {
   const order = shuffled(500, 50);
   assert.deepEqual(
     order.toSorted((a, b) => a - b),
@@ -57,7 +57,7 @@ test('shuffles every number once, none further than the window before its place'
   assert.notDeepEqual(order, inTurn(500));
 });
 
-test('says which limit is missed', () => {
+test('limits reports each missed target', () => {
   const lines: string[] = [];
   const judged = limits((line) => void lines.push(line));
   judged.atMost('a', 1, 2);
@@ -66,9 +66,9 @@ test('says which limit is missed', () => {
   assert.match(lines[1] ?? '', /^MISSED b: 1.00/);
 });
 
-test('how near one can come to keys that are acknowledged without a write', () => {
+test('mostOfNative returns the best ratio to native ordering keys that a given write time allows', () => {
   const native = { outstanding: 50, perSecond: 2_500 };
-  // 20 ms each without a write, 40 with it.
+  // Each message takes 20 ms without a write and 40 ms with one.
   assert.equal(mostOfNative({ outstanding: 50 }, native, 20), 0.5);
   assert.equal(mostOfNative({ outstanding: 100 }, native, 20), 1);
 });

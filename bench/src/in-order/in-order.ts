@@ -1,7 +1,9 @@
 /**
- * In order: messages of one key through in-order delivery beside the article's algorithm and beside native ordering keys, how
- * long what waited for a missing number goes on waiting, and how a stopped consumer catches up. On the local stack, on
- * the same with a store that takes 15 ms more for each call, and on Google's emulators where they are installed.
+ * Compares ordered delivery on one key with the article's algorithm and with native ordering keys. It also measures how
+ * fast held messages drain after a gap closes, and how fast a restarted consumer catches up.
+ *
+ * It runs on the local stack, on the local stack with 15 ms added to each store call, and on Google's emulators if they
+ * are installed.
  */
 import { officialEmulators } from '../servers/java.ts';
 import { type RunningServers, startEmbedded, startOfficial } from '../servers/start.ts';
@@ -38,7 +40,7 @@ const OFFICIAL: Sizes = {
   inOrderWriting: 200,
   judgedBy: 'bound',
 };
-/** How many wait, and how often. */
+/** Each pair is the number of held messages and the number of rounds. */
 const GAPS = [
   [10, 20],
   [100, 10],

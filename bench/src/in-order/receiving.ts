@@ -1,4 +1,4 @@
-/** The two ways in which what waits in a subscription reaches a handler, each through the library's own receiver. */
+/** Delivers a subscription's backlog to a handler by pull or by push, using the library's receivers. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Subscription } from '@google-cloud/pubsub';
@@ -13,7 +13,7 @@ export type Receiving = Readonly<{
 
 export const CONSUMER = 'bench';
 
-/** Messages outstanding, and handlers at once, of a streaming pull. */
+/** The limit on outstanding messages and concurrent handlers for streaming pull. */
 const OUTSTANDING = 50;
 
 export const pulled: Receiving = {
@@ -27,7 +27,10 @@ export const pulled: Receiving = {
     }),
 };
 
-/** As functions get theirs: how many are outstanding is Pub/Sub's to say, and of an ordering key it is one. */
+/**
+ * Push delivery, as functions use it. Pub/Sub controls the number of outstanding messages, which is one per ordering
+ * key.
+ */
 export const pushed: Receiving = {
   name: 'push',
   async start(subscription, handler) {

@@ -1,17 +1,17 @@
-/** One key's messages: in which order they are sent, and a subscription that has all of them waiting. */
+/** Generates the send order of one key's messages, and creates a subscription with them as its backlog. */
 import { randomUUID } from 'node:crypto';
 import type { Subscription } from '@google-cloud/pubsub';
 import type { World } from './world.ts';
 
-/** Published together, and awaited: the order of what is sent is the order of what waits. */
+/** The number of messages per publish batch. Each batch is awaited, so the backlog keeps the send order. */
 const CHUNK = 200;
 
 export const inTurn = (count: number): readonly number[] =>
   Array.from({ length: count }, (_, index) => index + 1);
 
 /**
- * The numbers as they arrive over a window: each is sent once fifty are waiting to be sent, in random order. The same
- * for every way and in every run.
+ * Shuffles the sequence numbers by repeatedly sending a random number from a buffer of `window` numbers. The seed is
+ * fixed, so every strategy and run gets the same order.
  */
 export function shuffled(count: number, window: number): readonly number[] {
   let seed = 1;
@@ -32,7 +32,7 @@ export function shuffled(count: number, window: number): readonly number[] {
 
 export type Stream = Readonly<{ key: string; subscription: Subscription }>;
 
-/** A topic and a subscription of their own, with a message for each number, sent in this order. */
+/** Creates a new topic and subscription, and publishes one message for each number in `order`. */
 export async function waitingStream(
   { pubsub }: World,
   order: readonly number[],

@@ -1,4 +1,7 @@
-/** Messages a second and deliveries a message of the three ways, in turn on the same servers. */
+/**
+ * Measures the throughput and deliveries per message of the three ordering strategies, which alternate on the same
+ * servers.
+ */
 import { median } from '../median.ts';
 import { consume, type Consumed, type ConsumeOptions, OutOfOrder } from './consume.ts';
 import type { Limits } from '../limits.ts';
@@ -11,17 +14,17 @@ type Print = (line: string) => void;
 
 export type Sizes = Readonly<{
   rounds: number;
-  /** Shuffled, ours alone, the first of them beside the article's algorithm too. */
+  /** Message counts for the shuffled runs. The article's algorithm runs only with the first count. */
   shuffled: readonly number[];
-  /** The article's algorithm is ended after so long, and counts as far as it got. */
+  /** The article's algorithm is stopped after this time, and its partial result is used. */
   articleMs: number;
-  /** In order, ours and ordering keys. */
+  /** The message count for the in-order comparison with native ordering keys. */
   inOrder: number;
-  /** For a handler that writes a document. */
+  /** The message count if the handler writes a document. */
   inOrderWriting: number;
   /**
-   * Against ordering keys themselves, or, where a call of the store takes long, against the most that any way can reach
-   * which writes before it acts and before it acknowledges (`mostOfNative`).
+   * `native` compares with ordering keys directly. `bound` is for slow stores: it compares with the best rate possible
+   * for a strategy that writes before handling and before acknowledging (`mostOfNative`).
    */
   judgedBy: 'native' | 'bound';
 }>;
@@ -29,7 +32,7 @@ export type Sizes = Readonly<{
 const WINDOW = 50;
 const WARM_UP = 200;
 const WRITES = 20;
-/** The start of a number, and what it came to. */
+/** One write records that a message started, and one records its result. */
 const WRITES_BEFORE_ACK = 2;
 const [MOST_DELIVERIES, TIMES_THE_ARTICLE, OF_BOUND, FAILS_EVERY] = [1.05, 20, 0.8, 100];
 
@@ -107,7 +110,7 @@ export async function throughput(
   return found;
 }
 
-/** Google's emulator for Pub/Sub sometimes breaks its own promise after a nack: then there is nothing to compare with. */
+/** Google's Pub/Sub emulator sometimes delivers out of order after a nack. The comparison is then skipped. */
 async function unlessOutOfOrder(consuming: Promise<Consumed>, print: Print): Promise<Consumed | undefined> {
   try {
     return await consuming;
@@ -118,7 +121,7 @@ async function unlessOutOfOrder(consuming: Promise<Consumed>, print: Print): Pro
   }
 }
 
-/** What one write of a document takes, one after the other. */
+/** Returns the median duration of sequential writes to one document. */
 async function writeTime({ firestore }: World): Promise<number> {
   const document = firestore.collection('bench-effects').doc('write-time');
   const times: number[] = [];
@@ -131,9 +134,9 @@ async function writeTime({ firestore }: World): Promise<number> {
 }
 
 /**
- * By Little's law: messages a second are those outstanding over the time from one's delivery to that of the next in its
- * place. A way that acknowledges only what a commit shows as done has each for that time and `writeMs`, at the least; twice that
- * with a commit of its identity before it is started.
+ * Returns the upper bound on throughput relative to native ordering keys. By Little's law, throughput is the number of
+ * outstanding messages divided by the time that each stays outstanding. A strategy that commits before it acknowledges
+ * adds at least `writeMs` to that time. The write time doubles if it also commits before the handler starts.
  */
 export function mostOfNative(
   { outstanding }: Pick<Consumed, 'outstanding'>,

@@ -1,6 +1,6 @@
 /**
- * Three ways to have the messages of a key handled in order, each behind the same endpoint with the same number outstanding:
- * in-order delivery over Firestore; the article's algorithm; and native ordering keys.
+ * Three strategies for handling a key's messages in order: ordered delivery over Firestore, the article's algorithm and
+ * native ordering keys. All use the same endpoint and the same number of outstanding messages.
  */
 import { ack, type Middleware, retry, silent, type SweepContext, TransientError } from 'pubsub-guarantees';
 import { orderedDelivery, type StreamWake } from 'pubsub-guarantees/order';
@@ -13,14 +13,14 @@ const SWEEP_TIME_MS = 60_000;
 
 export type Way = Readonly<{
   name: 'inOrder' | 'article' | 'native';
-  /** The subscription is one with message ordering, and messages carry the key as ordering key. */
+  /** Whether the subscription enables message ordering and the messages carry an ordering key. */
   isOrdered: boolean;
   start(world: World): Readonly<{ middleware: Middleware; stop(): Promise<void> }>;
 }>;
 
 /**
- * With its sweep, every second here. A failed message is tried again at once, as a subscription without a retry policy
- * does: a wake-up that is asked for is a visit in this process.
+ * The library's ordered delivery, with a sweep every second. A failed message is retried immediately, as on a
+ * subscription without a retry policy. Wake-ups run in this process.
  */
 export const ours: Way = {
   name: 'inOrder',
@@ -36,14 +36,14 @@ export const ours: Way = {
       log: silent,
     });
     const run = (job: Promise<unknown>): void => {
-      // What fails is left to the next sweep.
+      // Errors are ignored, because the next sweep retries the work.
       const done = job.catch(() => undefined).finally(() => work.delete(done));
       work.add(done);
     };
     let visit: StreamWake | undefined;
     const streams = orderedDelivery(firestoreStreams(firestore), {
       retry: { min: '1ms' },
-      // It waits by itself for what is due so soon.
+      // No timer is needed, because the wake-up handler waits for a retry that is due this soon.
       wake: (stream) => {
         if (visit !== undefined && !stopped.signal.aborted) run(visit(stream, contextNow()));
       },
@@ -66,8 +66,8 @@ export const ours: Way = {
 };
 
 /**
- * A transaction reads the key's counter. The next number is handled and the counter moves; what is ahead is refused,
- * and Pub/Sub delivers it again.
+ * A transaction reads the key's counter, handles the next number and increments the counter. An early message is
+ * nacked, so Pub/Sub redelivers it.
  */
 export const article: Way = {
   name: 'article',
@@ -93,10 +93,9 @@ export const article: Way = {
 };
 
 /**
- * Pub/Sub delivers the messages of a key in order, and after a nack again from that one on. Google's client for Node runs
- * the listener for the next message while the last one is running, so a chain keeps the handlers of a key from
- * overlapping, as the clients for other languages do by themselves. What was delivered behind a failed message is
- * refused with it.
+ * Pub/Sub delivers a key's messages in order, and after a nack it redelivers from the nacked message onward. Google's
+ * Node client calls the listener while the previous message is still running. A promise chain therefore serialises each
+ * key's handlers, as the clients for other languages do. Messages delivered after a failed message are also nacked.
  */
 export const native: Way = {
   name: 'native',

@@ -1,6 +1,4 @@
-/**
- * What writers pay: commits a second with a wake-up after each beside none, and jobs a second in batches beside one by one.
- */
+/** Measures enqueue throughput: with and without a wake-up after each commit, and batched against one job at a time. */
 import { jobs, type NewJob } from 'pubsub-guarantees/jobs';
 import { median } from '../median.ts';
 import { inLanes } from '../once-redis/messages.ts';

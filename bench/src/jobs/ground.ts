@@ -1,6 +1,4 @@
-/**
- * The ground of the benchmarks of jobs: a Postgres of its own that commits to disk as in production, and its tables.
- */
+/** Sets up the job benchmarks: a dedicated Postgres server that commits to disk as in production, and its tables. */
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
 import { migrate, postgresJobs } from 'pubsub-guarantees/jobs/postgres';
@@ -11,23 +9,23 @@ export type Store = ReturnType<typeof postgresJobs>;
 
 export type Ground = Readonly<{
   version: string;
-  /** CPU time of the server and all of its processes so far; undefined where the machine does not say. */
+  /** Returns the total CPU time of all server processes, or undefined if it is unavailable. */
   cpuMs(): number | undefined;
-  /** Of the whole server so far: transactions that wrote something, and bytes of its log. */
+  /** Returns the server's running totals of write transactions and WAL bytes. */
   written(): Promise<Readonly<{ commits: number; walBytes: number }>>;
   pool: pg.Pool;
   /** Opens another pool of at most `max` connections, which `close` ends. */
   openPool(max: number): pg.Pool;
   config: pg.PoolConfig;
-  /** Tables in a schema of this name. */
+  /** Creates the job tables in `schema` and returns their store. */
   store(schema: string): Promise<Store>;
   close(): Promise<void>;
 }>;
 
-/** Both sides have as many connections. */
+/** Both sides of a comparison use this number of connections. */
 const CONNECTIONS = 20;
 
-/** Undefined, with a line that says so, where this machine has no Postgres. */
+/** Prints a notice and returns undefined if Postgres is not installed. */
 export async function openGround(
   print: Print,
   settings: Readonly<Record<string, string>> = {},
@@ -79,7 +77,10 @@ export async function openGround(
   };
 }
 
-/** Of Linux alone: https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html (fields 14 to 17, of 10 ms each). */
+/**
+ * Works only on Linux. Reads fields 14 to 17, in 10 ms ticks:
+ * https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html
+ */
 function serverCpuMs(pid: number): number | undefined {
   const ticks = (id: number | string, fields: readonly number[]): number => {
     const [, behindName = ''] = readFileSync(`/proc/${id}/stat`, 'utf8').split(') ');
@@ -94,7 +95,7 @@ function serverCpuMs(pid: number): number | undefined {
   }
 }
 
-/** Ready jobs of one role and priority, written without the library, as a dump would be. */
+/** Inserts ready jobs with one role and priority directly in SQL, bypassing the library. */
 export async function fill(
   pool: pg.Pool,
   schema: string,
@@ -108,7 +109,7 @@ export async function fill(
   );
 }
 
-/** Without a row, and without what deleted rows leave behind. */
+/** Truncates the job tables, which also removes dead rows. */
 export async function empty(pool: pg.Pool, schema: string): Promise<void> {
   await pool.query(
     `truncate "${schema}".job, "${schema}".job_log, "${schema}".job_key, "${schema}".job_dead`,
@@ -116,7 +117,7 @@ export async function empty(pool: pg.Pool, schema: string): Promise<void> {
   await pool.query(`analyze "${schema}".job`);
 }
 
-/** Milliseconds of one call. */
+/** Returns the duration of `work` in milliseconds. */
 export async function timed(work: () => Promise<unknown>): Promise<number> {
   const begun = performance.now();
   await work();

@@ -1,6 +1,7 @@
 /**
- * Jobs in Postgres: throughput beside graphile-worker and pg-boss, a rare role behind many ready jobs, claims under an
- * old snapshot, renewals, enqueues and a take-over. Ratios, both sides in one run, each the median of five rounds.
+ * Benchmarks Postgres jobs: throughput against graphile-worker and pg-boss, a rare role among many ready jobs, claims
+ * under an old snapshot, lease renewals, enqueues and a takeover. Each ratio measures both sides in one run and is the
+ * median of five rounds.
  */
 import { limits } from '../limits.ts';
 import { enqueues } from './enqueues.ts';
@@ -18,7 +19,7 @@ const DEAD_ROWS = 100_000;
 const RENEWALS = 100;
 const COMMITS = 2_000;
 
-/** `size`: 1 is the whole, and what the limits are for. */
+/** `size` scales the workload. The targets apply to size 1. */
 export async function jobsBench(print: Print, size: number): Promise<object> {
   const of = (whole: number): number => Math.max(1, Math.round(whole * size));
   const ground = await openGround(print);
@@ -67,7 +68,7 @@ export async function jobsBench(print: Print, size: number): Promise<object> {
   }
 }
 
-/** Only the comparison with pg-boss. */
+/** Runs only the comparison with pg-boss. */
 export async function pgBossBench(print: Print, size: number): Promise<object> {
   const ground = await openGround(print);
   if (ground === undefined) return { skipped: 'postgres' };

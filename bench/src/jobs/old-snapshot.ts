@@ -1,6 +1,6 @@
 /**
- * Claims while a transaction holds a snapshot and so the index entries of all jobs that were worked meanwhile, beside claims
- * in tables without a dead row. Both in turn, in the same server, under the same snapshot.
+ * Measures claims while an open transaction's snapshot keeps the index entries of finished jobs alive. The baseline is
+ * a table without dead rows. Both sides alternate on the same server under the same snapshot.
  */
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
@@ -22,7 +22,7 @@ export async function oldSnapshot({ pool, store }: Ground, print: Print, deadRow
     await work(dead, deadRows, () => fill(pool, 'dead', { role: 'r', count: deadRows }));
     const rounds: Readonly<{ cleanMs: number; deadMs: number; deadP95Ms: number }>[] = [];
     for (let round = 0; round < ROUNDS; round += 1) {
-      // Its own dead rows would count against it: the snapshot holds them as well.
+      // Truncates the baseline table, because the snapshot also keeps its dead rows.
       await empty(pool, 'clean');
       const one = await claims(clean, () => fill(pool, 'clean', { role: 'r', count: CLAIMS * BATCH }));
       const other = await claims(dead, () => fill(pool, 'dead', { role: 'r', count: CLAIMS * BATCH }));
@@ -60,7 +60,7 @@ async function work(store: Store, count: number, enqueue: () => Promise<void>): 
   await running.stop();
 }
 
-/** Milliseconds of each claim; each is settled as done before the next one. */
+/** Returns the duration of each claim in milliseconds. Each batch is completed before the next claim. */
 async function claims(store: Store, enqueue: () => Promise<void>): Promise<readonly number[]> {
   await enqueue();
   const spent: number[] = [];

@@ -1,6 +1,7 @@
 /**
- * Trivial jobs against pg-boss, with 200 jobs in hand and the same number of connections on each side. A worker uses one
- * connection, and so does a pg-boss loop. Each side has pools of exactly that size, so neither can use more.
+ * Compares throughput with pg-boss on trivial jobs, with 200 jobs in flight and the same number of connections on each
+ * side. A worker and a pg-boss loop each use one connection. The pools have exactly that size, so neither side can use
+ * more.
  */
 import { PgBoss } from 'pg-boss';
 import { postgresJobs } from 'pubsub-guarantees/jobs/postgres';

@@ -1,6 +1,6 @@
 /**
- * A claim of one job of a rare role behind many ready jobs of another one: beside the one statement that others use, with
- * `role = any(…)` and the order of priority and time, over the index that fits it best.
+ * Measures claiming a job of a rare role when another role has many ready jobs. The baseline is the common single
+ * statement with `role = any(…)`, ordered by priority and time, with its best index.
  */
 import type pg from 'pg';
 import { median } from '../median.ts';
@@ -9,7 +9,7 @@ import { CLAIM_TASK, indexTasks, makeTasks, TASK_INDEXES } from './task-table.ts
 
 const SCHEMA = 'rare';
 const ROUNDS = 5;
-/** Claims of a round on each side: the slow one takes a second each. */
+/** Claims per round on each side. The count is low, because a baseline claim takes a second. */
 const CLAIMS = 5;
 
 type Compared = Readonly<{ oursMs: number; theirsMs: number; ratio: number }>;
@@ -81,7 +81,7 @@ export async function rareRole(
   return found;
 }
 
-/** What a claim of ten reads over the 20 levels of both roles. */
+/** Returns the number of blocks that a claim of ten jobs reads across both roles' 20 priority levels. */
 async function blocksOfClaim(pool: pg.Pool): Promise<number> {
   const levels = ['common', 'rare'].flatMap((role) =>
     Array.from({ length: 10 }, (_, priority) => ({ role, priority, lease_ms: 30_000 })),

@@ -1,12 +1,12 @@
 /**
- * How many renewals of leases are HOT: updates that change no index, and leave nothing for vacuum but what the page cleans
- * up by itself (https://www.postgresql.org/docs/current/storage-hot.html). Counted by the server, for renewals alone.
+ * Measures the share of lease renewals that are HOT updates, using the server's statistics. A HOT update changes no
+ * index and needs no vacuum (https://www.postgresql.org/docs/current/storage-hot.html).
  */
 import { fill, type Ground, type Print, rounded } from './ground.ts';
 
 const SCHEMA = 'renewed';
 const WORKERS = 10;
-/** Jobs that each has in hand, among others that are ready. */
+/** The number of running jobs per worker. */
 const EACH = 20;
 const READY = 10_000;
 const RUNNING = WORKERS * EACH;
@@ -28,7 +28,7 @@ export async function renewals(
   }
   const counts = async (least: number): Promise<Readonly<{ all: number; hot: number }>> => {
     for (;;) {
-      // The server's processes send their counts with a delay of up to some seconds.
+      // Postgres updates these statistics with a delay of up to a few seconds.
       const { rows } = await pool.query<{ updates: string; hot: string }>(
         `select n_tup_upd as updates, n_tup_hot_upd as hot from pg_stat_user_tables where schemaname = $1 and relname = 'job'`,
         [SCHEMA],

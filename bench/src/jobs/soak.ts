@@ -1,6 +1,7 @@
 /**
- * The largest day of a city platform's task table, 9,207 jobs with payloads of 220 to 360 bytes, in two minutes: alone, for
- * the size that the table has afterwards; then beside a backfill of 100,000 of a lower priority, for the time until a start.
+ * Replays the busiest day of a city platform's task table in two minutes: 9,207 jobs with payloads of 220 to 360 bytes.
+ * The first run measures the final table size. The second adds a low-priority backfill of 100,000 jobs and measures the
+ * time until a job starts.
  */
 import { ack } from 'pubsub-guarantees';
 import { jobs, type NewJob, worker } from 'pubsub-guarantees/jobs';
@@ -11,7 +12,7 @@ const DAY = 9_207;
 const DAY_MS = 120_000;
 const BACKFILL = 100_000;
 const WORKERS = 10;
-/** A job's work: with ten at once the backfill takes as long as the day. */
+/** The duration of one job. With ten concurrent jobs, the backfill lasts as long as the simulated day. */
 const WORK_MS = 10;
 const TICK_MS = 100;
 const SCHEMA = 'soak';
@@ -93,7 +94,7 @@ async function passDay(
   };
 }
 
-/** 220 to 360 bytes as JSON: a reference to an object of a store, as the account has it. */
+/** Returns a reference to a stored object, 220 to 360 bytes as JSON, like the platform's payloads. */
 function payloadOf(number: number): Readonly<Record<string, string | number>> {
   const start = {
     provider: 'landsat',

@@ -1,15 +1,15 @@
 /**
- * How long after the end of its lease the job of a dead worker runs again, in a worker with its default settings. The dead
- * worker is a claim that is never renewed, which is all that the store sees of one.
+ * Measures the time from the expiry of a crashed worker's lease until a worker with default settings reruns the job.
+ * The crash is simulated by a claim that is never renewed.
  */
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
 import { type Ground, rounded, timed } from './ground.ts';
 
-/** They end at different points of the worker's pass over leases, which comes about once a second. */
+/** These leases expire at different points in the worker's lease check, which runs about once a second. */
 const LEASES_MS = [200, 400, 600, 800, 1_000];
 
-/** The longest of five, in seconds. */
+/** Returns the longest of five takeovers, in seconds. */
 export async function takeOver(ground: Ground): Promise<number> {
   const store = await ground.store('taken_over');
   const lateMs: number[] = [];

@@ -1,18 +1,18 @@
-/** A task table as teams write it by hand: a status column, and one statement that claims one row. */
+/** A typical hand-written task table, with a status column and a statement that claims one row. */
 import type pg from 'pg';
 
-/** `$1`: the roles of the worker. */
+/** `$1` is the list of the worker's roles. */
 export const CLAIM_TASK = `update task set status = 'running', taken_at = now() where id = (
   select id from task where status = 'ready' and scheduled_at <= now() and role = any ($1)
   order by priority desc, scheduled_at for update skip locked limit 1) returning *`;
 
-/** Over filter and order; and with the role in it as well, behind what orders. */
+/** The first index covers the filter and sort columns. The second also includes the role. */
 export const TASK_INDEXES = {
   order: '(priority desc, scheduled_at)',
   orderAndRole: '(priority desc, scheduled_at, role)',
 } as const;
 
-/** A new table with so many ready tasks of each role. */
+/** Recreates the table with the given number of ready tasks for each role. */
 export async function makeTasks(pool: pg.Pool, counts: Readonly<Record<string, number>>): Promise<void> {
   await pool.query(
     `drop table if exists task;

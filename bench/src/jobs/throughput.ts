@@ -1,7 +1,7 @@
 /**
- * Trivial jobs a second, beside graphile-worker on the same server: its default with 10 at once, and with a local queue;
- * and beside a table written by hand.
- * A round is each side once, in turn, over as many jobs that were all there at its start.
+ * Compares throughput on trivial jobs with a hand-written task table and with graphile-worker on the same server.
+ * graphile-worker runs with its defaults at concurrency 10, and with a local queue. In each round, both sides drain a
+ * pre-filled queue of the same size.
  */
 import { Logger, run, runMigrations, type RunnerOptions } from 'graphile-worker';
 import { ack } from 'pubsub-guarantees';
@@ -12,10 +12,10 @@ import { CLAIM_TASK, indexTasks, makeTasks } from './task-table.ts';
 
 export type Spent = Readonly<{
   perSecond: number;
-  /** For a job, what another load of the machine changes little: CPU time of this process, and of the server. */
+  /** CPU time per job in this process and in the server. Other load on the machine barely affects it. */
   clientMicros: number;
   serverMicros: number | undefined;
-  /** For a job: transactions that wrote, and bytes of the server's log. */
+  /** Write transactions and WAL bytes per job. */
   commits: number;
   walBytes: number;
 }>;
@@ -25,7 +25,7 @@ const ROUNDS = 5;
 export const SCHEMA = 'speed';
 const quiet = new Logger(() => () => {});
 
-/** Of each side the medians; `ratio` is the median of the rounds'. */
+/** `sides` holds each side's medians, and `ratio` is the median of the per-round ratios. */
 export type Pace = Readonly<{
   sides: Readonly<Record<string, Spent>>;
   ratio: number;
@@ -60,7 +60,7 @@ export async function throughput(
   };
 }
 
-/** Both in turn. The first round of each warms up and is not counted. */
+/** Runs both sides alternately. The first round is a warm-up and is not counted. */
 export async function compared(one: Side, other: Side, jobs: number, print: Print): Promise<Pace> {
   const rounds: Readonly<{ mine: Spent; its: Spent; ratio: number }>[] = [];
   for (let round = 0; round <= ROUNDS; round += 1) {
@@ -96,7 +96,7 @@ const shown = ({ perSecond, clientMicros, serverMicros, commits, walBytes }: Spe
   return `${perSecond} a second; each ${cpu}, ${commits} commits, ${walBytes} bytes of the server's log`;
 };
 
-/** From now until `spent` is called. */
+/** Starts measuring, and returns a function that reports the usage since the start. */
 async function stopwatch({ cpuMs, written }: Ground, count: number): Promise<() => Promise<Spent>> {
   const before = await written();
   const [begun, own, server] = [performance.now(), process.cpuUsage(), cpuMs()];
@@ -187,7 +187,7 @@ const byHand = (ground: Ground): Side => ({
   },
 });
 
-/** Each lane calls `step`, which answers how many jobs it has done, until it finds none. */
+/** Runs `lanes` concurrent loops. Each calls `step`, which returns the number of jobs completed, until it returns 0. */
 export async function drain(
   ground: Ground,
   count: number,

@@ -1,4 +1,4 @@
-/** What arrives at a subscription, each message once, within a limit of time. */
+/** Collects the messages that arrive on a subscription within a time limit. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Message, Subscription } from '@google-cloud/pubsub';
 
@@ -6,7 +6,7 @@ const LIMIT_MS = 60_000;
 
 export type Arrival = Readonly<{ message: Message; at: number }>;
 
-/** The first arrival of each; a second one, and one that does not come, ends the run with an error. */
+/** Waits for `count` messages of the round. Rejects if a message is duplicated or missing. */
 export async function arrivals(
   subscription: Subscription,
   round: string,
@@ -29,13 +29,13 @@ export async function arrivals(
   return arrived;
 }
 
-/** Rejects, saying how far it got, after a minute. */
+/** Waits for `all`. After a minute, it rejects with the progress so far. */
 export async function withinLimit(all: Promise<void>, soFar: () => string): Promise<void> {
   const over = new AbortController();
   const late = wait(LIMIT_MS, undefined, { signal: over.signal }).then(() => {
     throw new Error(`after ${LIMIT_MS / 1_000} s: ${soFar()}`);
   });
-  // Also when it is called off.
+  // Prevents an unhandled rejection when the timer is aborted.
   late.catch(() => undefined);
   try {
     await Promise.race([all, late]);

@@ -1,4 +1,4 @@
-/** A program of this folder in a process of its own, known to be ready by the one line of JSON that it writes. */
+/** Starts a program in a child process. The program signals that it is ready by printing one line of JSON. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 export type Beside<Ready> = Readonly<{ ready: Ready; close(): Promise<void> }>;
 
-/** As the stack's own command starts it. */
+/** The same Node flags as the local stack's command uses. */
 export const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
 
 export async function beside<Ready>(
@@ -15,7 +15,7 @@ export async function beside<Ready>(
 ): Promise<Beside<Ready>> {
   const path = fileURLToPath(new URL(file, import.meta.url));
   const child = spawn(process.execPath, [...FLAGS, path, ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
-  // It ends with its standard input, also when this process is killed.
+  // The child exits when its standard input closes, which also happens if this process is killed.
   const close = async (): Promise<void> => {
     if (child.exitCode !== null || child.signalCode !== null) return;
     const gone = once(child, 'exit');

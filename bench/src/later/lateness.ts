@@ -1,8 +1,10 @@
 /**
- * How late a delayed message is, in real time, beside what the same stack takes to dispatch a bare task. The toolkit runs
- * as `npm start` runs it, in processes of its own. On the one side the delay stage, in this process, hands messages to
- * its queue, and its republisher publishes them to a streaming subscriber; on the other, Google's client makes tasks
- * for an HTTP target. Both sides have the same schedule times, and the same client.
+ * Measures how late delayed messages arrive in real time, compared with plain tasks on the same stack. The stack runs
+ * in separate processes, as with `npm start`.
+ *
+ * On one side, the delay middleware in this process creates the tasks, and the republisher publishes them to a
+ * streaming subscriber. On the other, Google's client creates tasks for an HTTP target. Both sides use the same
+ * schedule times and client.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -23,13 +25,13 @@ type Client = ReturnType<typeof cloudTasksClient>;
 const ROUNDS = 5;
 const MESSAGES = 1_000;
 const WARM_UP = 300;
-/** 200 a second. */
+/** The interval between due times, which gives 200 messages per second. */
 const STEP_MS = 5;
-/** From the first call to the first due time: with the steps, all are due within ten seconds. */
+/** The time from the first call to the first due time. All messages are then due within ten seconds. */
 const LEAD_MS = 5_000;
 const LANES = 64;
 
-/** Milliseconds from the due time, of each message or task. */
+/** The lateness of each message or task, in milliseconds. */
 type Late = readonly number[];
 type Side = (count: number, round: string) => Promise<Readonly<Record<string, Late>>>;
 type Figures = Readonly<{ p50: number; p99: number }>;
@@ -120,7 +122,7 @@ function dueTimesOf(count: number): readonly number[] {
   return Array.from({ length: count }, (_, index) => first + index * STEP_MS);
 }
 
-/** What is scheduled after its due time would say nothing of the stack. */
+/** A task that is created after its due time would make the lateness measurement meaningless. */
 function assertInTime([first = 0]: readonly number[]): void {
   const leftMs = first - Date.now();
   if (leftMs < 0) throw new Error(`the last was scheduled ${-leftMs} ms after the first due time`);

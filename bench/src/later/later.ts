@@ -1,6 +1,6 @@
 /**
- * Later: how late a delayed message is beside a bare task, how many are scheduled a second, and what a task costs while
- * many are pending. All on the local stack.
+ * Benchmarks delayed delivery on the local stack: lateness compared with a plain task, scheduling throughput, and the
+ * cost of a task while many are pending.
  */
 import { latenessOverBare } from './lateness.ts';
 import { pendingCost } from './pending.ts';

@@ -1,7 +1,7 @@
 /**
- * What a task costs the local stack's Cloud Tasks while others wait in the queue: scheduled at its end and fired at its front
- * on a clock that is moved, with 1,000 and with 100,000 pending, in turn. Scheduling includes a gRPC call within this
- * process; what the server fires goes to an HTTP server.
+ * Measures the time that the local Cloud Tasks server needs to schedule and dispatch a task, with 1,000 and with
+ * 100,000 tasks pending. Tasks are added at the end of the queue and dispatched from its front, on a manual clock.
+ * Scheduling includes an in-process gRPC call, and dispatches go to an HTTP server.
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
@@ -12,18 +12,18 @@ import { median } from '../median.ts';
 type Print = (line: string) => void;
 
 const SIZES = [1_000, 100_000] as const;
-/** Scheduled, and fired, in each round. */
+/** The number of tasks that each round schedules and dispatches. */
 const BATCH = 500;
-/** So many that the larger queue has run a good part of what it began with. */
+/** Enough rounds for the larger queue to dispatch a substantial part of its initial tasks. */
 const ROUNDS = 60;
-/** From one task to the next: within the rate of a queue. */
+/** The interval between tasks, which stays within a queue's rate limit. */
 const STEP_MS = 10;
 const QUEUE = '/v2/projects/bench/locations/us-central1/queues';
 const NAME = 'projects/bench/locations/us-central1/queues/pending';
 
 type Cost = Readonly<{ schedule: number; fire: number }>;
 
-/** A queue with so many tasks in it at all times, but for the time between the two halves of a round. */
+/** A queue whose size is constant, except between the scheduling and dispatching halves of a round. */
 type Line = Readonly<{ round(): Promise<Cost>; close(): Promise<void> }>;
 
 export async function pendingCost(print: Print): Promise<object> {
@@ -39,7 +39,7 @@ export async function pendingCost(print: Print): Promise<object> {
     for (let round = 0; round <= ROUNDS; round += 1) {
       for (const [index, line] of lines.entries()) {
         const cost = await line.round();
-        // The first warms up.
+        // The first round is a warm-up.
         if (round > 0) costs[index]?.push(cost);
       }
     }
@@ -122,7 +122,7 @@ async function post(tasks: RunningCloudTasks, path: string, body: object): Promi
 
 type MovedClock = Clock & Readonly<{ move(milliseconds: number): void }>;
 
-/** Frozen until it is moved. A server of one queue has one timer at a time. */
+/** A clock that advances only through `move`. A server with one queue sets only one timer at a time. */
 function movedClock(): MovedClock {
   let now = Date.UTC(2030, 0, 1);
   const timers = new Map<symbol, Readonly<{ atMs: number; callback: () => void }>>();

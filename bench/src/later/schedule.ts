@@ -1,7 +1,7 @@
 /**
- * Messages scheduled per second by one process: the delay stage over Google's client and Cloud Tasks of the local stack,
- * which is a process of its own, beside bare `createTask` calls of the same client for tasks of the same size. The bare
- * side's names and bodies are made beforehand, so that everything that the stage does counts against it.
+ * Measures how many messages one process schedules per second through the delay middleware, with the local Cloud Tasks
+ * server in a separate process. The baseline calls `createTask` directly with the same client and task size. Its names
+ * and bodies are built in advance, so the difference includes all of the middleware's work.
  */
 import { compose, type Handler, type Message, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
@@ -18,10 +18,10 @@ const QUEUE = `${LOCATION}/queues/delay-queue`;
 const TOPIC = 'projects/bench/topics/out';
 const ROUNDS = 7;
 const WARM_UP = 3;
-/** A round: 2,000 messages of each side, in slices. */
+/** Each round schedules 2,000 messages per side, in slices. */
 const [SLICES, SLICE] = [10, 200];
 const LANES = 64;
-/** So far ahead that none is dispatched meanwhile. */
+/** The delay is long enough that no task is dispatched during the benchmark. */
 const DELAY_SECONDS = 86_400;
 
 export async function scheduleSpeed(print: Print): Promise<object> {
@@ -42,7 +42,7 @@ async function compared(client: Client, print: Print): Promise<object> {
   for (let number = 1 - WARM_UP; number <= ROUNDS; number += 1) {
     const paces = await round(sides, SLICES, SLICE);
     await client.purgeQueue({ name: QUEUE });
-    // The first ones warm up.
+    // The first rounds are a warm-up.
     if (number < 1) continue;
     rounds.push(paces);
     print(`round ${number}: ${NAMES.map((name, side) => shown(name, paces[side])).join('; ')}`);
@@ -86,7 +86,7 @@ function bare(client: Client): Side {
   type Request = Parameters<Client['createTask']>[0];
   return async (count) => {
     const requests: Request[] = [];
-    // What the stage sends for other messages, recorded.
+    // Records the middleware's requests, so that the baseline can send equivalent ones.
     const recorder = { createTask: async (request: Request) => void requests.push(request) };
     await (await throughStage(recorder as unknown as Client)(count))();
     return () => inLanes(requests, LANES, () => async (request) => void (await client.createTask(request)));

@@ -1,4 +1,4 @@
-/** The local stack's Cloud Tasks and nothing else, for as long as standard input is open; says where it listens. */
+/** Runs only the local Cloud Tasks server. It prints its address and exits when standard input closes. */
 import { startCloudTasks, systemClock } from 'pubsub-guarantees-emulator';
 
 const tasks = await startCloudTasks({ clock: systemClock(), appEngine: () => 'http://127.0.0.1:9' });

@@ -1,4 +1,4 @@
-/** The whole toolkit, as `npm start` runs it, for as long as standard input is open; says where it listens. */
+/** Runs the whole local stack, like `npm start`. It prints its addresses and exits when standard input closes. */
 import { startToolkit } from 'pubsub-guarantees-emulator';
 
 const toolkit = await startToolkit();

@@ -1,11 +1,11 @@
-/** What is sent: pushes with `bytes` of data, and tasks whose messages wait in the payload store. */
+/** Builds the request bodies: pushes with `bytes` of data, and tasks whose messages are in the payload store. */
 import type { Firestore } from '@google-cloud/firestore';
 import { ack, compose, type Context, silent, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
 import { firestorePayloads } from 'pubsub-guarantees/payload/firestore';
 
 const clock = systemClock();
-/** Text, which Firestore and gRPC do not make smaller, and neither does anything on the way. */
+/** Plain text is enough, because neither Firestore, gRPC nor anything in between compresses it. */
 const dataOf = (bytes: number): Buffer => Buffer.alloc(bytes, 'large message ');
 
 export function pushOf(id: string, bytes: number): Buffer {
@@ -20,7 +20,7 @@ export function pushOf(id: string, bytes: number): Buffer {
   );
 }
 
-/** The body of a task that is due, made as the function makes it; its payload is stored. */
+/** Uses the delay middleware to store a payload and build the body of a task that is already due. */
 export async function largeTask(store: Firestore, id: string, bytes: number): Promise<Buffer> {
   let body: Uint8Array = Buffer.alloc(0);
   const queue = {

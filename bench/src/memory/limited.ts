@@ -1,6 +1,6 @@
 /**
- * A process under a hard limit of memory, as a platform sets one: with a control group of Linux, version 2 or 1, where
- * one can be made. Where none can, the process runs without, and its highest resident memory is compared alone.
+ * Runs a process under a hard memory limit, using a Linux cgroup (version 2 or 1). If no cgroup can be created, the
+ * process runs without a limit and only its peak resident memory is compared.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,11 +9,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 
 export type Limited = Readonly<{
   child: ChildProcess;
-  /** Whether the kernel holds the limit. */
+  /** Whether the kernel enforces the limit. */
   isHard: boolean;
-  /** In MiB, until now. Undefined once the process has gone. */
+  /** Returns the peak resident memory in MiB, or undefined after the process has exited. */
   highest(): Promise<number | undefined>;
-  /** What it wrote. */
+  /** Returns the process's recent output. */
   written(): string;
   close(): Promise<void>;
 }>;
@@ -26,7 +26,7 @@ const ROOTS = [
 
 let count = 0;
 
-/** A control group with this limit; undefined where this user may not make one. */
+/** Creates a cgroup with this limit. Returns undefined if the user lacks permission. */
 async function group(mebibytes: number): Promise<string | undefined> {
   for (const { folder, limit, sign } of ROOTS) {
     const own = `${folder}/pubsub-guarantees-${process.pid}-${(count += 1)}`;
@@ -49,7 +49,7 @@ export async function limited(
 ): Promise<Limited> {
   const own = await group(mebibytes);
   const command = ['exec', process.execPath, ...args].map((word) => `'${word.replaceAll("'", `'\\''`)}'`);
-  // The shell joins the group before it becomes the process.
+  // The shell joins the cgroup before it executes the program.
   const script = `${own === undefined ? '' : `echo $$ > '${own}/cgroup.procs' && `}${command.join(' ').replace("'exec'", 'exec')}`;
   const child = spawn('sh', ['-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   let text = '';

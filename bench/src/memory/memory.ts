@@ -1,9 +1,9 @@
 /**
- * Large messages at once, to the packaged function and the packaged republisher, each under the memory that it is
- * deployed with: whether the process lives, whether every message arrives, and how much memory was used at most.
+ * Sends many large messages at once to the packaged function and republisher, each under its deployed memory limit.
+ * Reports whether the process survives, whether every message arrives, and the peak memory.
  *
- * What is refused for the moment (429, 503) is sent again, as Pub/Sub and Cloud Tasks do. Pub/Sub is held back until
- * every first answer or a pause is over, so that all that is taken is in memory at the same time.
+ * Requests rejected with 429 or 503 are retried, as Pub/Sub and Cloud Tasks do. Pub/Sub is stalled until every request
+ * has its first response or a timeout passes, so that all accepted messages are in memory together.
  */
 import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
@@ -35,7 +35,7 @@ const MB = 1_000_000;
 
 type Case = Readonly<{ name: string; count: number; bytes: number; memory: number; target?: string }>;
 
-/** Memory in MiB: what the modules deploy by default; an F1 has 384 MB. */
+/** `memory` is the deployment modules' default, in MiB. An App Engine F1 instance has 384 MB. */
 const CASES: readonly Case[] = [
   { name: 'dedup, 80 x 1 MB', target: 'dedup', count: 80, bytes: MB, memory: 512 },
   { name: 'dedup, 20 x 7 MB', target: 'dedup', count: 20, bytes: 7 * MB, memory: 512 },

@@ -1,9 +1,9 @@
-/** All at once, and what is refused for the moment again, as Pub/Sub and Cloud Tasks do. */
+/** Sends all requests at once and retries the rejected ones, as Pub/Sub and Cloud Tasks do. */
 import type { ChildProcess } from 'node:child_process';
 import { Agent, request } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 
-/** How often each status was answered; `none`: the connection ended without an answer. */
+/** The number of responses per status. `none` counts connections that closed without a response. */
 type Statuses = Readonly<Record<string, number>>;
 
 const ROUNDS = 60;

@@ -1,4 +1,6 @@
-/** Duplicates of messages that are done, hundreds at once, as a subscription may bring them long after a good ack. */
+/**
+ * Delivers hundreds of duplicates of completed messages at once, as a subscription may do long after a successful ack.
+ */
 import { randomUUID } from 'node:crypto';
 import { median } from '../median.ts';
 import { type Delivery, messageOf, type Way } from './ways.ts';
@@ -8,7 +10,10 @@ export type Burst = Readonly<{ ids: number; firstMs: number; medianMs: number; f
 export const DUPLICATES = 300;
 const BURSTS = 9;
 
-/** `logged` counts lines of the log: an error, a retry or a wait would be one. Throws when a duplicate is not acked. */
+/**
+ * Throws if a duplicate is not acknowledged or if anything is logged. `logged` counts log lines, which indicate an
+ * error, a retry or a wait.
+ */
 export async function burst(way: Way, ids: number, logged: () => number): Promise<Burst> {
   const done = Array.from({ length: ids }, () => randomUUID());
   for (const id of done) await way(messageOf(id));
@@ -23,7 +28,7 @@ export async function burst(way: Way, ids: number, logged: () => number): Promis
   return { ids, firstMs, medianMs: median(times), fastestMs: Math.min(...times) };
 }
 
-/** Rejects when one of the deliveries is not acknowledged as a duplicate without a run. */
+/** Rejects unless every delivery is acknowledged as a duplicate without running the handler. */
 export async function once(way: Way, done: readonly string[]): Promise<void> {
   const deliveries = Array.from({ length: DUPLICATES }, (_, index) =>
     way(messageOf(done[index % done.length] ?? '')),

@@ -1,4 +1,4 @@
-/** Which calls a message makes, counted on the wire behind the client. */
+/** Counts the Firestore calls that each message causes, using a relay between the client and the server. */
 import { randomUUID } from 'node:crypto';
 import { DUPLICATES, once } from './burst.ts';
 import { countingLog, withClient } from './clients.ts';
@@ -7,7 +7,7 @@ import { claimed, getThenSet, messageOf, type Way } from './ways.ts';
 
 const MESSAGES = 50;
 
-/** By method and status, as in `Commit OK`: of one message, or of all of a burst. */
+/** Call counts by method and status, such as `Commit OK`, for one message or a whole burst. */
 export type Calls = Readonly<Record<string, number>>;
 
 export async function countCalls(port: number, print: (line: string) => void) {

@@ -1,4 +1,4 @@
-/** Google's client for one server, and a log that counts. */
+/** Provides a Firestore client for a local server, and a logger that counts its lines. */
 import { Firestore } from '@google-cloud/firestore';
 import type { Log } from 'pubsub-guarantees';
 

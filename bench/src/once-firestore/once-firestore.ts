@@ -1,7 +1,7 @@
 /**
- * Once over Firestore: the calls of a message counted on the wire; the time of one message against the get-then-set
- * transaction; and hundreds of duplicates at once. On the local stack's Firestore, on the same one behind a network that
- * takes 5 ms for each call, and on Google's emulator where that is installed.
+ * Benchmarks deduplication over Firestore: calls per message, latency compared with a get-then-set transaction, and
+ * bursts of hundreds of duplicates. It runs on the local Firestore server, on that server with 5 ms added per call, and
+ * on Google's emulator if it is installed.
  */
 import { startOfficialFirestore } from 'pubsub-guarantees-emulator/official';
 import { median } from '../median.ts';
@@ -18,7 +18,7 @@ const ROUNDS = 5;
 const MESSAGES = 100;
 const WARM_UP = 100;
 const NETWORK_MS = 5;
-/** Duplicates of as many ids, ten of each of thirty, and of one. */
+/** The number of distinct IDs in each burst: all different, thirty with ten copies each, and a single ID. */
 const BURST_IDS = [DUPLICATES, 30, 1] as const;
 
 type Print = (line: string) => void;
@@ -72,7 +72,7 @@ async function timed(name: string, port: number, print: Print): Promise<object> 
 
 const HEADINGS = 'once'.padStart(8) + 'get-set'.padStart(9) + 'ratio'.padStart(7) + '   ratios of the rounds';
 
-/** Ratios of medians: less is better for us. */
+/** Prints the ratio of the medians. A lower ratio favors the library. */
 function compared(what: string, rounds: readonly Pair[], key: keyof Single, print: Print): object {
   const ours = median(rounds.map((pair) => pair.ours[key]));
   const theirs = median(rounds.map((pair) => pair.theirs[key]));

@@ -1,6 +1,6 @@
 /**
- * A relay in front of a gRPC server that counts what passes, by method and status, and can hold each call back as a
- * network does. It understands HTTP/2 and nothing of what is in it, and lets its caller watch that.
+ * An HTTP/2 proxy for a gRPC server that counts calls by method and status, and can delay each call to simulate a
+ * network. It does not decode messages, but the caller can observe their bytes.
  */
 import {
   type ClientHttp2Stream,
@@ -16,20 +16,22 @@ import { status as statuses } from '@grpc/grpc-js';
 
 export type Relay = Readonly<{
   port: number;
-  /** Calls since the last time, by method and status, as in `Commit OK`. */
+  /** Returns and resets the call counts by method and status, such as `Commit OK`. */
   take(): Readonly<Record<string, number>>;
   close(): Promise<void>;
 }>;
 
-/** The bytes of one call as they pass. */
+/** Observes the bytes of one call. */
 export type Watch = Readonly<{
   sent(bytes: Buffer): void;
   answered(bytes: Buffer): void;
-  /** Once, also where the client or the server broke off. */
+  /** Called exactly once, even if the client or server aborts the call. */
   ended(): void;
 }>;
 
-/** On the loopback interface. `delayMs`: from the arrival of a call until it goes on. `watch`: for each call, by its path. */
+/**
+ * Listens on the loopback interface and forwards each call after `delayMs`. `watch` is called with each call's path.
+ */
 export async function relayTo(
   port: number,
   delayMs = 0,
@@ -85,7 +87,7 @@ function pass(
     outer.once('close', () => watching.ended());
   }
   outer.once('response', (headers, flags) => {
-    // An answer of headers alone: its status is among them.
+    // A response that consists only of headers carries its status in them.
     const isAll = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
     if (isAll) ended(headers['grpc-status']);
     if (inner.destroyed) return;

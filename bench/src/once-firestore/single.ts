@@ -1,4 +1,4 @@
-/** One message at a time, both ways in turn: what a delivery costs when nothing else goes on. */
+/** Measures the latency of a delivery without concurrent load, alternating between the two strategies. */
 import { randomUUID } from 'node:crypto';
 import { median } from '../median.ts';
 import { messageOf, type Way } from './ways.ts';
@@ -7,7 +7,7 @@ import { messageOf, type Way } from './ways.ts';
 export type Single = Readonly<{ beforeMs: number; wholeMs: number; duplicateMs: number }>;
 export type Pair = Readonly<{ ours: Single; theirs: Single }>;
 
-/** Each of the messages is delivered twice in either way; the way that goes first alternates. */
+/** Delivers each message twice with both strategies, alternating which strategy goes first. */
 export async function inTurn(ours: Way, theirs: Way, messages: number): Promise<Pair> {
   const [mine, other] = [measured(ours), measured(theirs)];
   for (let index = 0; index < messages; index += 1) {

@@ -1,6 +1,6 @@
 /**
- * The two ways to keep a handler from running twice: the middleware, and the transaction that most articles show. That one
- * writes that a message was seen before the work is done, so a crash in the handler loses it, and nothing says so.
+ * Two deduplication strategies: the middleware, and the get-then-set transaction that most articles show. The
+ * transaction marks a message as seen before the handler runs, so a crash in the handler silently loses the message.
  */
 import type { Firestore } from '@google-cloud/firestore';
 import { ack, type Context, compose, type Log, type Message } from 'pubsub-guarantees';
@@ -8,7 +8,7 @@ import { dedup } from 'pubsub-guarantees/dedup';
 import { firestoreClaims } from 'pubsub-guarantees/dedup/firestore';
 
 export type Delivery = Readonly<{
-  /** From the delivery to the first line of the handler; undefined when it did not run. */
+  /** The time from delivery to the start of the handler, or undefined if the handler did not run. */
   beforeMs: number | undefined;
   wholeMs: number;
   isDuplicate: boolean;
@@ -26,7 +26,7 @@ export const messageOf = (id: string): Message => ({
   publishTime: new Date(),
 });
 
-/** Claim, handler, complete. */
+/** Claims the message, runs the handler and completes the claim. */
 export function claimed(firestore: Firestore, log: Log): Way {
   const started = new WeakMap<Message, number>();
   const handler = compose(
@@ -55,7 +55,7 @@ export function claimed(firestore: Firestore, log: Log): Way {
   };
 }
 
-/** Get, then set, in a transaction; then the handler, and nothing after it. */
+/** Gets and sets a marker in a transaction, then runs the handler. Nothing is written afterwards. */
 export function getThenSet(firestore: Firestore): Way {
   const seen = firestore.collection('seen-messages');
   const handler = async (): Promise<number> => performance.now();

@@ -1,6 +1,6 @@
 /**
- * `once` over Postgres beside `insert … on conflict` written by hand, on one server and in turn: the statements of a fresh message
- * and of a duplicate, the time before the handler and in all, and messages a second.
+ * Compares `once` over Postgres with a hand-written `insert … on conflict` on the same server. It measures statements
+ * per new message and per duplicate, the time before the handler, the total time and the throughput.
  */
 import type pg from 'pg';
 import { ack, compose, type Handler, type Middleware } from 'pubsub-guarantees';
@@ -17,9 +17,9 @@ type Way = Readonly<{ name: string; stage: Middleware }>;
 
 const ROUNDS = 5;
 const [SLICES, SLICE] = [4, 500];
-/** Deliveries at a time: fewer than the pool has connections. */
+/** The number of concurrent deliveries, which is below the pool size. */
 const LANES = 16;
-/** Messages that are delivered one by one. */
+/** The number of messages that are delivered sequentially. */
 const SINGLES = 200;
 
 export async function oncePostgres(print: Print, size: number): Promise<object> {
@@ -49,7 +49,10 @@ export async function oncePostgres(print: Print, size: number): Promise<object> 
   }
 }
 
-/** The least that loses no message in a crash: a lease before the handler and a mark after it. It has no token and no expiry. */
+/**
+ * The minimal crash-safe baseline: it takes a lease before the handler and marks completion afterwards. It has no token
+ * and no expiry.
+ */
 const byHand =
   (pool: pg.Pool): Middleware =>
   (next) =>
@@ -65,7 +68,7 @@ const byHand =
     return outcome;
   };
 
-/** Counts what the server answers on each connection that the pool makes from now on. */
+/** Counts the server's responses on every connection that the pool opens after this call. */
 function countStatements(pool: pg.Pool): () => number {
   let count = 0;
   pool.on('connect', (client) => {
@@ -78,7 +81,7 @@ async function speed(ways: readonly [Way, Way], reason: Reason, count: number, p
   const sides: Side[] = [];
   for (const { stage } of ways) {
     const handler = compose(async () => ack(), [stage]);
-    // These warm it up, and come again as the duplicates.
+    // These messages warm up the handler and are later redelivered as duplicates.
     const known = freshMessages(count);
     await deliverAll(handler, known, LANES, 'handled');
     sides.push(async () => {

@@ -1,6 +1,6 @@
 /**
- * The two commands of a fresh message as the store sends them, taken from the store itself with a client that records
- * instead of sending: so the raw side sends the same scripts with the same arguments, whatever the store's format is.
+ * Records the two Redis commands that the store sends for a new message. The baseline replays them, so it always uses
+ * the same scripts and arguments as the store.
  */
 import type { Redis } from 'ioredis';
 import type { Message } from 'pubsub-guarantees';
@@ -18,7 +18,7 @@ export async function recordedCommands(messages: readonly Message[]): Promise<re
     once() {},
     listenerCount: () => 1,
     status: 'ready',
-    // One lane: claims and completions alternate.
+    // Deliveries are sequential, so claims and completions alternate.
     evalsha: async (...args: Arguments) => (recorded.push(args) % 2 === 1 ? [token] : [1]),
   };
   await deliverAll(deduplicating(redisClaims(recorder as unknown as Redis)), messages, 1, 'handled');

@@ -1,6 +1,6 @@
 /**
- * What a remembered message costs in Redis beyond the least that could remember it: a key of 22 bytes with a value of
- * one byte and an expiry. Both are filled in turn on one emptied server; `used_memory` is what counts.
+ * Measures the Redis memory of a deduplication record, compared with a minimal 22-byte key that has a one-byte value
+ * and an expiry. Each side fills the same emptied server, and `used_memory` is compared.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
@@ -10,9 +10,9 @@ import { deduplicating, deliverAll, freshMessages, inLanes } from './messages.ts
 export type Kept = Readonly<{ keys: number; recordBytes: number; bareBytes: number; over: number }>;
 
 const LANES = 256;
-/** As long as the records live. */
+/** The same lifetime as the deduplication records. */
 const EXPIRY_SECONDS = 8 * 86_400;
-/** The hash table grows step by step; used memory is steady when it has. */
+/** Redis rehashes incrementally, so memory use takes time to stabilise. */
 const [STEADY_MS, STEADY_LIMIT] = [250, 80];
 
 export async function keptBytes(redis: Redis, keys: number): Promise<Kept> {
@@ -38,7 +38,7 @@ async function filled(redis: Redis, keys: number, fill: () => Promise<void>): Pr
   return Number(((after - before) / keys).toFixed(1));
 }
 
-/** Within 20 s: used memory once two looks in a row agree to a kilobyte. */
+/** Returns the used memory once two consecutive readings differ by less than a kilobyte. Throws after 20 s. */
 async function steady(redis: Redis): Promise<number> {
   let last = Number.NaN;
   for (let look = 0; look < STEADY_LIMIT; look += 1) {

@@ -1,4 +1,4 @@
-/** What is delivered: fresh messages, the middleware around a handler that does nothing, and lanes that deliver. */
+/** Benchmark helpers: new messages, the middleware around a no-op handler, and concurrent delivery loops. */
 import { randomUUID } from 'node:crypto';
 import { ack, compose, type Context, type Handler, type Message, silent } from 'pubsub-guarantees';
 import { type ClaimStore, dedup } from 'pubsub-guarantees/dedup';
@@ -6,10 +6,10 @@ import { type ClaimStore, dedup } from 'pubsub-guarantees/dedup';
 /** Deliveries in flight at a time. */
 export const LANES = 64;
 
-/** The whole middleware, with its defaults. */
+/** Wraps a no-op handler in the deduplication middleware with default options. */
 export const deduplicating = (claims: ClaimStore): Handler => compose(async () => ack(), [dedup(claims)]);
 
-/** Their IDs have 36 characters and were never used before. */
+/** Creates messages with unique 36-character IDs. */
 export function freshMessages(count: number): readonly Message[] {
   const publishTime = new Date();
   return Array.from({ length: count }, () => ({
@@ -29,7 +29,7 @@ export const aContext = (): Context => ({
   log: silent,
 });
 
-/** Every item once, `lanes` at a time: each lane begins its next one when its last is done. */
+/** Processes each item once, using `lanes` concurrent loops. */
 export async function inLanes<Item>(
   items: readonly Item[],
   lanes: number,
@@ -43,7 +43,7 @@ export async function inLanes<Item>(
   await Promise.all(Array.from({ length: lanes }, lane));
 }
 
-/** Delivers all; throws unless each ends as `reason` says. */
+/** Delivers all messages, and throws unless each is acknowledged with `reason`. */
 export async function deliverAll(
   handler: Handler,
   messages: readonly Message[],

@@ -1,6 +1,6 @@
 /**
- * Once, over Redis: the whole middleware beside its two commands sent raw, and beside message-queue-toolkit's store
- * and lock; what a remembered message keeps of the server's memory; a burst of duplicates.
+ * Benchmarks deduplication over Redis. It compares the middleware with its two raw commands and with
+ * message-queue-toolkit, and measures the memory per record and a burst of duplicates.
  */
 import { Redis } from 'ioredis';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
@@ -36,7 +36,7 @@ export async function onceRedis(print: Print): Promise<object> {
   }
 }
 
-/** Duplicates of done messages, all at once. */
+/** Delivers duplicates of completed messages, all at once. */
 async function burst(redis: Redis, print: Print): Promise<object> {
   const handler = deduplicating(redisClaims(redis));
   const messages = freshMessages(DUPLICATES);

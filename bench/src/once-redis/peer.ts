@@ -1,7 +1,7 @@
 /**
- * message-queue-toolkit's Redis de-duplication store and lock, in the steps of its own Pub/Sub consumer: lock, look
- * whether the key is there, run the handler, set the key, release the lock. What that consumer does besides (parsing the
- * message, metrics, logs) is left out. https://github.com/kibertoad/message-queue-toolkit
+ * Runs message-queue-toolkit's Redis deduplication with the same steps as its Pub/Sub consumer: lock, check the key,
+ * run the handler, set the key and unlock. The consumer's parsing, metrics and logging are omitted.
+ * https://github.com/kibertoad/message-queue-toolkit
  */
 import { createRequire } from 'node:module';
 import type { Message } from 'pubsub-guarantees';
@@ -9,7 +9,7 @@ import type { Message } from 'pubsub-guarantees';
 type PeerMessage = Readonly<{ id: string; deduplicationId: string; deduplicationOptions: object }>;
 type Lock = Readonly<{ release(): Promise<void> }>;
 
-/** The part of its base class for consumers that de-duplicates. */
+/** The deduplication methods of message-queue-toolkit's consumer base class. */
 type QueueService = Readonly<{
   isDeduplicationEnabledForMessage(message: PeerMessage): boolean;
   acquireLockForMessage(message: PeerMessage): Promise<Readonly<{ result?: Lock; error?: Error }>>;
@@ -29,10 +29,10 @@ type Ioredis = Readonly<{ Redis: new (port: number, host: string, options: objec
 export type Peer = Readonly<{ deliver(message: Message): Promise<void>; close(): void }>;
 
 const FOLDER = 'bench/peers/message-queue-toolkit';
-/** As long as ours; the rest are its own defaults. */
+/** The window matches this library's. All other options keep their defaults. */
 const OPTIONS = { deduplicationWindowSeconds: 8 * 86_400 };
 
-/** Undefined, with a line that says how to install it, where it is not. */
+/** Prints the install command and returns undefined if message-queue-toolkit is not installed. */
 export async function startPeer(
   port: number,
   print: (line: string) => void,
@@ -81,7 +81,9 @@ const refuse = (context: unknown): never => {
   throw new Error(`message-queue-toolkit reported ${JSON.stringify(context)}`);
 };
 
-/** Where its steps catch errors, they report them here: a run with one is no measurement. */
+/**
+ * message-queue-toolkit reports caught errors here. They are rethrown, because an error invalidates the measurement.
+ */
 const silentDependencies = {
   errorReporter: { report: refuse },
   logger: { error: refuse, warn: refuse, info: () => {}, debug: () => {} },

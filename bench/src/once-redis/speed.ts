@@ -1,6 +1,6 @@
 /**
- * The figures of speed. With the peer each side uses the same client: one with automatic pipelining, and one with
- * ioredis's defaults, as that library's documentation makes it.
+ * Measures deduplication throughput. The comparison with message-queue-toolkit runs twice: with automatic pipelining on
+ * both sides, and with the ioredis defaults that its documentation uses.
  */
 import { Redis } from 'ioredis';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
@@ -10,7 +10,7 @@ import { type Peer, startPeer } from './peer.ts';
 import { medianPace, type Pace, round, type Side } from './throughput.ts';
 
 const ROUNDS = 5;
-/** A round: 10,000 messages of each side. */
+/** Each round delivers 10,000 messages per side. */
 const [SLICES, SLICE] = [20, 500];
 const WARM_UP_SLICES = 8;
 
@@ -47,7 +47,7 @@ async function compared(
 ): Promise<object> {
   const names = Object.keys(sides);
   const rounds: (readonly Pace[])[] = [];
-  // The first is not counted: scripts get known, code gets compiled.
+  // The first round is not counted, because it loads the scripts and compiles the code.
   for (let number = 0; number <= ROUNDS; number += 1) {
     await empty();
     const paces = await round(Object.values(sides), number === 0 ? WARM_UP_SLICES : SLICES, SLICE);

@@ -1,10 +1,10 @@
 /**
- * Messages per second and CPU time per message of several ways to work through fresh messages, in turn: a round is made
- * of short slices of each, so that what else happens on the machine falls on all of them.
+ * Measures the throughput and CPU time per message of several implementations. A round alternates short slices of each,
+ * so that other load on the machine affects all of them equally.
  */
 import { median } from '../median.ts';
 
-/** Makes ready, untimed, and answers with what is timed. */
+/** Does the untimed setup and returns the function to time. */
 export type Side = (count: number) => Promise<() => Promise<void>>;
 export type Pace = Readonly<{ perSecond: number; cpuMicros: number }>;
 

@@ -1,9 +1,9 @@
 /**
- * What Firestore bills for one call, read off its bytes: each document that a read or a query answered and each that is
- * missing (a query at least one read), each document written, each deleted. A commit that the server refuses is counted
- * like any other, so a figure is never too small. A method that is not known here is an error, never free.
+ * Computes the billable Firestore operations of one call from its bytes. Each returned or missing document is a read,
+ * and a query costs at least one read. Each written or deleted document also counts. Rejected commits are included, so
+ * the total is never too low. An unknown method throws.
  *
- * Only the top-level fields of a few messages are needed, so the messages are not decoded: the numbers below are those of
+ * Only a few top-level fields are needed, so messages are not fully decoded. The field numbers come from
  * https://github.com/googleapis/googleapis/blob/master/google/firestore/v1/firestore.proto
  */
 import { fieldsIn, messagesOf } from './wire.ts';
@@ -15,16 +15,16 @@ export const NONE: Operations = { reads: 0, writes: 0, deletes: 0 };
 export type Call = Readonly<{
   sent(bytes: Buffer): void;
   answered(bytes: Buffer): void;
-  /** Once, when the call has ended. */
+  /** Call this once, after the call has ended. */
   operations(): Operations;
 }>;
 
 type Method = Readonly<{
-  /** Of one request message. */
+  /** Returns the operations in one request message. */
   request?: (message: Buffer) => Operations;
-  /** Documents in one response message. */
+  /** Returns the number of documents in one response message. */
   response?: (message: Buffer) => number;
-  /** Reads that are billed where nothing was found. */
+  /** The number of reads that are billed if nothing is found. */
   leastReads?: number;
 }>;
 
@@ -52,7 +52,7 @@ const written = (message: Buffer): Operations => {
 const METHODS: Readonly<Record<string, Method>> = {
   BatchGetDocuments: { response: (message) => has(message, FOUND, MISSING) },
   RunQuery: { response: (message) => has(message, DOCUMENT), leastReads: 1 },
-  // One read for up to 1,000 index entries; more are not counted here.
+  // Firestore bills one read per 1,000 index entries. Only the first read is counted here.
   RunAggregationQuery: { leastReads: 1 },
   Commit: { request: written },
   BatchWrite: { request: written },
@@ -60,7 +60,7 @@ const METHODS: Readonly<Record<string, Method>> = {
   Rollback: {},
 };
 
-/** `path` as in `/google.firestore.v1.Firestore/Commit`. Throws for a method whose price is not known. */
+/** `path` has the form `/google.firestore.v1.Firestore/Commit`. Throws for a method whose price is unknown. */
 export function billed(path: string): Call {
   const name = path.split('/').at(-1) ?? '';
   const method = METHODS[name];

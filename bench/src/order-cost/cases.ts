@@ -1,4 +1,4 @@
-/** One key's messages in different manners of arrival, and what each costs. */
+/** Measures the Firestore cost of one key's messages under different arrival patterns. */
 import { type Operations, total } from './billed.ts';
 import type { Counted } from './counted.ts';
 import { consumerOn, deliverAll, shuffled } from './streams.ts';
@@ -6,7 +6,7 @@ import { consumerOn, deliverAll, shuffled } from './streams.ts';
 export type Case = Readonly<{
   name: string;
   messages: number;
-  /** How many places late a message may come (0: all in turn). */
+  /** The maximum number of positions by which a message arrives late. 0 means in order. */
   window: number;
   /** Deliveries in flight at a time. */
   outstanding: number;
@@ -21,7 +21,7 @@ export type Cost = Readonly<{
   perSecond: number;
 }>;
 
-/** Per message. */
+/** Returns the cost per message. */
 export async function cost(
   { firestore, take }: Counted,
   { messages, window, outstanding }: Case,

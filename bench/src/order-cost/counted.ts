@@ -1,4 +1,4 @@
-/** A client of a Firestore server behind the counting relay, which is a process of its own. */
+/** A Firestore client that connects through the counting relay, which runs in a separate process. */
 import type { Firestore } from '@google-cloud/firestore';
 import { beside } from '../later/beside.ts';
 import { withClient } from '../once-firestore/clients.ts';
@@ -6,11 +6,11 @@ import type { Operations } from './billed.ts';
 
 export type Counted = Readonly<{
   firestore: Firestore;
-  /** What was billed, and which calls were made, since the last time. Nothing may be in flight. */
+  /** Returns and resets the billed operations and call counts. No call may be in flight. */
   take(): Promise<Taken>;
 }>;
 
-/** `calls` by method and status, as in `Commit OK`. */
+/** `calls` is keyed by method and status, such as `Commit OK`. */
 type Taken = Readonly<{ operations: Operations; calls: Readonly<Record<string, number>> }>;
 
 export async function counted<Value>(

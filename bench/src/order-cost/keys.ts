@@ -1,6 +1,6 @@
 /**
- * Many keys at once beside one key alone: each key has as many messages, arriving in the same manner, and as many
- * deliveries in flight. All in one process, as a subscriber has it.
+ * Compares many concurrent keys with a single key, in one process. Every key has the same message count, arrival
+ * pattern and concurrency.
  */
 import { median } from '../median.ts';
 import { type Cost, costOf } from './cases.ts';
@@ -12,12 +12,12 @@ export type Keys = Readonly<{ keys: number; messages: number; window: number; ou
 export type BesideOne = Readonly<{
   one: Cost;
   many: Cost;
-  /** From the beginning of all until a key's last message, in milliseconds. */
+  /** The time from the start of the run to a key's last message, in milliseconds. */
   medianMs: number;
   slowestMs: number;
 }>;
 
-/** Of one key alone so many runs, one after the other: a single run is too short to say much. */
+/** The single key runs several times in sequence, because one run is too short to measure reliably. */
 const RUNS_OF_ONE = 4;
 
 export async function manyKeys(counted: Counted, { keys, ...each }: Keys): Promise<BesideOne> {
