@@ -13,9 +13,9 @@ const [install, demo, start, ...rest] = blocksRunBy('README.md', import.meta.url
   .flatMap((code) => code.trimEnd().split('\n'))
   .map((line) => line.replace(/ *#.*/, ''));
 
-test('CI runs the commands that install and test, which a test cannot run itself', () => {
+test("CI runs the README's install and test commands", () => {
   assert.deepEqual([install, ...rest], ['npm ci', 'npm test']);
-  // `npm cit` is npm's short form of those two.
+  // `npm cit` is short for `npm ci` followed by `npm test`.
   assert.match(readFileSync(new URL('.ci/run', ROOT), 'utf8'), /^npm cit$/m);
 });
 

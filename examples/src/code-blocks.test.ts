@@ -1,4 +1,7 @@
-/** Every code block of the README and the guides is compiled, loaded or run. `PAGES=docs/a.md,docs/b.md` checks only those. */
+/**
+ * Compiles, loads or runs every code block of the README and the guides. Set `PAGES=docs/a.md,docs/b.md` to check only
+ * those pages.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +17,7 @@ const GUIDES = [
   'docs/{transactions,sagas,jobs,testing,guarantees,config-file}.md',
   'docs/recipes/*.md',
 ];
-/** Output and diagrams. */
+/** Block languages that hold output or diagrams, which need no check. */
 const NOT_CODE = new Set(['text', 'mermaid']);
 
 /** The names that a block may use without declaring them. */
@@ -44,7 +47,7 @@ function createFolder(t: TestContext): string {
   return folder;
 }
 
-test('every block has a check', () => {
+test('every code block in the docs is covered by a check', () => {
   assert.notDeepEqual(blocks, []);
   const unchecked = blocks.filter(({ location, language, marker, argument = '' }) => {
     if (marker === 'quote') return false;

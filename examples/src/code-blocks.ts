@@ -35,7 +35,9 @@ export function codeBlocks(page: string): readonly CodeBlock[] {
   });
 }
 
-/** Returns the code of the blocks that name the calling test file. Pass `import.meta.url` as `testUrl`. */
+/**
+ * Returns the code of the blocks whose `run` marker names the calling test file. Pass `import.meta.url` as `testUrl`.
+ */
 export function blocksRunBy(page: string, testUrl: string): readonly string[] {
   const blocks = codeBlocks(page).filter(
     ({ marker, argument = '' }) => marker === 'run' && new URL(argument, ROOT).href === testUrl,

@@ -1,4 +1,4 @@
-/** Every public function shows how it is called, and what the doc comments show is checked by the compiler. */
+/** Checks that every public function has an example in its doc comment, and that the examples compile. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
@@ -7,11 +7,11 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { currentModules } from '../../packaging/src/entry-points.ts';
 
 const LIBRARY = new URL('../../shared/', import.meta.url);
-/** Beside the sources, so that imports resolve as they do for a file in this folder; not kept in git. */
+/** The folder is inside the workspace, so that imports resolve. Git ignores it. */
 const FOLDER = new URL('../dist/doc-comments/', import.meta.url);
 const COMPILER = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', import.meta.url));
 
-/** What examples take as given. */
+/** The names that an example may use without declaring them. */
 const GIVEN = `
 import { type CollectionReference, Firestore, type Transaction } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
@@ -101,7 +101,7 @@ declare function definitionOf(name: string, revisionId: string | undefined): Pro
 
 type Commented = Readonly<{ file: string; name: string; comment: string }>;
 
-/** Of each declaration that is exported or a member of a type, its doc comment. */
+/** Returns the doc comment of each exported declaration and type member. */
 async function comments(): Promise<readonly Commented[]> {
   const all: Commented[] = [];
   for (const file of await readdir(new URL('src/', LIBRARY), { recursive: true })) {
@@ -123,14 +123,16 @@ const exampleOf = ({ comment }: Commented): string | undefined =>
     .map((line) => line.replace(/^\s*\* ?/, ''))
     .join('\n');
 
-/** Entry point and names of the functions that it exports. The environment is for the deployables alone. */
+/**
+ * Maps each entry point to the names of its exported functions. Skips `./environment`, which only the deployables use.
+ */
 async function exported(): Promise<ReadonlyMap<string, readonly string[]>> {
   const named = new Map<string, readonly string[]>();
   const taken = new Set<string>();
   for (const [entry, file] of currentModules()) {
     if (entry === './environment') continue;
     const module = (await import(pathToFileURL(file).href)) as Record<string, unknown>;
-    // An entry point may export again what another one exports.
+    // An entry point may re-export a function from another entry point.
     const names = Object.keys(module).filter(
       (name) => typeof module[name] === 'function' && !taken.has(name),
     );
@@ -152,7 +154,7 @@ test('every public function has an example', async () => {
   );
 });
 
-test('every example compiles', async () => {
+test('every example in a doc comment compiles', async () => {
   const imports = [...(await exported())].map(
     ([entry, names]) => `import { ${names.join(', ')} } from '${entry}';`,
   );

@@ -14,7 +14,7 @@ after(() => stack.close());
 
 type Ended = Readonly<{ code: number | undefined; stdout: string; stderr: string }>;
 
-/** As a user would run it, with the variables that `npm start` prints. */
+/** Runs an example as a user would, with the environment variables that `npm start` prints. */
 function example(name: string, change: NodeJS.ProcessEnv = {}): Promise<Ended> {
   const { pubsub, firestore, control } = stack.addresses;
   const env = {
@@ -38,14 +38,14 @@ function example(name: string, change: NodeJS.ProcessEnv = {}): Promise<Ended> {
   });
 }
 
-test('once: three publishes, one charge', async () => {
+test('the once example charges once for three publishes', async () => {
   const { code, stdout, stderr } = await example('once');
   assert.deepEqual([code, stderr], [0, '']);
   assert.equal(stdout.match(/charging: order 42/g)?.length, 1);
   assert.match(stdout, /published 3 times; deliveries: handled, duplicate, duplicate/);
 });
 
-test('inbox: three publishes, one booking, one receipt', async () => {
+test('the inbox example books one payment and sends one receipt for three publishes', async () => {
   const { code, stdout, stderr } = await example('inbox');
   assert.deepEqual([code, stderr], [0, '']);
   assert.match(stdout, /deliveries: handled, duplicate, duplicate/);
@@ -54,28 +54,28 @@ test('inbox: three publishes, one booking, one receipt', async () => {
   assert.match(stdout, /left in the outbox: 0/);
 });
 
-test('outbox: two orders, two events, none of the one that was aborted', async () => {
+test('the outbox example publishes events for the two committed orders only', async () => {
   const { code, stdout, stderr } = await example('outbox');
   assert.deepEqual([code, stderr], [0, '']);
   assert.match(stdout, /^a yacht: the payment was refused$/m);
   assert.match(stdout, /^left behind, and published by a pass:\n1 ordered: a book\n2 ordered: a pen$/m);
 });
 
-test('schedule: one reminder is moved, one is called off', async () => {
+test('the schedule example moves one reminder and cancels another', async () => {
   const { code, stdout, stderr } = await example('schedule');
   assert.deepEqual([code, stderr], [0, '']);
-  // Two deliveries that are due within two seconds may change places.
+  // Two deliveries that are due within two seconds of each other may arrive in either order.
   assert.match(stdout, /^arrived: (?:dinner at nine, the end|the end, dinner at nine)$/m);
 });
 
-test('later: two reminders, neither early', async () => {
+test('the later example delivers neither reminder early', async () => {
   const { code, stdout, stderr } = await example('later');
   assert.deepEqual([code, stderr], [0, '']);
   assert.match(stdout, /in two seconds: not early/);
   assert.match(stdout, /at a time: not early/);
 });
 
-test('in order: three publishers, one order', async () => {
+test('the in-order example handles messages from three publishers in sequence', async () => {
   const { code, stdout, stderr } = await example('in-order');
   assert.deepEqual([code, stderr], [0, '']);
   const numbers = [...stdout.matchAll(/^(\d+): step/gm)].map((match) => Number(match[1]));
@@ -83,7 +83,7 @@ test('in order: three publishers, one order', async () => {
   assert.match(stdout, /published as .*; handled as 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12/);
 });
 
-/** What the four orders end as, whichever participant finds the courier. */
+/** Asserts the final states of the four orders, which do not depend on the courier participant's language. */
 function assertOrders(stdout: string, courier: RegExp): void {
   assert.match(stdout, courier);
   assert.match(
@@ -94,7 +94,7 @@ function assertOrders(stdout: string, courier: RegExp): void {
     stdout,
     /^far: compensated \(courier: refused NO_COURIER\)\n.*; payment released; no notice$/m,
   );
-  // What it is asked to do may come once more behind what withdraws it, and is answered so.
+  // A retried command may arrive after its withdrawal, and then gets the reply `cancelled`.
   assert.match(
     stdout,
     /^stew: compensated \(kitchen: (?:withdrawn|cancelled)\)\n.*; payment released; no notice$/m,
@@ -102,13 +102,13 @@ function assertOrders(stdout: string, courier: RegExp): void {
   assert.match(stdout, /^pasta: completed\n.*; payment collected; told: /m);
 }
 
-test('sagas: two orders completed, two compensated, one of them with its pivot in doubt', async () => {
+test('the saga example completes two orders and compensates two', async () => {
   const { code, stdout, stderr } = await example('sagas/food-orders');
   assert.deepEqual([code, stderr], [0, '']);
   assertOrders(stdout, /told: (?:Ada|Grace|Katherine) brings your order$/m);
 });
 
-test('sagas: a participant in Python follows the table of the wire contract', async (t) => {
+test('the saga example gives the same results with a participant written in Python', async (t) => {
   if (spawnSync('python3', ['-c', 'import sqlite3'], { stdio: 'ignore' }).status !== 0) {
     return t.skip('there is no python3 with sqlite3');
   }
@@ -117,7 +117,7 @@ test('sagas: a participant in Python follows the table of the wire contract', as
   assertOrders(stdout, /told: Guido brings your order$/m);
 });
 
-test('choreography: three orders end without an orchestrator, and their traces say how', async () => {
+test('the choreography example finishes three orders and prints their traces', async () => {
   const { code, stdout, stderr } = await example('sagas/choreographed');
   assert.deepEqual([code, stderr], [0, '']);
   assert.equal(
@@ -144,7 +144,7 @@ test('choreography: three orders end without an orchestrator, and their traces s
   );
 });
 
-test('an example without its stack ends with one line', async () => {
+test('an example exits with a one-line error if the local stack is unreachable', async () => {
   const { code, stderr } = await example('once', { FIRESTORE_EMULATOR_HOST: '127.0.0.1:1' });
   assert.equal(code, 1);
   assert.match(

@@ -10,12 +10,12 @@ import { startToolkit, until } from 'pubsub-guarantees-emulator';
 import { problemsIn } from './problems.ts';
 
 const PAGE = new URL('../../docs/library.md', import.meta.url);
-/** Beside the sources, so that imports resolve as they do for a file in this folder; not kept in git. */
+/** The folder is inside the workspace, so that imports resolve. Git ignores it. */
 const FOLDER = new URL('../dist/first-handler/', import.meta.url);
-/** A line about a delivery that comes again: on a busy machine a claim takes longer than its limit. */
+/** Matches the log line of a retry. Retries are expected on a busy machine, where a claim can time out. */
 const TRIED_AGAIN = /"outcome":"retry","code":"(?:STORE_UNAVAILABLE|IN_PROGRESS_ELSEWHERE)"/;
 
-test('the first handler charges once for two publishes, and ends on SIGTERM', async (t) => {
+test('the first handler in docs/library.md charges once for two publishes and exits on SIGTERM', async (t) => {
   const [, code = ''] = /```ts\n([\s\S]*?)```/.exec(await readFile(PAGE, 'utf8')) ?? [];
   assert.ok(code.includes('dedup('), 'the page has a handler');
   assert.ok(code.split('\n').filter((line) => line.trim() !== '').length <= 15, 'at most 15 lines to type');
@@ -48,7 +48,7 @@ test('the first handler charges once for two publishes, and ends on SIGTERM', as
     const response = await fetch(url, { method: 'POST', body: JSON.stringify({ messages }) });
     assert.equal(response.status, 200);
   };
-  // Straight to the topic that it reads, so that nothing but its own handler removes the repeat.
+  // Publish directly to the subscriber's topic, so that only its own handler can remove the duplicate.
   await publish('order 1', 'order-1');
   await publish('order 1', 'order-1');
   await publish('last', 'order-2');
@@ -71,7 +71,7 @@ test('the first handler charges once for two publishes, and ends on SIGTERM', as
     errors.join(''),
   );
   subscriber.kill('SIGTERM');
-  // It drains, and then ends with the signal.
+  // The subscriber drains, and then exits with the signal.
   const [exitCode, signal] = (await once(subscriber, 'close')) as [number | null, string | null];
   assert.match(errors.join(''), /billing listens to dedup-out-sub at 127\.0\.0\.1:\d+/);
   const unexpected = problemsIn(errors.join(''))

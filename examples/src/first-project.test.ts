@@ -18,7 +18,7 @@ function readPage(path: string) {
   const blocks = [...readFileSync(join(ROOT, path), 'utf8').matchAll(/^```(\w+)\n(.*?)^```$/gms)];
   const blocksOf = (language: string): string[] =>
     blocks.filter((match) => match[1] === language).map((match) => match[2]!);
-  /** Returns the commands that start with `words`. They lose `npx`, which could ask a registry. */
+  /** Returns the commands that start with `words`. It strips `npx`, which could contact a registry. */
   function commandsOf(words: string): [string, ...string[]] {
     const commands = blocksOf('sh')
       .flatMap(linesOf)
@@ -88,7 +88,7 @@ function createProject(t: TestContext) {
 }
 
 suite('getting started', { concurrency: true }, () => {
-  test('the first project is short, and prints what the page says', async (t) => {
+  test('the project in docs/first-project.md stays short and prints the documented output', async (t) => {
     const { blocksOf, commandsOf } = readPage('docs/first-project.md');
     const { subscriber, read, run, start, call, untilAcknowledged } = createProject(t);
 
@@ -113,7 +113,7 @@ suite('getting started', { concurrency: true }, () => {
     await printed(first.length);
     await untilAcknowledged();
     const lines = await printed(0);
-    // Only the order within the stream is promised.
+    // Order is guaranteed only within the stream.
     assert.deepEqual(lines.toSorted(), first.toSorted());
     const isStep = (line: string): boolean => line.includes('step');
     assert.deepEqual(lines.filter(isStep), first.filter(isStep));
@@ -128,7 +128,7 @@ suite('getting started', { concurrency: true }, () => {
     assert.deepEqual(await printed(lines.length + 1), [...lines, ...afterMove]);
   });
 
-  test("the README's code gets a repeated message once and a delayed message later", async (t) => {
+  test("the README's code receives a duplicate once and a delayed message after its delay", async (t) => {
     const { blocksOf, commandsOf } = readPage('README.md');
     const { subscriber, run, start, call, untilAcknowledged } = createProject(t);
     await run(commandsOf('pubsub-guarantees init')[0]);
@@ -141,7 +141,7 @@ suite('getting started', { concurrency: true }, () => {
     assert.deepEqual(await printed(2, /Z {2}billing +duplicate: .*dedupId=hello-1/), ['published', 'hello']);
     const lookup = 'pubsub-guarantees desk lookup --dedup-id hello-1';
     const [found] = await Promise.all([
-      // With the shell's prefix, the command would fail.
+      // The command would fail if it used this invalid prefix from the shell's environment.
       run(`COLLECTION_PREFIX=not/valid ${lookup}`),
       assert.rejects(
         run(`${lookup} --config pubsub-guarantees.yaml`),

@@ -1,18 +1,20 @@
 /**
- * The handlers of the examples. Each takes what it calls as an argument, so that the example runs it against the local
- * stack and `testing/` explores the same code with faults.
+ * The handlers of the examples. Each takes its dependencies as arguments, so that an example can run it against the
+ * local stack and `testing/` can run the same code with injected faults.
  */
 import type { DocumentReference, Transaction } from '@google-cloud/firestore';
 import { ack, type Handler, type Message, outgoing } from 'pubsub-guarantees';
 import type { InboxHandler } from 'pubsub-guarantees/dedup';
 import type { Added, Outbox } from 'pubsub-guarantees/outbox';
 
-/** The same for every repeat of a message: the idempotency key of the calls that are made for it. */
+/** Returns the idempotency key for a message's outgoing calls. All copies of a message have the same key. */
 export const keyOf = (message: Message): string => message.attributes['dedupId'] ?? message.id;
 
 export type Card = Readonly<{ charge(key: string, what: string): Promise<void> }>;
 
-/** Once. A crash after the charge runs the handler again, so the card service gets a key. */
+/**
+ * The deduplication example. A crash after the charge reruns the handler, so the card service gets an idempotency key.
+ */
 export const charge =
   (card: Card): Handler =>
   async (message) => {
@@ -22,7 +24,9 @@ export const charge =
 
 export type Tracking = Readonly<{ record(number: string, what: string): Promise<void> }>;
 
-/** In order. A number may come again after a crash, but never before the one in front of it is done. */
+/**
+ * The ordering example. A sequence number may be redelivered after a crash, but never before its predecessor is done.
+ */
 export const ship =
   (tracking: Tracking): Handler =>
   async (message) => {
@@ -32,7 +36,7 @@ export const ship =
 
 export type Reminders = Readonly<{ send(key: string, text: string): Promise<void> }>;
 
-/** Later. A delayed message may be republished twice, under one `dedupId`. */
+/** The delay example. A delayed message may be republished twice with the same `dedupId`. */
 export const remind =
   (reminders: Reminders): Handler =>
   async (message) => {
@@ -40,7 +44,7 @@ export const remind =
     return ack();
   };
 
-/** The inbox. The handler may run more than once, and writes through the transaction alone. */
+/** The inbox example. The handler may run more than once, so it writes only through the transaction. */
 export const book =
   (account: DocumentReference, receipts: string): InboxHandler<Transaction> =>
   async (message, { transaction }) => {
@@ -53,12 +57,15 @@ export const book =
 // #region placeOrder
 type Order = Readonly<{ customer: string; what: string; isPaid: boolean }>;
 
-/** The outbox. The order and its event are one commit; the document's path makes a repeated call add nothing. */
+/**
+ * The outbox example. The order and its event commit together. The document's path is the ID, so a repeated call adds
+ * nothing.
+ */
 export const placeOrder =
   (box: Outbox<Transaction>, topic: string) =>
   (document: DocumentReference, { customer, what, isPaid }: Order): Promise<Added> =>
     document.firestore.runTransaction(async (transaction) => {
-      // Reads come first: the outbox looks at the customer's counter.
+      // Reserve before any write, because the outbox reads the customer's counter and reads must come first.
       const slot = await box.reserve(transaction, { id: document.path, sequenceKey: customer });
       if (!slot.isRepeat) transaction.create(document, { customer, what });
       if (!isPaid) throw new Error(`${what}: the payment was refused`);

@@ -1,10 +1,10 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * In order: three publishers take numbers of one stream, publish them as chance will have it, and the subscriber's
- * handler sees 1, 2, 3, ….
+ * Ordering example: three publishers take sequence numbers from one stream and publish them in random order. The
+ * subscriber's handler receives 1, 2, 3 and so on.
  *
- * Needs neither ordering keys nor a function: the resequencer is a middleware around the subscriber's own handler.
- * Run it beside `npm start`, with the two variables that it prints:
+ * It needs neither ordering keys nor a function, because the resequencer is a middleware around the handler. Run it
+ * while `npm start` is running, with the two environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… FIRESTORE_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/in-order.ts
  */
@@ -30,7 +30,7 @@ const run = randomUUID();
 const [topic] = await pubsub.createTopic(`example-in-order-${run}`);
 const [subscription] = await topic.createSubscription(`example-in-order-${run}`);
 
-// The subscriber: its own handler, in order.
+// The subscriber wraps its handler in the ordering middleware.
 const seen: string[] = [];
 const finished = Promise.withResolvers<void>();
 const handler = ship({
@@ -44,8 +44,8 @@ const streams = orderedDelivery(firestoreStreams(firestore));
 const consumer = 'example-shipping';
 const receiver = receive(subscription, compose(handler, [streams.middleware]), { consumer });
 
-// Its sweep, with the same handler: tries a number again that failed, takes over from a process that died, looks at old
-// gaps. Every minute will do.
+// The sweep uses the same handler. It retries failed messages, takes over from crashed processes and checks old gaps.
+// Running it once a minute is enough.
 const sweep = streams.sweep(handler);
 const stopping = new AbortController();
 async function sweeps({ signal }: AbortController): Promise<void> {
@@ -58,7 +58,7 @@ async function sweeps({ signal }: AbortController): Promise<void> {
 }
 const swept = sweeps(stopping);
 
-// Three publishers: each takes the next number of the order's stream and publishes when it gets round to it.
+// Each of the three publishers takes the stream's next number, and publishes after a random delay.
 const publisher = pubsubPublisher(pubsub);
 const numbers = sequencer(firestoreCounters(firestore));
 const published: string[] = [];

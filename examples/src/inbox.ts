@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Inbox: a payment is published three times, and the balance in Firestore grows once. The handler's write, the record
- * that the message is done and the receipt that it sends are one commit, so that no crash leaves one without the others.
+ * Inbox example: a payment is published three times, and the balance in Firestore increases once. The handler's write,
+ * the deduplication record and the receipt commit together, so a crash cannot separate them.
  *
- * Run it beside `npm start`, with the two variables that it prints:
+ * Run it while `npm start` is running, with the two environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… FIRESTORE_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/inbox.ts
  */
@@ -30,7 +30,8 @@ const [subscription] = await payments.createSubscription(`example-payments-${id}
 const [mail] = await receipts.createSubscription(`example-receipts-${id}`);
 const account = firestore.doc(`example-accounts/${id}`);
 
-// The guarantee. Elsewhere, every minute or so: relay(store.outbox, publisher).sweep(…), for what a crash left behind.
+// In production, also run relay(store.outbox, publisher).sweep(…) about once a minute, to publish receipts after a
+// crash.
 const store = firestoreInbox(firestore);
 const once = inbox(store, { publisher })(book(account, receipts.name));
 
@@ -53,7 +54,7 @@ const payment = outgoing(payments.name, { data: '{"amount":10}', dedupId: 'payme
 for (let attempt = 1; attempt <= 3; attempt += 1) await publisher.publish(payment);
 
 await finished.promise;
-// Receipts are published before their payment is acknowledged; a little later they have arrived.
+// A receipt is published before its payment is acknowledged, but takes a moment to arrive.
 for (let wait = 0; wait < 50 && received.length === 0; wait += 1)
   await new Promise((resolve) => setTimeout(resolve, 100));
 const stored = await account.get();

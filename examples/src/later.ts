@@ -1,9 +1,11 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Later: two reminders, one in two seconds and one at a given time, through the function and the republisher.
+ * Delay example: sends two reminders through the function and the republisher, one after two seconds and one at a fixed
+ * time.
  *
- * The publisher asks by attributes (from another language: `delay` in seconds, or `deliverAt`); the subscriber behind
- * `delay-out` is an ordinary one. Run it beside `npm start`, with the variable that it prints:
+ * The publisher requests the delay with attributes. In other languages, set `delay` in seconds, or `deliverAt`. The
+ * subscriber of `delay-out` needs no middleware. Run it while `npm start` is running, with the environment variable
+ * that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/later.ts
  */
@@ -20,7 +22,7 @@ const pubsub = new PubSub({ projectId });
 const run = randomUUID();
 const [subscription] = await pubsub.topic('delay-out').createSubscription(`example-later-${run}`);
 
-// The subscriber. Others may use the topic as well: it looks for its own messages.
+// The topic may be shared, so the subscriber ignores messages from other runs.
 const due = new Map<string, number>();
 const finished = Promise.withResolvers<void>();
 const handler = remind({
@@ -33,7 +35,7 @@ const handler = remind({
   },
 });
 
-// The publisher. A delay counts from the server's publish time, so a time noted before the publish is never too late.
+// A delay counts from the server's publish time, so a due time computed before the publish is a lower bound.
 const publisher = pubsubPublisher(pubsub);
 const nowMs = await localTime();
 const at = new Date(nowMs + 3_000);

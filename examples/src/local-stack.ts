@@ -1,23 +1,23 @@
 /**
- * Where the examples find the local stack. Google's clients go on trying for minutes when no server answers, so this is
- * looked at first, and an example that does not come to its end is ended.
+ * Connects the examples to the local stack. Google's clients retry for minutes if no server responds, so this module
+ * checks the addresses first. It also stops an example that runs too long.
  */
 import { connect } from 'node:net';
 
 type Variable = 'PUBSUB_EMULATOR_HOST' | 'FIRESTORE_EMULATOR_HOST';
 
 const ANSWER_MS = 2_000;
-/** Far above what any example needs. */
+/** Much longer than any example needs. */
 const LONGEST_RUN_MS = 180_000;
 
-/** Resolves with the project; ends the process with one line and exit code 1 when the stack is not there. */
+/** Resolves with the project ID. If the stack is unreachable, prints one line and exits with code 1. */
 export async function localProject(...variables: readonly Variable[]): Promise<string> {
   for (const variable of variables) {
     const address = process.env[variable];
     if (address === undefined) end(`${variable} is not set. Set it to the host:port that npm start prints.`);
     if (!(await answers(address))) end(`No server responds at ${variable}=${address}. Is npm start running?`);
   }
-  // Otherwise Google's clients look for a metadata server, and warn that there is none.
+  // Otherwise Google's clients search for a metadata server and warn that there is none.
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   setTimeout(
     () => end(`The example did not finish within ${LONGEST_RUN_MS / 1_000} s.`),
@@ -26,7 +26,10 @@ export async function localProject(...variables: readonly Variable[]): Promise<s
   return process.env['GOOGLE_CLOUD_PROJECT'] ?? 'demo-project';
 }
 
-/** The stack's time, which may have been moved, where LOCAL_STACK_CONTROL says where to ask; else the machine's. */
+/**
+ * Returns the stack's time, which may have been advanced, if LOCAL_STACK_CONTROL is set. Otherwise returns the system
+ * time.
+ */
 export async function localTime(): Promise<number> {
   const control = process.env['LOCAL_STACK_CONTROL'];
   if (control === undefined) return Date.now();
@@ -44,7 +47,7 @@ function answers(address: string): Promise<boolean> {
       resolve(isThere);
     };
     socket.once('connect', settle(true)).once('error', settle(false));
-    // A process that was kept from work finds the time over before it looks at the socket: that comes in this turn.
+    // In a starved process, the timeout fires before a pending connect event. Let that event run first.
     socket.once('timeout', () => setImmediate(settle(false)));
   });
 }

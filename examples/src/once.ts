@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Once: a payment is published three times, and the subscriber's handler charges once.
+ * Deduplication example: a payment is published three times, and the subscriber's handler charges once.
  *
- * The subscriber needs no function in front of it: the guarantee is a middleware around its own handler. Run it beside
- * `npm start`, with the two variables that it prints:
+ * It needs no function, because deduplication is a middleware around the handler. Run it while `npm start` is running,
+ * with the two environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… FIRESTORE_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/once.ts
  */
@@ -25,9 +25,9 @@ const name = `example-once-${randomUUID()}`;
 const [topic] = await pubsub.createTopic(name);
 const [subscription] = await topic.createSubscription(name);
 
-// The subscriber: its own handler, with a card service that only prints …
+// The subscriber's handler uses a card service that only prints.
 const handler = charge({ charge: async (_key, what) => console.log(`charging: ${what}`) });
-// … what became of each delivery, so that this example knows when to end …
+// Record the outcome of each delivery, so that the example can stop after the third.
 const outcomes: string[] = [];
 const finished = Promise.withResolvers<void>();
 const watch: Middleware = (next) => async (message, context) => {
@@ -36,11 +36,11 @@ const watch: Middleware = (next) => async (message, context) => {
   if (outcomes.length === 3) finished.resolve();
   return outcome;
 };
-// … and the guarantee between the two.
+// The deduplication middleware runs between `watch` and the handler.
 const once = dedup(firestoreClaims(firestore));
 const receiver = receive(subscription, compose(handler, [watch, once]), { consumer: 'example-billing' });
 
-// The publisher: a name of its own for the message makes every repeat recognisable, also one after a lost answer.
+// The publisher sets a dedupId, which identifies every copy, including a retry after a lost response.
 const publisher = pubsubPublisher(pubsub);
 const payment = outgoing(name, { data: 'order 42, 19.90 EUR', dedupId: 'payment-order-42' });
 for (let attempt = 1; attempt <= 3; attempt += 1) await publisher.publish(payment);

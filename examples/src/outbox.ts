@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * The outbox: orders and the events about them are committed together, numbered, and published afterwards by a relay.
- * One order fails halfway: neither it nor its event exists, and its number was not taken.
+ * Outbox example: each order commits together with its numbered event, and a relay publishes the event afterwards. One
+ * order fails halfway, so it stores no order, no event and no sequence number.
  *
- * Run it beside `npm start`, with the two variables that it prints:
+ * Run it while `npm start` is running, with the two environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… FIRESTORE_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/outbox.ts
  */
@@ -31,11 +31,11 @@ const place = placeOrder(outbox(store, { relay: relayed }), topic.name);
 const order = (what: string, isPaid: boolean) =>
   place(firestore.collection('example-orders').doc(), { customer: `customer-${run}`, what, isPaid });
 
-// Right after the commit, by the publisher itself.
+// `afterCommit` publishes the event immediately.
 const first = await order('a book', true);
 await first.afterCommit();
 await order('a yacht', false).catch((error: Error) => console.log(error.message));
-// As if this process had died after its commit: the next pass publishes the row, this one’s or the local stack’s.
+// Skip `afterCommit` to simulate a crash. The next sweep publishes the row, either here or in the local stack.
 await order('a pen', true);
 await relayed.sweep({ signal: new AbortController().signal });
 // #endregion

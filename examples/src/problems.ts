@@ -1,2 +1,2 @@
-/** For tests: what a program wrote to standard error, without the line that each receiver writes at its start. */
+/** A test helper that removes each receiver's startup line from a program's standard error. */
 export const problemsIn = (stderr: string): string => stderr.replaceAll(/^.*"receiver_started".*\n/gm, '');

@@ -1,6 +1,7 @@
 /**
- * The publisher in Python beside one in TypeScript, on the local stack: they share one counter. Google's Python clients
- * are looked for where `npm run test:polyglot` puts them, and in the `python3` of this machine; without them it is skipped.
+ * Checks on the local stack that a Python publisher and a TypeScript publisher share one counter. The test needs
+ * Google's Python clients, from the cache of `npm run test:polyglot` or the system's `python3`. Without them, it is
+ * skipped.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
@@ -30,7 +31,7 @@ function python(): string | undefined {
   );
 }
 
-test('publishers in Python and TypeScript share the numbers of a stream', async (t) => {
+test("Python and TypeScript publishers share one stream's sequence numbers", async (t) => {
   const interpreter = python();
   if (interpreter === undefined) return t.skip('Google’s Python clients are not installed');
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -54,7 +55,7 @@ test('publishers in Python and TypeScript share the numbers of a stream', async 
   const all = Promise.withResolvers<void>();
   subscription.on('message', (message: Message) => {
     message.ack();
-    // On a busy machine one may come again before its acknowledgement arrives.
+    // On a busy machine, a message may be redelivered before its ack arrives.
     if (received.some(({ id }) => id === message.id)) return;
     if (received.push(message) === 9) all.resolve();
   });

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { assertBlocks, quote, ROOT } from './quotes.ts';
 
-test('code that a page quotes is the code that runs (UPDATE_DOCS=1 rewrites the pages)', () => {
+test('code quoted in the docs matches its source file (UPDATE_DOCS=1 rewrites the pages)', () => {
   const pages = readdirSync(new URL('docs', ROOT), { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.md'),
   );

@@ -1,6 +1,6 @@
 /**
- * Keeps code and output in the docs equal to what runs. A page puts `<!-- KIND: NAME -->` above a fenced block, and a test
- * says what the block must hold. With `UPDATE_DOCS=1` the test writes the page instead of failing.
+ * Keeps code and output in the docs in sync with the source. A page puts `<!-- KIND: NAME -->` above a fenced block,
+ * and a test supplies the block's expected text. With `UPDATE_DOCS=1`, the test rewrites the page instead of failing.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -26,7 +26,10 @@ export function assertBlocks(
   return names;
 }
 
-/** `PATH` is a whole file without its lint directives; `PATH#NAME` is what stands between `#region NAME` and `#endregion`. */
+/**
+ * Returns the quoted source. `PATH` selects a whole file without its lint directives. `PATH#NAME` selects the code
+ * between `#region NAME` and `#endregion`.
+ */
 export function quote(name: string): string {
   const [path = '', region] = name.split('#');
   const text = readFileSync(new URL(path, ROOT), 'utf8');

@@ -10,12 +10,12 @@ import { startStack } from 'pubsub-guarantees-emulator';
 const SCRIPT = fileURLToPath(new URL('redrive.ts', import.meta.url));
 const FIRST = '2029-05-06T07:08:09.010Z';
 
-test('dead letters are published again as they were, with the time of their first publish', async (t) => {
+test('redrive republishes dead letters with their original attributes and publish time', async (t) => {
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   const stack = await startStack();
   const projectId = 'demo-project';
   const pubsub = new PubSub({ projectId, apiEndpoint: stack.addresses.pubsub });
-  // In this order: a subscriber whose server goes first waits for it, or says so.
+  // Close the subscribers first. If the server stops first, they wait for it or report an error.
   let end = async (): Promise<void> => undefined;
   t.after(async () => {
     await end();
@@ -45,7 +45,7 @@ test('dead letters are published again as they were, with the time of their firs
   const arrived: Message[] = [];
   received.on('message', (message: Message) => {
     message.ack();
-    // On a busy machine one may come again before its acknowledgement arrives.
+    // On a busy machine, a message may be redelivered before its ack arrives.
     if (arrived.some(({ id }) => id === message.id)) return;
     if (arrived.push(message) === 3) all.resolve();
   });

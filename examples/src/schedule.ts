@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Schedule: a reminder is moved and another one is called off, each by its business key, before they are delivered.
+ * Schedule example: moves one reminder and cancels another by their keys, before they are delivered.
  *
- * The publisher asks by attributes (from another language: `scheduleKey` with `delay` or `deliverAt`, and `cancel`).
- * Run it beside `npm start`, with the variable that it prints:
+ * The publisher requests this with attributes. In other languages, set `scheduleKey` with `delay`, `deliverAt` or
+ * `cancel`. Run it while `npm start` is running, with the environment variable that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/schedule.ts
  */
@@ -19,7 +19,7 @@ const pubsub = new PubSub({ projectId });
 const run = randomUUID();
 const [subscription] = await pubsub.topic('delay-out').createSubscription(`example-schedule-${run}`);
 
-// The subscriber. Others may use the topic as well: it looks for its own messages.
+// The topic may be shared, so the subscriber ignores messages from other runs.
 const arrived: string[] = [];
 const finished = Promise.withResolvers<void>();
 const remind: Handler = async (message) => {
@@ -30,7 +30,7 @@ const remind: Handler = async (message) => {
 };
 const receiver = receive(subscription, remind, { consumer: 'example-schedules' });
 
-// The publisher. The later message of a key wins, in whatever order they arrive.
+// For each key, the message that was published last wins, regardless of arrival order.
 const publisher = pubsubPublisher(pubsub);
 const send = (parts: Parameters<typeof outgoing>[1]) =>
   publisher.publish(outgoing('delay-in', { ...parts, attributes: { run } }));

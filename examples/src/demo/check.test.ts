@@ -14,7 +14,7 @@ function call(topic: string, text: string, attributes: Record<string, string> = 
   return { event: { ...event, ...extra }, messageId: String(ids) };
 }
 
-/** The message as the toolkit should deliver it. */
+/** Returns the arrival that a correct toolkit would deliver for this publish call. */
 function arrives(published: Published, change: Partial<Arrival> = {}): Arrival {
   ids += 1;
   const { delay, deliverAt, ...kept } = published.event.attributes;
@@ -37,7 +37,7 @@ const kinds = (report: ReturnType<typeof judge>) => report.violations.map(({ kin
 const step = (number: number, key = 'k') =>
   call('fifo-in', `step ${number}`, { sequence: String(number), sequenceKey: key });
 
-test('finds nothing in a clean run over all lanes, and counts repeats on both sides', () => {
+test('a clean run on all lanes has no violations, and duplicate publishes are counted', () => {
   const payment = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const again = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const plain = call('dedup-in', 'no id');
@@ -64,7 +64,7 @@ test('a message whose handler ran twice is a duplicate', () => {
   assert.match(report.violations[0]!.text, /dedup-in line \d+ \(dedupId "pay-1"\): delivered 2 times/);
 });
 
-test('a copy that the gate recognised is a repeat and no violation, a redelivery is not even that', () => {
+test('a deduplicated copy counts as a repeat, but a redelivery does not', () => {
   const payment = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const first = arrives(payment);
   const arrivals = [first, { ...first, effect: false }, arrives(payment, { effect: false })];
@@ -73,7 +73,7 @@ test('a copy that the gate recognised is a repeat and no violation, a redelivery
   assert.equal(report.total.repeats, 1);
 });
 
-test('a copy that was published on purpose to a lane without once is not put down to the crash', () => {
+test('a deliberate duplicate on a lane without deduplication does not count as a crash repeat', () => {
   const reminder = call('delay-in', 'r', { dedupId: 'r' });
   const again = call('delay-in', 'r', { dedupId: 'r' });
   const gone = { effect: false };
@@ -82,7 +82,7 @@ test('a copy that was published on purpose to a lane without once is not put dow
   assert.deepEqual([held, total.foreseen, total.repeats], [true, 1, 1]);
 });
 
-test('an arrival before its delay is early, by the forwarded publish time alone', () => {
+test('an arrival is early if it precedes the forwarded publish time plus the delay', () => {
   const later = call('delay-in', 'r', { delay: '2' });
   const report = judge([later], [arrives(later, { atMs: ORIGIN_MS + 1_999 })]);
   assert.deepEqual(kinds(report), ['early']);
@@ -90,30 +90,30 @@ test('an arrival before its delay is early, by the forwarded publish time alone'
   assert.equal(judge([later], [arrives(later, { atMs: ORIGIN_MS + 2_000 })]).held, true);
 });
 
-test('an arrival before deliverAt is early, and a later one counts as lateness', () => {
+test('an arrival before deliverAt is early, and an arrival after it counts as lateness', () => {
   const later = call('pipeline-in', 'r', { deliverAt: '2030-01-31T09:00:00+01:00' });
   assert.deepEqual(kinds(judge([later], [arrives(later, { atMs: ORIGIN_MS - 1 })])), ['early']);
   assert.equal(judge([later], [arrives(later, { atMs: ORIGIN_MS + 123 })]).total.maxLatenessMs, 123);
 });
 
-test('an early repeat is a violation even when the gate dropped it', () => {
+test('an early repeat is a violation even if the subscriber deduplicated it', () => {
   const later = call('delay-in', 'r', { delay: '2' });
   const early = arrives(later, { atMs: ORIGIN_MS, effect: false });
   assert.deepEqual(kinds(judge([later], [arrives(later), early])), ['early']);
 });
 
-test('a delay whose publish time was not forwarded cannot be shown to hold', () => {
+test('a delayed message without originPublishTime is reported as early', () => {
   const later = call('delay-in', 'r', { delay: '2' });
   const { originPublishTime: _, ...attributes } = arrives(later).attributes;
   assert.deepEqual(kinds(judge([later], [arrives(later, { attributes })])), ['early']);
 });
 
-test('a lane without the promise is not judged by it', () => {
+test('delay and order are not checked on a lane that does not guarantee them', () => {
   const asks = call('dedup-in', 'r', { delay: '5', sequence: '7', sequenceKey: 'k' });
   assert.equal(judge([asks], [arrives(asks, { atMs: ORIGIN_MS })]).held, true);
 });
 
-test('a number that arrives before its predecessor is out of order', () => {
+test('a sequence number that arrives before its predecessor is out of order', () => {
   const steps = [step(1), step(2), step(3)];
   const [one, two, three] = steps.map((published) => arrives(published));
   const report = judge(steps, [one!, three!, two!]);
@@ -122,7 +122,7 @@ test('a number that arrives before its predecessor is out of order', () => {
   assert.match(report.violations[0]!.text, /key "k" number 3\): arrived when number 2 was next/);
 });
 
-test('order is judged by the arrival, not by when the handler ran, and per key', () => {
+test('order is checked per key and by arrival time, not by when the handler ran', () => {
   const steps = [step(1), step(2)];
   const [one, two] = steps.map((published) => arrives(published));
   const other = step(1, 'other');
@@ -133,7 +133,7 @@ test('order is judged by the arrival, not by when the handler ran, and per key',
   );
 });
 
-test('the ordering key stands for the sequence key', () => {
+test('the ordering key is used if a message has no sequenceKey', () => {
   const steps = [1, 2].map((number) =>
     call('fifo-in', `${number}`, { sequence: String(number) }, { orderingKey: 'ok' }),
   );
@@ -150,19 +150,19 @@ test('a message that never arrives is lost', () => {
   assert.equal(report.total.lost, 2);
 });
 
-test('a message that only ever met the gate is lost', () => {
+test('a message that arrives but never reaches the handler is lost', () => {
   const one = call('dedup-in', 'a', { dedupId: 'a' });
   assert.deepEqual(kinds(judge([one], [arrives(one, { effect: false })])), ['lost']);
 });
 
-test('a lost number is named as what the ones behind it wait for', () => {
+test('the report names the missing sequence number that later messages wait for', () => {
   const steps = [step(1), step(2), step(3)];
   const report = judge(steps, [arrives(steps[0]!)]);
   assert.equal(report.total.lost, 2);
   assert.match(report.violations[1]!.text, /number 3\): not delivered, the key waits for number 2/);
 });
 
-test('a payload that changed on the way is lost, with a line that says so', () => {
+test('a message whose data changed in transit is reported as corrupted and lost', () => {
   const binary = call('dedup-in', '', { dedupId: 'b' }, { data: Buffer.from('00fffe80c328', 'hex') });
   const mangled = Buffer.from(binary.event.data.toString('utf8'));
   const report = judge([binary], [arrives(binary, { data: mangled })]);
@@ -173,7 +173,7 @@ test('a payload that changed on the way is lost, with a line that says so', () =
   );
 });
 
-test('attributes that changed, disappeared or appeared on the way are lost, with a line that says so', () => {
+test('a message with changed, removed or added attributes is reported as corrupted and lost', () => {
   const one = call('dedup-in', 'a', { dedupId: 'a', tenant: 'x' });
   const { attributes } = arrives(one);
   const { tenant: _, ...without } = attributes;
@@ -182,7 +182,7 @@ test('attributes that changed, disappeared or appeared on the way are lost, with
   }
 });
 
-test('a message that no event of the file published is a violation', () => {
+test('an arrival that matches no published event is a violation', () => {
   const one = call('dedup-in', 'a', { dedupId: 'a' });
   const unexpected = arrives(call('dedup-in', 'a', { dedupId: 'other' }));
   assert.deepEqual(kinds(judge([one], [arrives(one), unexpected])), ['unexpected']);
@@ -211,7 +211,7 @@ test('a dead-lettered message is shown with its reason and is not lost', () => {
   assert.match(report.deadLetters[0]!, /^delay-in line \d+ .*: INVALID_ATTRIBUTE: attribute delay …$/);
 });
 
-test('the same dedupId with other bytes is another message: one is delivered, one dead-lettered', () => {
+test('messages with the same dedupId and different data count as distinct', () => {
   const [left, right] = [call('dedup-in', 'a', { dedupId: 'c' }), call('dedup-in', 'b', { dedupId: 'c' })];
   const deadLetter = {
     messageId: 'd1',
@@ -223,14 +223,14 @@ test('the same dedupId with other bytes is another message: one is delivered, on
   assert.equal(report.total.distinct, 2);
 });
 
-test('the same number with the same bytes is one message, whatever it is published as', () => {
+test('messages with the same sequence number and data count as one message', () => {
   const [one, again] = [step(1), step(1)];
   const report = judge([one, again], [arrives(again)]);
   assert.equal(report.held, true);
   assert.equal(report.total.duplicatesPublished, 1);
 });
 
-test('reports for people and for scripts say the same', () => {
+test('the text report and the JSON report show the same counts', () => {
   const steps = [step(1), step(2)];
   const report = judge(steps, steps.map((one) => arrives(one)).toReversed());
   const facts = { seconds: 12.34, killedAfter: 1, backAfterMs: 1_500 };

@@ -12,26 +12,28 @@ import type { Violation } from './violation.ts';
 export type Counts = Readonly<{
   /** Publish calls that were confirmed. */
   published: number;
-  /** Logical messages among them. */
+  /** The number of distinct logical messages in the confirmed publish calls. */
   distinct: number;
   /** Publish calls that repeated a logical message. */
   duplicatesPublished: number;
-  /** Runs of the subscriber's handler. */
+  /** The number of times that the subscriber's handler ran. */
   delivered: number;
-  /** Runs beyond the first of a logical message. */
+  /** Handler runs after the first run for the same logical message. */
   duplicatesDelivered: number;
-  /** Arrivals before their time, wall clock against the forwarded publish time and the delay that was asked for. */
+  /** Arrivals whose wall-clock time is before the forwarded publish time plus the requested delay. */
   early: number;
-  /** Of what was asked for later: the longest time between due and first arrival. */
+  /** The longest time between a delayed message's due time and its first arrival. */
   maxLatenessMs: number;
   outOfOrder: number;
   /** Logical messages that were neither delivered as published nor dead-lettered. */
   lost: number;
-  /** Logical messages in the dead letters. */
+  /** Logical messages that were dead-lettered. */
   deadLettered: number;
-  /** Further copies beyond the publish calls: a crash made them, and the subscriber's gate recognised their dedupId. */
+  /** Extra copies that a crash caused. The subscriber recognized them by their `dedupId`. */
   repeats: number;
-  /** Further copies because a lane without "once" was published to more than once. The gate recognised them as well. */
+  /**
+   * Extra copies from publishing a message repeatedly to a lane without deduplication. The subscriber dropped them too.
+   */
   foreseen: number;
 }>;
 
@@ -40,7 +42,7 @@ export type Report = Readonly<{
   rows: readonly Row[];
   total: Counts;
   violations: readonly Violation[];
-  /** Of each dead-lettered message: which, and why. */
+  /** One line for each dead letter, with the message's name and the reason. */
   deadLetters: readonly string[];
   held: boolean;
 }>;
@@ -120,7 +122,10 @@ function count(traces: readonly Trace[], lane: Lane, observed: Observed): Counts
 
 const furtherCopies = ({ arrivals }: Trace): number => Math.max(copies(arrivals) - 1, 0);
 
-/** "In order" swallows a number that comes again as "once" swallows a dedupId. */
+/**
+ * Ordered lanes drop a repeated sequence number and deduplicating lanes drop a repeated `dedupId`, so neither expects
+ * copies.
+ */
 function foreseenCopies(trace: Trace): number {
   const { lane, calls } = trace.logical;
   return lane.once || lane.inOrder ? 0 : Math.min(furtherCopies(trace), calls.length - 1);
@@ -130,7 +135,7 @@ const isPublished = ({ messageId }: Published): boolean => messageId !== undefin
 
 const effectsOf = ({ arrivals }: Trace): number => arrivals.filter(({ arrival }) => arrival.effect).length;
 
-/** A redelivery has the message ID of the first delivery: it is no further copy. */
+/** A redelivery has the same message ID as the first delivery, so it does not count as a copy. */
 const copies = (arrivals: readonly Matched[]): number =>
   new Set(arrivals.map(({ arrival }) => arrival.messageId)).size;
 
@@ -158,8 +163,10 @@ function latenessOf(trace: Trace): number {
 }
 
 /**
- * The earliest due time that a publish call of this message asked for; undefined when none asked, NaN when it is not
- * known. Counted from the server's publish time as forwarded, never from a clock beside the publish call.
+ * Returns the earliest due time that the message's publish calls requested. The result is `undefined` if a call
+ * requested no delay, and NaN if the time is unknown.
+ *
+ * A delay counts from the forwarded server publish time, never from the publisher's clock.
  */
 function dueOf({ arrival, calls }: Matched): number | undefined {
   const origin = Date.parse(arrival.attributes['originPublishTime'] ?? '');
@@ -168,7 +175,7 @@ function dueOf({ arrival, calls }: Matched): number | undefined {
     if (delay !== undefined) return origin + Number(delay) * 1_000;
     return deliverAt === undefined ? undefined : Date.parse(deliverAt);
   });
-  // A call that asked for no delay may have been delivered at once.
+  // A message without a delay may be delivered immediately.
   return dueTimes.some((due) => due === undefined) ? undefined : Math.min(...(dueTimes as number[]));
 }
 

@@ -52,7 +52,7 @@ const refused: readonly (readonly [string, string[], RegExp])[] = [
   ],
 ];
 for (const [name, args, message] of refused) {
-  test(`${name} is one line and exit code 2, with less than five seconds of computing`, async () => {
+  test(`${name} prints one error line and exits with code 2, in under 5 s of CPU time`, async () => {
     const took = await childrensCpuMillisecondsDuring(async () => {
       const { code, stdout, stderr } = await demo(...args);
       assert.equal(code, 2);
@@ -63,7 +63,7 @@ for (const [name, args, message] of refused) {
   });
 }
 
-test('a bad line is named with file, number, field and what is accepted', async () => {
+test('the error for an invalid line names the file, line number, field and expected value', async () => {
   const file = await write('bad.ndjson', [
     { topic: 'dedup-in', data: 'x' },
     { topic: 'fifo-in', data: 5 },
@@ -74,13 +74,13 @@ test('a bad line is named with file, number, field and what is accepted', async 
   assert.match(stderr, /^demo: .*bad\.ndjson:2: field data is 5\. Expected: a string .*\.\n$/);
 });
 
-test('--help prints how it is used', async () => {
+test('--help prints the usage', async () => {
   const { code, stdout } = await demo('--help');
   assert.equal(code, 0);
   assert.match(stdout, /--file FILE/);
 });
 
-test('a file of one’s own goes through the stack and a crash; what is invalid is in the dead letters', async () => {
+test('--file runs custom events through a crash and dead-letters the invalid event', async () => {
   const step = (publisher: string, number: number): object => ({
     topic: 'fifo-in',
     publisher,

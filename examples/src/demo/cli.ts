@@ -15,7 +15,7 @@ const SHIPPED = fileURLToPath(new URL('../../events.ndjson', import.meta.url));
 const SIGNALS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 /** How long an interrupted run may take to close what it had started. */
 const INTERRUPTED_MS = 2_000;
-/** A connection that does not end must not keep a finished command alive. */
+/** The time after which a finished command exits even if a connection is still open. */
 const GRACE_MS = 3_000;
 
 async function main(): Promise<number> {
@@ -32,12 +32,12 @@ async function main(): Promise<number> {
     process.on(signal, () => {
       const reason = new Interrupted(signal);
       stop.abort(reason);
-      // What starts or stops just now is not waited for: the processes of the stack end with this one.
+      // Exit without waiting for a start or stop in progress. The stack's processes exit with this process.
       setTimeout(() => process.exit(exitCodeOf(reason)), INTERRUPTED_MS).unref();
     });
   }
   try {
-    // Loaded only now: Google's clients take a second to load, and a mistake in the file is reported without them.
+    // Google's clients take a second to load, so import them only after the events file is validated.
     const [{ runDemo }, { onOrphaned }] = await Promise.all([
       import('./run.ts'),
       import('pubsub-guarantees-emulator'),
@@ -70,7 +70,7 @@ class Interrupted extends Error {
   }
 }
 
-/** npm runs scripts in the package's folder and says where the user was. */
+/** npm runs scripts in the package's folder, and sets `INIT_CWD` to the user's working directory. */
 function pathOf(file: string): string {
   const called = resolve(process.env['INIT_CWD'] ?? '.', file);
   return existsSync(called) ? called : resolve(file);
@@ -83,7 +83,7 @@ function exitCodeOf(error: unknown): number {
   return error instanceof Interrupted ? error.exitCode : 1;
 }
 
-// Otherwise Google's clients look for a metadata server, and warn that there is none.
+// Otherwise Google's clients search for a metadata server and warn that there is none.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 process.exitCode = await main().catch(exitCodeOf);
 setTimeout(() => process.exit(), GRACE_MS).unref();

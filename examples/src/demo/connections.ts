@@ -13,9 +13,9 @@ import { pubsubPublisher } from 'pubsub-guarantees/publish/pubsub';
 type Addresses = Readonly<{ pubsub: string; firestore: string; project: string }>;
 
 export type Connections = Readonly<{
-  /** A client of its own for each call, as each publisher would have one. */
+  /** Creates a new client on each call, because each real publisher would have its own. */
   pubsub(): PubSub;
-  /** What the subscribers' dead letters are published with. */
+  /** Creates the publisher for the subscribers' dead letters. */
   publisher(client: PubSub): Publisher;
   claims: ClaimStore;
   close(): Promise<void>;
@@ -23,7 +23,7 @@ export type Connections = Readonly<{
 
 type Databases = Readonly<{ redisUrl?: string | undefined; postgresUrl?: string | undefined }>;
 
-/** Without a database of their own the claims are in the stack's Firestore. */
+/** Claims are stored in the stack's Firestore unless a Redis or Postgres URL is passed. */
 export async function connect(
   { pubsub, firestore, project }: Addresses,
   { redisUrl, postgresUrl }: Databases,
@@ -60,7 +60,7 @@ export async function connect(
 
   async function inPostgres(url: string): Promise<ClaimStore> {
     const pool = new Pool({ connectionString: url });
-    // The store answers each call with its own error; without a listener a lost connection would end the process.
+    // Each store call reports its own error. Without a listener, a lost connection would crash the process.
     pool.on('error', () => {});
     closers.push(() => pool.end());
     await migrateClaims(pool, { schema: 'demo_claims' });
@@ -69,7 +69,7 @@ export async function connect(
 
   function inRedis(url: string): ClaimStore {
     const client = new Redis(url, { maxRetriesPerRequest: 1 });
-    // The store answers each call with its own error; without a listener every lost connection would be printed.
+    // Each store call reports its own error. Without a listener, the client would print every lost connection.
     client.on('error', () => {});
     closers.push(async () => client.disconnect());
     return redisClaims(client, { prefix: 'demo:' });

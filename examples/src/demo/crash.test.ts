@@ -15,7 +15,7 @@ function fixture(start: () => Promise<void> = async () => {}) {
   return { calls, functions, clock: virtualClock(), stop: new AbortController() };
 }
 
-test('kills once when enough is published, and says when the functions serve again', async () => {
+test('crashAt kills and restarts the functions once, when the publish count is reached', async () => {
   const { calls, functions, clock, stop } = fixture();
   const plan = crashAt(2, functions, clock, stop.signal);
   plan.onPublished(1);
@@ -28,7 +28,7 @@ test('kills once when enough is published, and says when the functions serve aga
   assert.deepEqual([plan.state, plan.facts], ['up again', { killedAfter: 2, backAfterMs: 0 }]);
 });
 
-test('has nothing to do for a count of 0', async () => {
+test('crashAt never kills the functions if the count is 0', async () => {
   const { calls, functions, clock, stop } = fixture();
   const plan = crashAt(0, functions, clock, stop.signal);
   plan.onPublished(1);
@@ -37,7 +37,7 @@ test('has nothing to do for a count of 0', async () => {
   assert.notEqual(plan.servingSinceMs, undefined);
 });
 
-test('does not begin after an interruption', async () => {
+test('crashAt does not kill the functions after the signal is aborted', async () => {
   const { calls, functions, clock, stop } = fixture();
   const plan = crashAt(1, functions, clock, stop.signal);
   stop.abort();
@@ -46,7 +46,7 @@ test('does not begin after an interruption', async () => {
   assert.deepEqual(calls, []);
 });
 
-test('functions that do not start again fail the run', async () => {
+test('the crash plan rejects if the functions fail to restart', async () => {
   const { functions, clock, stop } = fixture(() => Promise.reject(new Error('port is taken')));
   const plan = crashAt(1, functions, clock, stop.signal);
   plan.onPublished(1);

@@ -5,7 +5,7 @@ type Functions = Readonly<{ kill(): Promise<void>; start(): Promise<void> }>;
 
 /** Empty when nothing was killed. */
 export type CrashFacts = Readonly<{
-  /** How many messages were published by then. */
+  /** The number of messages that were published before the kill. */
   killedAfter?: number;
   /** Milliseconds until the functions served again. */
   backAfterMs?: number;
@@ -13,15 +13,15 @@ export type CrashFacts = Readonly<{
 
 export type CrashPlan = Readonly<{
   onPublished(count: number): void;
-  /** On the monotonic clock; undefined until the crash is over. */
+  /** When the functions came back up, on the monotonic clock. Undefined until the crash is over. */
   readonly servingSinceMs: number | undefined;
   readonly state: 'up' | 'killed' | 'up again';
   readonly facts: CrashFacts;
-  /** Resolves when the functions serve again; at once when there is no crash to come. Rejects if they do not start. */
+  /** Resolves when the functions are back up, or immediately if no crash is planned. Rejects if they fail to start. */
   done: Promise<void>;
 }>;
 
-/** Kills when `count` messages are published. Never for a count of 0, nor after `signal` is aborted. */
+/** Kills the functions after `count` messages are published. Does nothing if `count` is 0 or `signal` is aborted. */
 export function crashAt(count: number, functions: Functions, clock: Clock, signal: AbortSignal): CrashPlan {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let facts: CrashFacts = {};

@@ -10,7 +10,7 @@ const NOW = Date.parse('2030-01-31T08:00:00Z');
 const parse = (text: string) => parseEvents(text, 'my.ndjson', NOW);
 const shipped = fileURLToPath(new URL('../../events.ndjson', import.meta.url));
 
-test('reads every field, with defaults, and skips blank lines', () => {
+test('parseEvents reads every field, applies defaults and skips blank lines', () => {
   const text =
     '{"topic":"fifo-in","publisher":"p2","afterMs":350,"dataBase64":"AP/+gMMo","attributes":{"sequence":"1"},"orderingKey":"k"}\r\n\n{"topic":"dedup-in","data":"ü"}\n';
   const [first, second] = parse(text);
@@ -108,7 +108,7 @@ const bad: readonly (readonly [string, string, RegExp])[] = [
 ];
 
 for (const [name, line, message] of bad) {
-  test(`refuses ${name} on one line that names file and line number`, () => {
+  test(`parseEvents rejects ${name} with a one-line error that names the file and line`, () => {
     assert.throws(
       () => parse(`{"topic":"dedup-in","data":"fine"}\n${line}\n`),
       (error) => {
@@ -122,7 +122,7 @@ for (const [name, line, message] of bad) {
   });
 }
 
-test('leaves invalid attributes of the wire contract to the toolkit', () => {
+test("parseEvents does not validate the toolkit's attributes", () => {
   const texts = [
     { delay: 'soon' },
     { delay: '-1' },
@@ -133,12 +133,12 @@ test('leaves invalid attributes of the wire contract to the toolkit', () => {
   assert.equal(parse(texts.map(attributes).join('\n')).length, texts.length);
 });
 
-test('keeps an attribute that is named like a property of objects', () => {
+test('parseEvents keeps an attribute named __proto__', () => {
   const [event] = parse('{"topic":"dedup-in","attributes":{"__proto__":"x"}}');
   assert.deepEqual(Object.entries(event!.attributes), [['__proto__', 'x']]);
 });
 
-test('refuses an empty file and too many publishers', () => {
+test('parseEvents rejects an empty file and a file with too many publishers', () => {
   assert.throws(() => parse('\n \n'), /my\.ndjson: The file has no events\. Expected/);
   const lines = Array.from(
     { length: 11 },
@@ -150,7 +150,7 @@ test('refuses an empty file and too many publishers', () => {
   );
 });
 
-test('names a file that is missing, and one that is a folder', async () => {
+test('readEvents reports a missing file or a directory by its path', async () => {
   await assert.rejects(
     readEvents('/nowhere/x.ndjson', NOW),
     /^UsageError|\/nowhere\/x\.ndjson: no such file\. Expected/,
@@ -158,7 +158,7 @@ test('names a file that is missing, and one that is a folder', async () => {
   await assert.rejects(readEvents('/', NOW), /\/: is a directory\. Expected/);
 });
 
-test('the shipped file is what the generator writes, and has what the demo is about', async () => {
+test('events.ndjson matches the generator and has duplicates, delays and shuffled streams', async () => {
   assert.equal(await readFile(shipped, 'utf8'), generateEvents());
   const events = await readEvents(shipped, NOW);
   assert.ok(events.length >= 300);

@@ -6,10 +6,10 @@ import { InputError, jsonLines, readText } from 'pubsub-guarantees/internal/inpu
 import { type DemoEvent, EventError, parseEvent } from './event.ts';
 import { UsageError } from './options.ts';
 
-/** Bounds of one demo run: the stack keeps everything in memory. */
+/** A run is limited in size because the stack keeps everything in memory. */
 const MOST_EVENTS = 10_000;
 const MOST_BYTES = 64 * 1_024 * 1_024;
-/** Each publisher is a client with a connection of its own. */
+/** Each publisher is a client with its own connection. */
 const MOST_PUBLISHERS = 10;
 
 /** Throws UsageError for a file that cannot be read or is not a valid events file. */
@@ -21,7 +21,7 @@ export async function readEvents(file: string, nowMs: number): Promise<readonly 
   }
 }
 
-/** Throws UsageError with the file, the line number, the field and what is accepted. */
+/** Throws a UsageError that names the file, the line number, the field and the expected value. */
 export function parseEvents(text: string, file: string, nowMs: number): readonly DemoEvent[] {
   const events: DemoEvent[] = [];
   const publishers = new Set<string>();

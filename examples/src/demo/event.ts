@@ -18,16 +18,16 @@ export type DemoEvent = Readonly<{
   orderingKey?: string;
 }>;
 
-/** What is wrong with a line. The text is one line, for people. */
+/** An invalid line in an events file. The message is one human-readable line. */
 export class EventError extends Error {}
 
-/** Ten minutes: a demo that runs longer than that is a mistake in the file. */
+/** Ten minutes. A longer wait is treated as a mistake in the file. */
 export const LONGEST_MS = 600_000;
-/** The toolkit adds up to four attributes (dedupId, originPublishTime, deliveredAfter, fencingToken) … */
+/** The toolkit adds up to four attributes: dedupId, originPublishTime, deliveredAfter and fencingToken. */
 const OWN_ATTRIBUTES = 4;
-/** … of which a derived dedupId is the longest; the checker needs all of them, so the file must leave the room. */
+/** Bytes reserved for the toolkit's attributes, which the checker needs. A derived dedupId is the longest of them. */
 const OWN_BYTES = 4_096;
-/** What the toolkit writes. A file that sets them could make the checker believe a wrong publish time. */
+/** Attributes that only the toolkit may set. If a file set them, the checker could use a wrong publish time. */
 const TOOLKIT_ONLY = [
   'originPublishTime',
   'deliveredAfter',
@@ -42,7 +42,7 @@ const FIELDS = ['topic', 'publisher', 'afterMs', 'data', 'dataBase64', 'attribut
 const PUBLISHER = /^[A-Za-z0-9_-]{1,40}$/;
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** Throws EventError. `nowMs` is what a `deliverAt` is compared with, to refuse a wait beyond LONGEST_MS. */
+/** Throws EventError. A `deliverAt` more than `LONGEST_MS` after `nowMs` is rejected. */
 export function parseEvent(fields: unknown, line: number, nowMs: number): DemoEvent {
   if (!isObject(fields)) throw new EventError(`the line is ${shown(fields)}. Expected: one JSON object.`);
   for (const name of Object.keys(fields)) {
@@ -128,7 +128,7 @@ function checkLimits(event: DemoEvent): void {
   }
 }
 
-/** A delivery that is due in an hour would keep the demo for an hour. */
+/** Rejects long delays, because the demo waits for every delivery. */
 function checkWait(event: DemoEvent, nowMs: number): void {
   if (!LANES.some((lane) => lane.source === event.topic && lane.later)) return;
   const { delay, deliverAt } = event.attributes;
@@ -138,7 +138,7 @@ function checkWait(event: DemoEvent, nowMs: number): void {
         ? 0
         : Date.parse(deliverAt) - nowMs
       : Number(delay) * 1_000;
-  // NaN and nonsense pass: they are invalid values, and what happens to those is worth seeing.
+  // Invalid values such as NaN are allowed, so that the demo can show how the toolkit handles them.
   if (waits <= LONGEST_MS || !(waits <= Number.MAX_SAFE_INTEGER)) return;
   const name = delay === undefined ? 'deliverAt' : 'delay';
   throw refuse(

@@ -1,6 +1,6 @@
 /**
- * First deliveries of a key must be 1, 2, 3, …. Repeats of earlier numbers are no violation (they are counted where
- * repeats are counted); a number that comes before its predecessor is.
+ * Checks that the first deliveries of each key are numbered 1, 2, 3 and so on. A number that arrives before its
+ * predecessor is a violation. Repeats of earlier numbers are allowed, and are counted elsewhere.
  */
 import { positionOf } from './logical.ts';
 import { streamName } from './missing.ts';
@@ -9,7 +9,7 @@ import type { Violation } from './violation.ts';
 
 type First = { number: number; order: number; trace: Trace };
 
-/** `order` gives the place of an arrival among all arrivals. */
+/** `order` returns an arrival's position among all arrivals. */
 export function outOfOrder(
   traces: readonly Trace[],
   order: (arrival: Trace['arrivals'][number]['arrival']) => number,
@@ -31,7 +31,7 @@ export function outOfOrder(
       const first = { number: position.number, order: order(arrival), trace };
       if (known === undefined || first.order < known.order) firsts.set(position.number, first);
     }
-    // The same dedupId under two numbers is one message: its other number will not come.
+    // Two sequence numbers with the same dedupId are one message, so only one of the numbers arrives.
     if (trace.arrivals.length > 0 || trace.deadLetters.length > 0) {
       for (const { event } of trace.logical.calls) {
         const position = positionOf(event.attributes, event.orderingKey);

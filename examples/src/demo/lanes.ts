@@ -10,7 +10,7 @@ export type Lane = Promises &
     target: string;
     /** Pull subscription on the target topic. */
     subscription: string;
-    /** What the lane is for, as shown in the table. */
+    /** The lane's label in the report table. */
     guarantee: string;
   }>;
 

@@ -32,7 +32,10 @@ export function logicalMessages(published: readonly Published[]): readonly Logic
   return groups;
 }
 
-/** Position in an ordered stream that the attributes ask for; undefined without a valid number and a key. */
+/**
+ * Returns the stream position in the attributes, or `undefined` if the sequence number or the key is missing or
+ * invalid.
+ */
 export function positionOf(
   attributes: Readonly<Record<string, string>>,
   orderingKey: string | undefined,
@@ -46,7 +49,10 @@ export function positionOf(
 
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean => Buffer.compare(left, right) === 0;
 
-/** The identity that the toolkit forwards: the publisher's own, or `<source>/<message ID>`. */
+/**
+ * Whether `dedupId` identifies this call. The toolkit forwards the publisher's dedupId, or else `<source>/<message
+ * ID>`.
+ */
 export function hasIdentity(call: Published, dedupId: string | undefined): boolean {
   if (dedupId === undefined) return false;
   const own = call.event.attributes['dedupId'];

@@ -24,26 +24,26 @@ const missing = (published: Published[], deadLetters: Published[] = []) => {
   return missingOf(traceAll({ published, arrivals: [], deadLetters: deadLettered }).traces);
 };
 
-test('what waits for a number that is in the file is worth waiting for', () => {
+test('the demo keeps waiting for a message whose predecessor is in the file', () => {
   assert.deepEqual(
     missing([step(2), step(1)]).map(({ hopeless }) => hopeless),
     [false, false],
   );
 });
 
-test('what is behind a number that the file never publishes is hopeless, and the number is named', () => {
+test('a message whose predecessor is not in the file is reported with the missing number', () => {
   const [one, three] = missing([step(1), step(3)]);
   assert.equal(one?.hopeless, false);
   assert.equal(three?.hopeless, true);
   assert.match(three?.text ?? '', /held, key "k" waits for number 2, which the file does not publish/);
 });
 
-test('a dead-lettered number is a gap for the ones behind it', () => {
+test('a dead-lettered sequence number is a permanent gap for later messages', () => {
   const two = step(2);
   const texts = missing([step(1), two, step(3)], [two]).map(({ hopeless }) => hopeless);
   assert.deepEqual(texts, [false, true]);
 });
 
-test('a stream that does not begin at 1 waits for 1', () => {
+test('a stream that starts at 5 is reported as waiting for number 1', () => {
   assert.match(missing([step(5)])[0]?.text ?? '', /waits for number 1/);
 });

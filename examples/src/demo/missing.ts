@@ -8,7 +8,7 @@ import { nameOf, type Trace } from './trace.ts';
 export type Missing = Readonly<{
   trace: Trace;
   text: string;
-  /** No line of the file can end the wait. */
+  /** True if the message waits for a sequence number that the file never publishes. */
   hopeless: boolean;
 }>;
 
@@ -51,7 +51,7 @@ function streamsOf(traces: readonly Trace[]): ReadonlyMap<string, Stream> {
   const streams = new Map<string, Stream>();
   for (const trace of traces) {
     const delivered = trace.arrivals.some(({ arrival }) => arrival.effect);
-    // A dead-lettered member is a gap, unless it was delivered as well.
+    // A dead-lettered message leaves a gap in its stream, unless it was also delivered.
     if (trace.deadLetters.length > 0 && !delivered) continue;
     for (const { event } of trace.logical.calls) {
       const position = trace.logical.lane.inOrder && positionOf(event.attributes, event.orderingKey);

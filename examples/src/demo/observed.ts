@@ -4,13 +4,13 @@ import type { DemoEvent } from './event.ts';
 /** One publish call. */
 export type Published = Readonly<{
   event: DemoEvent;
-  /** From publish(); absent where it failed. */
+  /** The ID that publish() returned. Absent if the publish failed. */
   messageId?: string;
-  /** Why it failed. */
+  /** The error message, if the publish failed. */
   error?: string;
 }>;
 
-/** One message as a pull subscription delivered it, before the subscriber's own gate. In order of arrival. */
+/** One delivery from a pull subscription, recorded in arrival order before the subscriber deduplicates it. */
 export type Arrival = Readonly<{
   /** The lane's target topic. */
   topic: string;
@@ -18,9 +18,9 @@ export type Arrival = Readonly<{
   data: Uint8Array;
   attributes: Readonly<Record<string, string>>;
   orderingKey?: string;
-  /** Wall clock at reception, milliseconds since the epoch. */
+  /** The wall-clock arrival time, in milliseconds since the epoch. */
   atMs: number;
-  /** Whether the subscriber's handler ran for it, behind the gate. */
+  /** Whether the arrival passed deduplication and reached the subscriber's handler. */
   effect: boolean;
 }>;
 

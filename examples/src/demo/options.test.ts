@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseOptions } from './options.ts';
 
-test('reads every option', () => {
+test('parseOptions applies defaults and reads the file, JSON and store options', () => {
   assert.deepEqual(parseOptions([]), { json: false, store: 'firestore', official: false, help: false });
   const args = ['--file', 'x', '--json', '--store', 'redis', '--redis-url', 'redis://127.0.0.1:1'];
   assert.deepEqual(parseOptions(args), {
@@ -15,7 +15,7 @@ test('reads every option', () => {
   });
 });
 
-test('Postgres may be named, or is one of this machine', () => {
+test('--store postgres is accepted with or without --postgres-url', () => {
   const rest = { json: false, store: 'postgres', official: false, help: false };
   assert.deepEqual(parseOptions(['--store', 'postgres']), rest);
   const postgresUrl = 'postgresql://u@127.0.0.1/d';
@@ -43,7 +43,7 @@ const bad: readonly (readonly [string[], RegExp])[] = [
 ];
 
 for (const [args, message] of bad) {
-  test(`refuses ${JSON.stringify(args.join(' '))} in one line`, () => {
+  test(`parseOptions rejects ${JSON.stringify(args.join(' '))} with a one-line error`, () => {
     assert.throws(
       () => parseOptions(args),
       (error: Error) => {

@@ -1,18 +1,18 @@
 /** Parses the demo's command line and rejects unknown options. */
 import { parseArgs } from 'node:util';
 
-/** The command was called wrongly: one line for people, exit code 2. */
+/** Invalid usage. The command prints the message as one line and exits with code 2. */
 export class UsageError extends Error {}
 
 export type DemoOptions = Readonly<{
-  /** Absent: the file that is shipped. */
+  /** The events file. Default: the bundled file. */
   file?: string;
   json: boolean;
   store: 'firestore' | 'redis' | 'postgres';
   redisUrl?: string;
-  /** Absent with `postgres`: the stack starts one of this machine. */
+  /** If this is absent and `store` is `postgres`, the stack starts a locally installed Postgres. */
   postgresUrl?: string;
-  /** On Google's own Pub/Sub and Firestore emulators. */
+  /** Whether to use Google's official Pub/Sub and Firestore emulators. */
   official: boolean;
   help: boolean;
 }>;
@@ -67,7 +67,7 @@ export function parseOptions(args: readonly string[]): DemoOptions {
     throw new UsageError('--postgres-url requires --store postgres.');
   }
   if (postgresUrl !== undefined && !isPostgresUrl(postgresUrl)) {
-    // It may hold a password: it is not repeated.
+    // The error omits the URL, because it may contain a password.
     throw new UsageError(
       '--postgres-url is not a Postgres URL. Expected: postgresql://user@host:5432/database.',
     );

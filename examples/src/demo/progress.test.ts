@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { virtualClock } from 'pubsub-guarantees/testing';
 import { progressOn } from './progress.ts';
 
-test('on a terminal it rewrites one line that fits, and takes it away', () => {
+test('on a terminal, progress rewrites one truncated line and clears it on close', () => {
   const written: string[] = [];
   const progress = progressOn({ isTTY: true, columns: 6, write: (text) => written.push(text) }, () => 0);
   progress.show('one');
@@ -14,7 +14,7 @@ test('on a terminal it rewrites one line that fits, and takes it away', () => {
   assert.deepEqual(written, ['\r\u001B[Kone', '\r\u001B[Kmuch ', '\r\u001B[K']);
 });
 
-test('elsewhere it writes a line every few seconds', async () => {
+test('without a terminal, progress writes a line every three seconds', async () => {
   const clock = virtualClock();
   const written: string[] = [];
   const progress = progressOn({ write: (text) => written.push(text) }, clock.monotonic);

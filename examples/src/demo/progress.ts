@@ -3,13 +3,13 @@
 type Output = Readonly<{ isTTY?: boolean; columns?: number; write(text: string): unknown }>;
 
 export type Progress = Readonly<{
-  /** The present state. Cheap to call often. */
+  /** Shows the current status. It is cheap to call often. */
   show(text: string): void;
-  /** Takes the changing line away. */
+  /** Clears the status line. */
   close(): void;
 }>;
 
-/** Often enough to see that it lives, seldom enough for a log file. */
+/** Frequent enough to show progress, but rare enough for a log file. */
 const EVERY_MS = 3_000;
 
 export function progressOn(output: Output, monotonic: () => number): Progress {
@@ -30,7 +30,7 @@ export function progressOn(output: Output, monotonic: () => number): Progress {
     show(text) {
       if (text === shown) return;
       shown = text;
-      // A line that wraps could not be taken back.
+      // Truncate the text, because a wrapped line could not be erased.
       output.write(`\r\u001B[K${text.slice(0, (output.columns || 80) - 1)}`);
     },
     close() {

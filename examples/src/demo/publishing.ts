@@ -7,10 +7,10 @@ import { type Clock, sleep } from 'pubsub-guarantees';
 import type { DemoEvent } from './event.ts';
 import type { Published } from './observed.ts';
 
-/** The client itself would go on trying for minutes. */
+/** The publish timeout. Without it, Google's client would retry for minutes. */
 const ANSWER_MS = 20_000;
 
-/** Resolves when every publish is answered, or as soon as `signal` is aborted. */
+/** Resolves when every publish has settled, or as soon as `signal` is aborted. */
 export async function publishAll(
   events: readonly DemoEvent[],
   connect: (publisher: string) => PubSub,
@@ -46,7 +46,7 @@ async function publish(topic: Topic, event: DemoEvent, clock: Clock): Promise<Pu
     });
     return { event, messageId: await Promise.race([answer, late]) };
   } catch (error) {
-    // The client refuses an ordering key after a failure until `resumePublishing` is called.
+    // After a failure, the client rejects the ordering key until `resumePublishing` is called.
     if (orderingKey !== undefined) topic.resumePublishing(orderingKey);
     return { event, error: error instanceof Error ? error.message : String(error) };
   } finally {

@@ -18,18 +18,18 @@ import { askedDelayMs, waitingFor } from './waiting.ts';
 
 export type RunOptions = Readonly<{
   events: readonly DemoEvent[];
-  /** Where the claims are. Default: in the stack's Firestore. */
+  /** The store for deduplication claims. Default: the stack's Firestore. */
   store?: 'firestore' | 'redis' | 'postgres';
   redisUrl?: string;
-  /** Default: a Postgres of this machine, which ends with the stack. */
+  /** Default: a local Postgres server that stops with the stack. */
   postgresUrl?: string;
-  /** On Google's own Pub/Sub and Firestore emulators. Default: false. */
+  /** Whether to use Google's official Pub/Sub and Firestore emulators. Default: false. */
   official?: boolean;
   clock: Clock;
-  /** Ends the run early; it then rejects with its reason. */
+  /** Aborts the run, which then rejects with the signal's reason. */
   signal: AbortSignal;
   show: (text: string) => void;
-  /** What the stack and its processes say. */
+  /** Receives the log lines of the stack and its processes. */
   log?: (line: string) => void;
 }>;
 
@@ -68,7 +68,7 @@ async function observe(
   const client = connections.pubsub();
   const publisher = connections.publisher(client);
   const subscribers = subscribe({ client, publisher, store: connections.claims, clock }, randomUUID());
-  // A crash that fails must end the publishing as well.
+  // If killing or restarting the functions fails, publishing must stop too.
   const failed = new AbortController();
   const stop = AbortSignal.any([signal, failed.signal]);
   try {

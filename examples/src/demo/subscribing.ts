@@ -28,8 +28,8 @@ export type Subscribers = Readonly<{
 }>;
 
 /**
- * `run` scopes the claims: a store that outlives the run must not remember an earlier one. `timeOf` returns the time
- * to record for an arrival.
+ * `run` scopes the claims, so that a persistent store's claims from an earlier run do not apply. `timeOf` returns the
+ * time to record for an arrival.
  */
 export function subscribe(
   { client, publisher, store, clock }: Ports,
@@ -47,7 +47,8 @@ export function subscribe(
       log: silent,
     });
   });
-  // No gate here: it reads the wire contract, and an invalid attribute is why most of these are here.
+  // This receiver does not use `dedup`, because `dedup` parses the attributes and most dead letters have an invalid
+  // attribute.
   const deadLetterReceiver = receive(
     client.subscription(DEAD_LETTERS.subscription),
     compose(async ({ id, data, attributes }) => {
@@ -66,7 +67,7 @@ export function subscribe(
   };
 }
 
-/** A dead letter may come twice as well, under one dedupId and with the same reason. */
+/** Returns a key that identifies copies of a dead letter, which can also be delivered twice. */
 const nameOf = (data: Uint8Array, { dedupId, deadLetterReason }: DeadLetter['attributes']): string =>
   JSON.stringify([dedupId, deadLetterReason, Buffer.from(data).toString('base64')]);
 
@@ -96,7 +97,7 @@ function recorder(
     },
     async handler(message) {
       const arrival = latest.get(message.id);
-      // The same delivery twice in the handler is as much a second effect as a second delivery is.
+      // If the handler runs twice for one delivery, record a second effect, as for a second delivery.
       if (arrival === undefined || arrival.effect) arrivals.push({ ...arrivalOf(message), effect: true });
       else arrival.effect = true;
       return ack();

@@ -3,9 +3,9 @@ import type { Counts, Report } from './check.ts';
 
 export type RunFacts = Readonly<{
   seconds: number;
-  /** Absent when the functions were not killed (a file of one event). */
+  /** Absent if the functions were not killed, which happens if the file has only one event. */
   killedAfter?: number;
-  /** Milliseconds from the kill until they served again. */
+  /** Milliseconds from the kill until the functions were back up. */
   backAfterMs?: number;
 }>;
 
@@ -16,7 +16,7 @@ const LEGEND = [
   'A dash means that the topic does not make that guarantee.',
 ];
 
-/** More lines than a reader reads are left out; the counts say how many there are. */
+/** Longer lists are truncated, and end with the number of omitted lines. */
 const MOST_LINES = 20;
 
 export function renderReport(report: Report, facts: RunFacts): string {
@@ -48,7 +48,7 @@ export function renderReport(report: Report, facts: RunFacts): string {
   return [...lines, '', renderVerdict(report, facts)].join('\n');
 }
 
-/** The figures that a script reads. */
+/** Formats the totals as JSON for scripts. */
 export function renderJson({ total }: Report, facts: RunFacts): string {
   return JSON.stringify({
     published: total.published,
@@ -95,7 +95,7 @@ function renderTable({ rows, total }: Report): string[] {
   return [...rendered.slice(0, 1), rule, ...rendered.slice(1, -1), rule, ...rendered.slice(-1)];
 }
 
-/** A dash where the lane makes no such promise. */
+/** A cell shows a dash if the lane does not make that guarantee. */
 function cellsOf(counts: Counts, later: boolean, inOrder: boolean): string[] {
   return [
     String(counts.published),

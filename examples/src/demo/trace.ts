@@ -8,7 +8,7 @@ import type { Violation } from './violation.ts';
 
 export type Matched = Readonly<{
   arrival: Arrival;
-  /** The publish calls that this arrival may stem from. */
+  /** The publish calls that could have caused this arrival. */
   calls: readonly Published[];
 }>;
 
@@ -21,9 +21,11 @@ export type Trace = Readonly<{
 
 type Building = { logical: Logical; arrivals: Matched[]; deadLetters: DeadLetter[] };
 
-/** Delivery options: taken off on the way out once applied, or left for information by a lane that does not apply them. */
+/**
+ * The toolkit removes these attributes once it has applied them. A lane that does not apply them passes them through.
+ */
 const DELIVERY_OPTIONS = ['delay', 'deliverAt', 'scheduleKey'];
-/** Added by the toolkit. */
+/** Attributes that the toolkit adds. */
 const ADDED = ['dedupId', 'originPublishTime', 'deliveredAfter', 'fencingToken'];
 
 export function traceAll(observed: Observed): Readonly<{ traces: Trace[]; violations: Violation[] }> {
@@ -41,7 +43,7 @@ export function traceAll(observed: Observed): Readonly<{ traces: Trace[]; violat
   return { traces, violations };
 }
 
-/** `fifo-in line 12`, with what it is known by. */
+/** Returns a label such as `fifo-in line 12`, followed by the message's stream position or ID. */
 export function nameOf({ logical }: Pick<Trace, 'logical'>): string {
   const { event, messageId } = logical.calls[0] as Published;
   const position = logical.lane.inOrder ? positionOf(event.attributes, event.orderingKey) : undefined;
@@ -121,14 +123,14 @@ function place(found: readonly Building[], arrival: Arrival): Violation | undefi
   return undefined;
 }
 
-/** The ordering key as well, where the publisher set one. */
+/** Also compares the ordering key, if the publisher set it. */
 function sameAttributes(call: Published, arrival: Arrival): boolean {
   const { orderingKey } = call.event;
   if (orderingKey !== undefined && orderingKey !== arrival.orderingKey) return false;
   return sameEntries(publishersOwn(call.event.attributes), publishersOwn(arrival.attributes));
 }
 
-/** `dedupId` is left out: it is compared as the identity. */
+/** Returns the publisher's attributes without `dedupId`, which is compared separately as the message's identity. */
 function publishersOwn(attributes: Readonly<Record<string, string>>): [string, string][] {
   return Object.entries(attributes)
     .filter(([key]) => !DELIVERY_OPTIONS.includes(key) && !ADDED.includes(key) && !/^goog/i.test(key))
@@ -138,7 +140,10 @@ function publishersOwn(attributes: Readonly<Record<string, string>>): [string, s
 const sameEntries = (left: unknown, right: unknown): boolean =>
   JSON.stringify(left) === JSON.stringify(right);
 
-/** A dead letter keeps the data and whatever attributes had room: the line that explains most of it is meant. */
+/**
+ * Assigns a dead letter to the best-matching publish call. A dead letter keeps its data but only the attributes that
+ * fit.
+ */
 function placeDeadLetter(traces: readonly Building[], deadLetter: DeadLetter): void {
   const shared = (call: Published): number =>
     Object.entries(call.event.attributes).filter(([key, value]) => deadLetter.attributes[key] === value)
@@ -148,7 +153,7 @@ function placeDeadLetter(traces: readonly Building[], deadLetter: DeadLetter): v
       .filter(({ event }) => sameBytes(event.data, deadLetter.data))
       .map((call) => ({
         trace,
-        // A message without any sign of life explains a dead letter better than one that was delivered.
+        // On a tie, prefer a message that has no arrival and no dead letter yet.
         score:
           (hasIdentity(call, deadLetter.attributes['dedupId']) ? 1_000 : 0) +
           shared(call) * 2 +

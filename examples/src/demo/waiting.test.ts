@@ -25,18 +25,18 @@ const quiet: Moment = {
 const look = (arrivals: Arrival[], change: Partial<Moment> = {}) =>
   waitingFor({ published: [published], arrivals, deadLetters: [] }, { ...quiet, ...change });
 
-test('is over when everything has arrived and nothing more does', () => {
+test('the run is over when all messages have arrived and the topics are idle', () => {
   assert.deepEqual(look([arrival]), { over: true, missing: 0 });
 });
 
-test('goes on while something is missing, but not beyond its patience', () => {
+test('the run waits for a missing message until the timeout', () => {
   assert.deepEqual(look([]), { over: false, missing: 1 });
   const past = quiet.nowMs - PATIENCE_MS;
   assert.equal(look([], { lastDueMs: past, servingSinceMs: past }).over, true);
   assert.equal(look([], { lastDueMs: past, servingSinceMs: past + 1 }).over, false);
 });
 
-test('goes on while more may come', () => {
+test('the run continues while more messages may still arrive', () => {
   const { nowMs } = quiet;
   assert.equal(look([arrival], { publishingDone: false }).over, false);
   assert.equal(look([arrival], { lastSeenMs: nowMs - SETTLE_MS + 1 }).over, false);
@@ -49,14 +49,14 @@ test('goes on while more may come', () => {
   );
 });
 
-test('does not wait for what is held behind a number that the file never publishes', () => {
+test('the run does not wait for a message whose predecessor is not in the file', () => {
   const attributes = { sequence: '2', sequenceKey: 'k' };
   const held = { ...published, event: { ...published.event, topic: 'fifo-in', attributes } };
   const answer = waitingFor({ published: [held], arrivals: [], deadLetters: [] }, quiet);
   assert.deepEqual(answer, { over: true, missing: 0 });
 });
 
-test('reads how long a message asks to wait, and takes nonsense for nothing', () => {
+test('the requested delay is read from delay or deliverAt, and is 0 for invalid values', () => {
   assert.equal(askedDelayMs({ delay: '3' }, 0), 3_000);
   assert.equal(askedDelayMs({ deliverAt: '1970-01-01T00:00:05Z' }, 1_000), 4_000);
   assert.equal(askedDelayMs({ deliverAt: '1970-01-01T00:00:05Z' }, 9_000), 0);

@@ -1,29 +1,33 @@
 /**
- * Decides when a run is over: either all possible messages have arrived and the topics are quiet, or the time is up.
+ * Decides when a run is over: either all deliverable messages have arrived and the topics are idle, or the run timed
+ * out.
  */
 import { missingOf } from './missing.ts';
 import type { Observed } from './observed.ts';
 import { traceAll } from './trace.ts';
 
-/** Nothing new for this long. */
+/** The topics count as idle after this long without activity. */
 export const SETTLE_MS = 2_000;
 /**
- * After the functions serve again: the stack's leases (5 s) and one redelivery have passed by then, so a repeat that
- * the crash made has shown itself.
+ * How long to wait after the functions restart. It covers the stack's leases (5 s) and one redelivery, so any duplicate
+ * that the crash caused has arrived by then.
  */
 export const AFTER_CRASH_MS = 8_000;
-/** After the last due time, and after the functions serve again: what has not come by then is called lost, on a busy machine too. */
+/**
+ * A message counts as lost if it has not arrived this long after both the last due time and the restart. The value
+ * allows for a busy machine.
+ */
 export const PATIENCE_MS = 120_000;
 
 export type Moment = Readonly<{
-  /** All on one clock, milliseconds. */
+  /** All times in this type are milliseconds on the same clock. */
   nowMs: number;
   publishingDone: boolean;
-  /** Of the last publish, arrival or dead letter. */
+  /** The time of the last publish, arrival or dead letter. */
   lastSeenMs: number;
-  /** Absent while the functions are killed or not killed yet. */
+  /** When the functions came back up. Absent before and during the crash. */
   servingSinceMs?: number;
-  /** Of everything that was published. */
+  /** The latest due time of all published messages. */
   lastDueMs: number;
 }>;
 
@@ -46,7 +50,7 @@ export function waitingFor(observed: Observed, moment: Moment): Waiting {
   return { over: (isSettled && missing === 0) || isTimeUp, missing };
 }
 
-/** How long after its publish a message is due; 0 for what asks for nothing or for something invalid. */
+/** Returns the time from a message's publish until it is due, or 0 if it has no valid delay. */
 export function askedDelayMs(attributes: Readonly<Record<string, string>>, nowMs: number): number {
   const { delay, deliverAt } = attributes;
   const asked = delay === undefined ? Date.parse(deliverAt ?? '') - nowMs : Number(delay) * 1_000;

@@ -1,9 +1,12 @@
 /**
- * The order events of the shipped file. Seeded: the same seed gives the same file, byte for byte.
+ * Generates the events in `examples/events.ndjson`. The same seed always gives the same bytes.
  *
- * 329 publish calls over four seconds, by three publishers: payments that are published up to three times (once),
- * reminders one to five seconds later (later), the steps of ten orders, each step by the publisher that owns its
- * number and all of them shuffled (in order), and the whole way through the pipeline.
+ * Three publishers make 329 publish calls over four seconds:
+ *
+ * - Payments that are published up to three times, for deduplication.
+ * - Reminders that are delayed by one to five seconds.
+ * - The shuffled steps of ten orders, for ordering. A step's number determines its publisher.
+ * - Messages for the pipeline, which applies all three guarantees.
  */
 
 type Line = Readonly<{
@@ -32,7 +35,7 @@ export function generateEvents(seed: number = SEED): string {
 
 type Random = () => number;
 
-/** mulberry32: 32 bits of state are plenty for a file of examples. */
+/** The mulberry32 generator. Its 32 bits of state are enough for example data. */
 function randomFrom(seed: number): Random {
   let state = seed >>> 0;
   return () => {
@@ -47,7 +50,7 @@ const whole = (random: Random, below: number): number => Math.floor(random() * b
 const publisherOf = (number: number): string => PUBLISHERS[number % PUBLISHERS.length] ?? 'p1';
 const order = (number: number): string => `order-${String(number).padStart(3, '0')}`;
 
-/** 40 payments; every second one is published again once or twice, by whichever publisher. */
+/** Generates 40 payments. Every second payment is published one or two more times, by a random publisher. */
 function payments(random: Random): Line[] {
   return Array.from({ length: 40 }, (_, index) => {
     const attributes = { dedupId: `payment-${order(index)}`, tenant: index % 3 === 0 ? 'łódź' : 'oslo' };
@@ -61,7 +64,7 @@ function payments(random: Random): Line[] {
   }).flat();
 }
 
-/** 50 reminders, one to five seconds later; every eighth without a delay, some without a dedupId. */
+/** Generates 50 reminders with delays of one to five seconds. Every eighth has no delay, and some have no dedupId. */
 function reminders(random: Random): Line[] {
   return Array.from({ length: 50 }, (_, index): Line => {
     const delay = String(1 + whole(random, 5));
@@ -79,7 +82,7 @@ function reminders(random: Random): Line[] {
   });
 }
 
-/** Ten orders of twelve steps. Step n belongs to publisher n mod 3, and the steps leave in a shuffled order. */
+/** Generates ten orders of twelve steps each, in shuffled order. Publisher n mod 3 publishes step n. */
 function orderSteps(random: Random): Line[] {
   return Array.from({ length: KEYS }, (_, key) =>
     shuffled(random, STEPS).map(
@@ -94,7 +97,7 @@ function orderSteps(random: Random): Line[] {
   ).flat();
 }
 
-/** Six more orders of eight steps, some published twice; and notices that are delayed and published twice. */
+/** Generates six more orders of eight steps, and delayed notices. Some steps and notices are published twice. */
 function pipeline(random: Random): Line[] {
   const steps = Array.from({ length: 6 }, (_, index) => 100 + index).flatMap((key) =>
     shuffled(random, 8).flatMap((step, place): Line[] => {
@@ -128,7 +131,10 @@ function pipeline(random: Random): Line[] {
   return [...steps, ...notices];
 }
 
-/** Text, every seventh time bytes that are no UTF-8, every eleventh time nothing: the attributes are the message. */
+/**
+ * Returns the message body, usually text. Every seventh body is invalid UTF-8, and every eleventh message has only
+ * attributes.
+ */
 function contentOf(
   random: Random,
   index: number,

@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Jobs: scenes of a satellite are acquired, an indicator is computed of each, and a sheet is exported. A person at a
- * console asks for one of them, the calendar for three, and a backfill for twelve: they are worked in that order.
+ * Jobs example: acquires satellite scenes, computes an indicator for each and exports a sheet. An operator requests one
+ * scene, a schedule requests three and a backfill requests twelve. The jobs run in that order of priority.
  *
- * Run it beside a Postgres, in which it makes the schemas `jobs` and `acquisition`:
+ * It needs a Postgres database, in which it creates the schemas `jobs` and `acquisition`:
  *
  *   DATABASE_URL=postgresql://… npm exec -- node --conditions=source examples/src/jobs/acquisition.ts
  */
@@ -25,7 +25,7 @@ await pool.query(TABLES);
 const store = postgresJobs(pool, { listen: () => new pg.Client({ connectionString: url }) });
 const queue = jobs(store);
 
-/** Provider, object and window are the key: what is asked for twice is one job. */
+/** The key identifies the provider and the scene, so two requests for the same scene create one job. */
 const acquisition = (scene: number, asked: keyof typeof PRIORITY): NewJob => ({
   role: 'ingest',
   kind: 'scene',
@@ -35,7 +35,7 @@ const acquisition = (scene: number, asked: keyof typeof PRIORITY): NewJob => ({
 });
 
 async function ask(asked: keyof typeof PRIORITY, scenes: readonly number[]): Promise<void> {
-  // In a transaction of the caller's own: the request is there with what it is about, or neither is.
+  // The jobs are enqueued in the caller's transaction, so they commit or roll back with the caller's other writes.
   const answers = await inTransaction(pool, (tx) =>
     queue.enqueue(
       tx,
@@ -45,7 +45,7 @@ async function ask(asked: keyof typeof PRIORITY, scenes: readonly number[]): Pro
   console.log(`${asked}: ${answers.map(({ kind }) => kind).join(' ')}`);
 }
 
-// The least urgent is asked for first, so that its place is not its time.
+// Enqueue the least urgent jobs first, to show that priority outranks enqueue time.
 await ask(
   'backfill',
   Array.from({ length: 12 }, (_, index) => index + 1),

@@ -1,6 +1,6 @@
 /**
- * The example of raster acquisition, as a user would run it; and jobs that psql and a program in Python enqueue by the
- * statements of docs/jobs.md, worked by the example's own handlers. One Postgres for all of them.
+ * Runs the raster acquisition example as a user would. Also enqueues jobs from psql and Python with the statements in
+ * docs/jobs.md, and runs them with the example's handlers. All tests share one Postgres server.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
@@ -18,9 +18,9 @@ const [SQL = '', PYTHON = ''] = blocksRunBy('docs/jobs.md', import.meta.url);
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {
-  test('the examples of jobs', { skip: 'no postgres on this machine' }, () => {});
+  test('the job examples', { skip: 'no postgres on this machine' }, () => {});
 } else {
-  suite('the examples of jobs', () => {
+  suite('the job examples', () => {
     let server: RunningPostgres;
     let pool: pg.Pool;
     let env: NodeJS.ProcessEnv;
@@ -37,7 +37,7 @@ if (binaries === undefined) {
       await server.close();
     });
 
-    test('acquisition: the console first, then the calendar, then the backfill, each scene once', async () => {
+    test('the acquisition example exports each scene once, in order of priority', async () => {
       const ended = await new Promise<Readonly<{ code: number; out: string; err: string }>>((resolve) => {
         const args = ['--conditions=source', EXAMPLE];
         execFile(process.execPath, args, { env, timeout: 240_000 }, (error, out, err) => {
@@ -59,7 +59,7 @@ if (binaries === undefined) {
       assert.equal(done, 'done, and 0 dead');
       const scenes = order.replace('exported in this order: ', '').split(' ').map(Number);
       assert.deepEqual(scenes.slice(0, 4), [900, 501, 502, 503]);
-      // One of the backfill is there at the second run, and so behind others.
+      // One backfill scene succeeds only on its second attempt, so it is exported after later scenes.
       assert.deepEqual(
         scenes.slice(4).toSorted((one, other) => one - other),
         [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12],
@@ -69,7 +69,7 @@ if (binaries === undefined) {
       assert.match(ended.err, /^[^\n]*"event":"job_failed"[^\n]*SCENE_NOT_READY[^\n]*\n$/);
     });
 
-    /** Resolves when the job of the scene is done. */
+    /** Runs a worker until the scene is exported. */
     const exported = async (scene: number): Promise<void> => {
       const running = worker(postgresJobs(pool), roles, { poll: '50ms', drainOnSigterm: false });
       for (;;) {
@@ -85,7 +85,7 @@ if (binaries === undefined) {
       return block.replaceAll('42', String(scene));
     };
 
-    test('psql enqueues a job by the statement of the page, and it is worked', async (t) => {
+    test('a worker runs a job that psql enqueued with the statement in docs/jobs.md', async (t) => {
       if (spawnSync('psql', ['--version'], { stdio: 'ignore' }).status !== 0)
         return t.skip('there is no psql');
       const statement = forScene(SQL, 7_001);
@@ -108,7 +108,7 @@ if (binaries === undefined) {
       assert.equal(psql(), `repeated|${id}|done`);
     });
 
-    test('a program in Python enqueues a job by the statement of the page, and it is worked', async (t) => {
+    test('a worker runs a job that was enqueued with the Python code in docs/jobs.md', async (t) => {
       const imports = spawnSync('python3', ['-c', 'import psycopg'], { stdio: 'ignore' });
       if (imports.status !== 0) return t.skip('there is no python3 with psycopg');
       const program = forScene(PYTHON, 7_002);

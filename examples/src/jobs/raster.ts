@@ -1,16 +1,14 @@
-/**
- * Rasters as a provider of satellite scenes would answer them, made from the scene's number: the same each time.
- */
+/** A fake provider of satellite scenes. Each raster is derived deterministically from the scene number. */
 import { TransientError } from 'pubsub-guarantees';
 
 /** Reflectances of each pixel, 0 to 1. */
 export type Raster = Readonly<{ red: readonly number[]; nearInfrared: readonly number[] }>;
 
 const PIXELS = 64;
-/** The provider has this one at the second request only. */
+/** This scene is available only from the second attempt. */
 const LATE_SCENE = 12;
 
-/** Rejects with TransientError, as a provider does that has not finished. */
+/** Rejects with TransientError if the scene is not ready yet, like a real provider. */
 export async function acquire(scene: number, attempt: number, signal: AbortSignal): Promise<Raster> {
   signal.throwIfAborted();
   if (scene === LATE_SCENE && attempt === 1)

@@ -1,8 +1,8 @@
 /**
- * Raster acquisition as a chain of three roles: ingest → indicator → export. Each handler's writes, the end of its job and
- * the next job of the chain are one commit, so that no step is lost and none has two effects, whichever process dies.
+ * Raster acquisition as a chain of three roles: ingest → indicator → export. A handler's writes, its job's completion
+ * and the next job commit together, so a crash cannot lose or repeat a step.
  *
- * In production each role is a deployment of its own, with the lease and the account that fit it:
+ * In production, deploy each role separately, with its own lease and account:
  *
  *   npx pubsub-guarantees jobs work examples/src/jobs/roles.ts --concurrency 4
  */
@@ -10,7 +10,7 @@ import { complete, type Job, type JobHandler, type RoleOptions } from 'pubsub-gu
 import type { PostgresTransaction } from 'pubsub-guarantees/jobs/postgres';
 import { acquire, meanVegetation, type Raster } from './raster.ts';
 
-/** By custom: a person waits for it, the calendar asks for it, and a backfill has time. */
+/** Console requests come first because a person is waiting. Scheduled requests follow, and backfills come last. */
 export const PRIORITY = { console: 8, scheduled: 5, backfill: 2 } as const;
 
 export const TABLES = `
@@ -21,16 +21,18 @@ export const TABLES = `
 
 type Handler = JobHandler<PostgresTransaction>;
 
-/** A reference and no data: the raster is in the caller's own table. */
+/** The payload holds only the scene number. The raster is stored in the application's own table. */
 const sceneOf = ({ payload }: Job): number => (payload as Readonly<{ scene: number }>).scene;
 
-/** No key: it is enqueued in the commit that ends this job, and so once. A chain keeps the priority that it began with. */
+/**
+ * The next job needs no key, because it is enqueued in the commit that completes this job. It inherits the priority.
+ */
 const next = (role: string, kind: string, job: Job) =>
   complete({ enqueue: [{ role, kind, payload: { scene: sceneOf(job) }, priority: job.priority }] });
 
 const scene: Handler = async (job, { signal, transaction }) => {
   const raster = await acquire(sceneOf(job), job.attempt, signal);
-  // Late, because an open transaction holds back vacuum.
+  // Open the transaction late, because an open transaction blocks vacuum.
   const tx = await transaction();
   await tx.query(
     `insert into acquisition.scene values ($1, $2, $3)
@@ -62,7 +64,7 @@ const sheet: Handler = async (job, { transaction }) => {
   return complete({});
 };
 
-/** The longest acquisition takes half an hour; its lease is short all the same, because it is renewed. */
+/** An acquisition can take half an hour. The lease can still be short, because the worker renews it. */
 export const roles: Readonly<Record<string, RoleOptions<PostgresTransaction>>> = {
   ingest: { lease: '30s', runTimeout: '45m', retry: { min: '100ms', max: '10m' }, handle: { scene } },
   indicator: { runTimeout: '10m', handle: { vegetation } },

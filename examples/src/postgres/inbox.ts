@@ -1,10 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Inbox in Postgres: a payment is published three times and booked once. The handler's rows, the record that the message is
- * done and the receipt that it sends are one commit of your own database. It is the same with `pg` alone, with Drizzle and
- * with Kysely over the inbox's transaction.
+ * Postgres inbox example: a payment is published three times and booked once. The handler's rows, the deduplication
+ * record and the receipt commit together in your own database. The example runs with plain `pg`, Drizzle and Kysely.
  *
- * Run it beside `npm start -- --jobs`, with the variables that it prints:
+ * Run it while `npm start -- --jobs` is running, with the environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… DATABASE_URL=… npm exec -- node --conditions=source examples/src/postgres/inbox.ts
  */
@@ -34,11 +33,11 @@ const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] });
 const publisher = pubsubPublisher(pubsub);
 const [receipts] = await pubsub.topic(RECEIPTS).get({ autoCreate: true });
 
-// Once, when the program is deployed: npx pubsub-guarantees jobs migrate --also inbox,outbox
+// In production, migrate once at deployment: npx pubsub-guarantees jobs migrate --also inbox,outbox
 await Promise.all([migrateInbox(pool), migrateOutbox(pool)]);
 await pool.query(TABLES);
 
-// The guarantee. Elsewhere, every minute or so: relay(rows, publisher).sweep(…), for what a crash left behind.
+// In production, also run relay(rows, publisher).sweep(…) about once a minute, to publish receipts after a crash.
 const rows = postgresOutbox(pool, { projectId });
 const store = postgresInbox(pool, { outbox: rows });
 

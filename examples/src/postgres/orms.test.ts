@@ -11,7 +11,9 @@ import { postgresBinaries, startPostgres } from 'pubsub-guarantees-emulator';
 
 const [binaries] = postgresBinaries();
 
-test('ORMs', { skip: binaries === undefined && 'no postgres on this machine' }, async (t) => {
+test('Drizzle and Kysely on a real Postgres', {
+  skip: binaries === undefined && 'no postgres on this machine',
+}, async (t) => {
   assert.ok(binaries !== undefined);
   const server = await startPostgres(binaries);
   const pool = new Pool(server.config);
@@ -27,7 +29,7 @@ test('ORMs', { skip: binaries === undefined && 'no postgres on this machine' }, 
     assert.equal(pool.totalCount, 0);
   });
 
-  await t.test("Kysely's result plugins have no effect on send", async () => {
+  await t.test("Kysely's result plugins do not affect the outbox's send", async () => {
     await migrateOutbox(pool);
     const box = outbox(postgresOutbox(pool, { projectId: 'shop' }));
     const kysely = new Kysely({

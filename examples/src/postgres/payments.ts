@@ -1,4 +1,4 @@
-/** What the three handlers of payments have in common: the tables, the topic of the receipts, and what a message says. */
+/** The tables, receipt topic and message type that the three payment handlers share. */
 import type { Message } from 'pubsub-guarantees';
 
 export const TABLES = `

@@ -1,4 +1,4 @@
-/** The inbox in Postgres as a user would run it, with each library over its transaction. */
+/** Runs the Postgres inbox example as a user would, with each database library. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
@@ -10,7 +10,7 @@ const EXAMPLE = fileURLToPath(new URL('./inbox.ts', import.meta.url));
 const [binaries] = postgresBinaries();
 const skip = binaries === undefined ? 'no postgres on this machine' : false;
 
-test('inbox in Postgres: three publishes are one booking and one receipt, with pg, Drizzle and Kysely', {
+test('the Postgres inbox example books a duplicated payment once with pg, Drizzle and Kysely', {
   skip,
 }, async (t) => {
   if (binaries === undefined) return;

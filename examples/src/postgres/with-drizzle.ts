@@ -1,6 +1,6 @@
 /**
- * The handler with Drizzle, over the transaction of the inbox. It is made for each delivery, and costs nothing until it is
- * used. Its own `transaction()` is a savepoint in there.
+ * The payment handler, using Drizzle on the inbox's transaction. Each delivery creates a Drizzle instance, which costs
+ * nothing until it is used. Drizzle's `transaction()` becomes a savepoint.
  */
 import { sql } from 'drizzle-orm';
 import { drizzle, type NodePgClient } from 'drizzle-orm/node-postgres';
@@ -13,7 +13,7 @@ import { paymentIn, RECEIPTS } from './payments.ts';
 const accounts = pgTable('account', { id: text().primaryKey(), balance: integer().notNull() });
 const entries = pgTable('entry', { account: text().notNull(), amount: integer().notNull() });
 
-/** Drizzle asks for a client of `pg` and uses its `query` alone, which the transaction passes on. */
+/** Drizzle expects a `pg` client but calls only `query`, which the transaction provides. */
 const over = (transaction: PostgresTransaction) => drizzle(transaction as unknown as NodePgClient);
 
 export const book: InboxHandler<PostgresTransaction> = async (message, { transaction }) => {
@@ -29,7 +29,7 @@ export const book: InboxHandler<PostgresTransaction> = async (message, { transac
   await db.transaction(async (inner) => {
     await inner.insert(entries).values({ account, amount });
   });
-  // What it takes back by itself is not in the inbox's commit either.
+  // The writes of a nested transaction that rolls back are not part of the inbox's commit.
   await db
     .transaction(async (inner) => {
       await inner.insert(entries).values({ account, amount: 1_000_000 });

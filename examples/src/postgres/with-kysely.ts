@@ -1,6 +1,6 @@
 /**
- * The handler with Kysely, over the transaction of the inbox: a dialect whose pool has that one connection. It is made for
- * each delivery. Its own `transaction()` is a savepoint in there.
+ * The payment handler, using Kysely on the inbox's transaction. Each delivery creates a dialect whose pool has only
+ * that connection. Kysely's `transaction()` becomes a savepoint.
  */
 import { type Generated, Kysely, PostgresDialect, type PostgresPool, sql } from 'kysely';
 import { ack, outgoing } from 'pubsub-guarantees';
@@ -13,7 +13,7 @@ type Tables = Readonly<{
   entry: Readonly<{ id: Generated<number>; account: string; amount: number }>;
 }>;
 
-/** The connection is the inbox's: Kysely gives it back, and it stays where it is. */
+/** The inbox owns the connection, so `release` and `end` do nothing. */
 function over(transaction: PostgresTransaction): Kysely<Tables> {
   const client = { query: transaction.query, release: () => {} };
   const pool = { connect: async () => client, end: async () => {} };
@@ -33,7 +33,7 @@ export const book: InboxHandler<PostgresTransaction> = async (message, { transac
   await db.transaction().execute(async (inner) => {
     await inner.insertInto('entry').values({ account, amount }).execute();
   });
-  // What it takes back by itself is not in the inbox's commit either.
+  // The writes of a nested transaction that rolls back are not part of the inbox's commit.
   await db
     .transaction()
     .execute(async (inner) => {

@@ -1,4 +1,4 @@
-/** The handler with `pg` alone: the transaction of the inbox has the `query` of a client. */
+/** The payment handler, using plain `pg`. The inbox's transaction has the same `query` method as a client. */
 import { ack, outgoing } from 'pubsub-guarantees';
 import type { InboxHandler } from 'pubsub-guarantees/dedup';
 import type { PostgresTransaction } from 'pubsub-guarantees/dedup/postgres-inbox';

@@ -1,6 +1,6 @@
 /**
- * `npm run test:languages`: the publisher and the subscriber of each language through the function `pipeline`. A language
- * that this machine lacks is skipped with a line. The first run downloads Google's clients.
+ * `npm run test:languages` runs each language's publisher and subscriber through the `pipeline` function. A language
+ * that is not installed is skipped. The first run downloads Google's clients.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
@@ -11,7 +11,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
 
-/** Commands in the language's folder: whether it is installed, what builds, and the two programs. */
+/**
+ * Each language's commands to detect the toolchain, build, publish and subscribe. They run in the language's folder.
+ */
 const LANGUAGES = {
   python: {
     probe: 'python3 -m ensurepip --version',
@@ -44,7 +46,7 @@ function split(line: string): [string, string[]] {
 }
 
 for (const [language, { probe, build, publish, subscribe }] of Object.entries(LANGUAGES)) {
-  void test(`${language}: the subscriber gets what was published, with its keys and in order`, async (t) => {
+  void test(`${language}: the subscriber receives the published messages with their IDs and in order`, async (t) => {
     if (spawnSync(...split(probe)).status !== 0) return t.skip(`not installed: "${probe}" fails`);
     const options = { env, cwd: fileURLToPath(new URL(`../../${language}`, import.meta.url)) };
     await toolkit.reset();
@@ -54,7 +56,7 @@ for (const [language, { probe, build, publish, subscribe }] of Object.entries(LA
     const subscriber = spawn(...split(subscribe), { ...options, stdio: ['ignore', 'pipe', 'inherit'] });
     const ended = once(subscriber, 'close');
     t.after(() => subscriber.kill('SIGKILL') && ended);
-    // A line has the dedupId, so a repeat on the last hop is the same line.
+    // Each line includes the dedupId, so the set drops a redelivered message.
     const lines = new Set<string>();
     createInterface(subscriber.stdout).on('line', (line) => lines.add(line));
     await until(() => lines.size >= 4 || subscriber.exitCode !== null, 'four messages arrive');

@@ -1,4 +1,4 @@
-/** `fetchHandler` behind Hono, over sockets. A local server stands in for Google's keys. */
+/** Tests `fetchHandler` in a Hono server over real sockets. A local server replaces Google's public key endpoint. */
 import assert from 'node:assert/strict';
 import { createSign, generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
@@ -53,7 +53,7 @@ async function start(t: TestContext, handler: Handler, keysStatus = 200) {
   };
 }
 
-test('a 10 MB push that fails gets 503, its redelivery runs, and a duplicate does not', async (t) => {
+test('a failed 10 MB push gets 503, its redelivery is handled and a duplicate is skipped', async (t) => {
   const sizes: number[] = [];
   const handler: Handler = async ({ data }) => {
     if (sizes.push(data.length) === 1) throw new Error('fails the first time');
@@ -65,7 +65,7 @@ test('a 10 MB push that fails gets 503, its redelivery runs, and a duplicate doe
   assert.equal(await push(sign(), '{}'), 400);
 });
 
-test('only a valid token of the push account reaches the handler', async (t) => {
+test('only a valid token from the push service account reaches the handler', async (t) => {
   let calls = 0;
   const push = await start(t, async () => ((calls += 1), ack()));
   const otherSignature = sign({ sub: 'other' }).split('.')[2];
@@ -79,7 +79,7 @@ test('only a valid token of the push account reaches the handler', async (t) => 
   assert.equal(calls, 1);
 });
 
-test('a push gets 503 while the keys are unavailable', async (t) => {
+test('a push gets 503 while the token signing keys are unavailable', async (t) => {
   const push = await start(t, async () => ack(), 404);
   assert.equal(await push(sign()), 503);
 });

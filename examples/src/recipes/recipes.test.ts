@@ -1,4 +1,4 @@
-/** The recipes of docs/recipes against the local stack with its functions. */
+/** Runs the recipes in docs/recipes against the local stack and its functions. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { AddressInfo, Server } from 'node:net';
@@ -33,7 +33,7 @@ const allAcknowledged = () =>
     return backlog + outstanding === 0;
   }, 'every message is acknowledged');
 
-/** What arrives, by its text, in the order of the first arrivals. */
+/** Collects a subscription's messages in a map, keyed by their text and ordered by first arrival. */
 function arrivals(t: TestContext, name: string): ReadonlyMap<string, Message> {
   const arrived = new Map<string, Message>();
   const subscription = pubsub.subscription(name).on('message', (message: Message) => {
@@ -51,7 +51,7 @@ async function listen(t: TestContext, server: Server): Promise<string> {
 }
 
 for (const serverOf of [expressServer, plainServer]) {
-  test(`${serverOf.name}: a push that fails comes again, and a repeat of 200 KB is not handled`, async (t) => {
+  test(`${serverOf.name}: a failed 200 KB push is redelivered, and a duplicate is skipped`, async (t) => {
     const sizes: number[] = [];
     const handler: Handler = async ({ data }) => {
       if (sizes.push(data.length) === 1) throw new Error('fails the first time');
@@ -69,7 +69,7 @@ for (const serverOf of [expressServer, plainServer]) {
   });
 }
 
-test('the events of a customer from two publishers arrive in order, although the first is delayed', async (t) => {
+test("a customer's events from two publishers arrive in order even if the first is delayed", async (t) => {
   const arrived = arrivals(t, 'fifo-out-sub');
   const action = { type: 'delay', ms: 60_000 };
   toolkit.faults.set({
@@ -89,7 +89,7 @@ test('the events of a customer from two publishers arrive in order, although the
   await allAcknowledged();
 });
 
-test('a message outlasts an outage of an hour with the retry policy, and is a dead letter without it', async (t) => {
+test('a message survives a one-hour outage with the retry policy, and is dead-lettered without it', async (t) => {
   const endMs = toolkit.clock.now() + 3_600_000;
   const handled = new Set<string>();
   const url = await listen(
@@ -112,7 +112,7 @@ test('a message outlasts an outage of an hour with the retry policy, and is a de
   assert.equal(dead.get('order')?.attributes['CloudPubSubDeadLetterSourceSubscription'], 'hasty');
 });
 
-test('next Tuesday is one to seven days ahead', () => {
+test('nextTuesday returns a date one to seven days ahead', () => {
   const days = ['2030-01-07T23:59Z', '2030-01-08T00:00Z', '2030-01-13T12:00Z'];
   assert.deepEqual(
     days.map((day) => nextTuesday(new Date(day), 9).toISOString().slice(0, 13)),
@@ -120,11 +120,11 @@ test('next Tuesday is one to seven days ahead', () => {
   );
 });
 
-test('a reminder that is moved comes at its new time alone, and one that is cancelled never', async (t) => {
+test('a moved reminder arrives only at its new time, and a cancelled reminder never arrives', async (t) => {
   const now = new Date(toolkit.clock.now());
   // #region reminders
   await remindAt(publisher, 'dentist/17', nextTuesday(now, 9), 'dentist at ten');
-  await remindAt(publisher, 'dentist/17', nextTuesday(now, 14), 'dentist at three'); // moves it
+  await remindAt(publisher, 'dentist/17', nextTuesday(now, 14), 'dentist at three'); // Moves the reminder.
   await remindAt(publisher, 'garage/4', nextTuesday(now, 8), 'garage at nine');
   await cancelReminder(publisher, 'garage/4');
   // #endregion

@@ -1,4 +1,4 @@
-/** The example that waits for a person, on a stack of its own: it moves the clock by days. */
+/** Runs the approval example on its own stack, because the example advances the clock by days. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
@@ -8,7 +8,7 @@ import { problemsIn } from '../problems.ts';
 
 const FILE = fileURLToPath(new URL('./approval.ts', import.meta.url));
 
-test('approval: one is completed by a person, one refused by a person, one cancelled by its deadline', async (t) => {
+test('the approval example completes an approved expense and compensates rejected and expired ones', async (t) => {
   const stack = await startToolkit({ swept: ['saga'] });
   t.after(() => stack.close());
   const { pubsub, firestore, control } = stack.addresses;

@@ -1,11 +1,10 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * A saga that waits for a person: three expenses, of which one is approved after three days, one is refused after five, and
- * one is never answered and cancelled by its deadline after ten. The days pass on the clock of the local stack, in
- * seconds.
+ * A saga that waits for a person's approval. Of three expenses, the first is approved after three days and the second
+ * is rejected after five. The third gets no decision, so its deadline cancels it after ten days.
  *
- * Run it beside `npm start`, with the variables that it prints, and LOCAL_STACK_CONTROL, the address of its control API. It
- * moves the clock of the stack by eleven days.
+ * Run it while `npm start` is running, with the environment variables that it prints. Also set LOCAL_STACK_CONTROL to
+ * the address of the control API. The example advances the stack's clock by eleven days, which takes seconds.
  */
 import { randomUUID } from 'node:crypto';
 import { Firestore, type Transaction } from '@google-cloud/firestore';
@@ -61,7 +60,7 @@ async function serve(name: string, handler: InboxHandler<Transaction>) {
   const [topic] = await pubsub.createTopic(name);
   const [subscription] = await topic.createSubscription(name);
   const handle = inbox(firestoreInbox(firestore), { publisher })(handler);
-  // This process keeps the machine's time, and would say of each message that it comes from days ahead.
+  // This process uses the system clock, so it would log that every message was published days in the future.
   return receive(subscription, handle, { consumer: name, log: silent });
 }
 const people = approvals(firestore, { publisher, topic: 'expense-approvals', replyTo });

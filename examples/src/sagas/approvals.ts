@@ -1,9 +1,9 @@
 /**
- * A participant whose answer is a person's. It keeps the question and acknowledges it without an answer; once the person has
- * decided, the question is asked again, under a name of its own, and is answered by what was decided.
+ * A participant that waits for a person's decision. It stores the command and acknowledges it without a reply. After
+ * the decision, it republishes the command with a new `dedupId` and replies with the decision.
  *
- * A crash between the decision and that question loses nothing: the orchestrator asks again a day later. A saga that is
- * cancelled before withdraws the step, and a decision that comes after that has no effect.
+ * A crash between the decision and the republish loses nothing, because the orchestrator resends the command a day
+ * later. If the saga is cancelled first, it withdraws the step and a later decision has no effect.
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { ack, type OutgoingMessage, type Publisher } from 'pubsub-guarantees';
@@ -16,9 +16,9 @@ type Body = Readonly<{ id: string }>;
 
 export type Approvals = Readonly<{
   handler: InboxHandler<Transaction>;
-  /** What waits for a person. */
+  /** Returns the IDs of the requests that await a decision. */
   waiting(): Promise<readonly string[]>;
-  /** What a person has decided. The first decision stands. */
+  /** Records a person's decision. Only the first decision counts. */
   decide(id: string, isApproved: boolean): Promise<void>;
 }>;
 
@@ -44,7 +44,7 @@ export function approvals(firestore: Firestore, { publisher, topic, replyTo }: A
       const { sagaAction, sagaId = '' } = message.attributes;
       const question = questions.doc(sagaId);
       const known = (await transaction.get(question)).data();
-      // The participant knows what to say once there is a decision, and what it means to be withdrawn.
+      // The participant handles withdrawals, and commands that already have a decision.
       if (sagaAction !== 'do' || known?.['decision'] !== undefined) return step(message, context);
       const { data, attributes } = message;
       if (known === undefined)
@@ -63,7 +63,7 @@ export function approvals(firestore: Firestore, { publisher, topic, replyTo }: A
           transaction.update(question.ref, { decision: isApproved ? 'approved' : 'refused' });
         return question.data() as Question;
       });
-      // The question itself is done, as its `dedupId` says: this is another message.
+      // The inbox has already recorded the original `dedupId`, so this message needs a new ID.
       const again: OutgoingMessage = {
         topic,
         data: Buffer.from(data, 'base64'),

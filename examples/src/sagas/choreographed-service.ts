@@ -1,9 +1,9 @@
 /**
- * The food order without an orchestrator: three services that react to each other's events. Run with the name of one of them.
- * Each event's work, the record of it, what it publishes and its trace are one commit.
+ * The food order without an orchestrator: three services that react to each other's events. Pass the name of the
+ * service to run. An event's writes, its deduplication record, its outgoing messages and its trace commit together.
  *
- * Nothing waits here and nothing asks again: what a subscription does not deliver again stays where it is, and
- * `sagaTraces(…).open(…)` is what finds it.
+ * There are no timeouts or resends. An order stays stuck unless a subscription redelivers its event, and
+ * `sagaTraces(…).open(…)` finds such orders.
  */
 import { Firestore, type Transaction } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
@@ -99,6 +99,6 @@ for (const [event, subscription] of Object.entries(LISTENS[name])) {
   const once = inbox(firestoreInbox(firestore), { publisher, projectId });
   receive(pubsub.subscription(subscription), once(traced(handler)), { consumer: `food-${name}` });
 }
-// Without the program that has started it, it ends.
+// Exit when the parent process exits.
 process.once('disconnect', () => process.exit());
 process.send?.('ready');

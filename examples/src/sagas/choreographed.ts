@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Choreography: three food orders over three services in processes of their own, without an orchestrator. What has happened is
- * read from the traces that each service leaves; an order without an end is all that tells of a choreography that is stuck.
+ * Choreography example: three services in separate processes handle three food orders without an orchestrator. The
+ * results are read from the services' traces. A trace without an end is the only sign of a stuck order.
  *
- * Run it beside `npm start`, with the two variables that it prints:
+ * Run it while `npm start` is running, with the two environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… FIRESTORE_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/sagas/choreographed.ts
  */
@@ -49,7 +49,10 @@ for (const order of orders)
   await publisher.publish(outgoing(eventTopic('placed'), { data: JSON.stringify(order), dedupId: order.id }));
 
 const traces = sagaTraces(firestoreTraces(firestore));
-/** Each service with what it published, and below it what that caused. */
+/**
+ * Formats a trace as a tree. Each line shows a service and the events it published, and its children handled those
+ * events.
+ */
 const tree = (nodes: readonly TraceNode[], depth = 1): readonly string[] =>
   nodes.flatMap(({ consumer, sent, caused }) => [
     `${'  '.repeat(depth)}${consumer}${sent.length === 0 ? '' : ` → ${sent.map((topic) => topic.split('-').at(-1)).join(', ')}`}`,

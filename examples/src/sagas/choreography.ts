@@ -1,10 +1,13 @@
-/** Which service listens to which event of the choreographed food order: one topic for each event, one subscription for each listener. */
+/**
+ * The events and listeners of the choreographed food order. Each event has a topic, and each listener has a
+ * subscription.
+ */
 export const EVENTS = ['placed', 'paid', 'found', 'confirmed', 'refused', 'failed'] as const;
 export type EventName = (typeof EVENTS)[number];
 
 export const eventTopic = (event: EventName): string => `food-event-${event}`;
 
-/** `refused` is the kitchen's: the courier is released before `failed` releases the payment. */
+/** The kitchen publishes `refused`, which releases the courier. `failed` then releases the payment. */
 export const LISTENS = {
   payments: {
     placed: 'food-event-placed-payments',

@@ -1,4 +1,7 @@
-/** Couriers: one is found, or none goes there. This is the step that is refused most often. `couriers.py` does the same. */
+/**
+ * The courier participant, which assigns a courier or rejects the address. This step fails most often. `couriers.py` is
+ * the Python equivalent.
+ */
 import { done, refused, undone } from 'pubsub-guarantees/sagas';
 import { serve } from './participant-process.ts';
 

@@ -1,4 +1,4 @@
-/** What the function `saga` of `npm start` runs (`SAGA_MODULE`): the default export is the list of definitions. */
+/** The `SAGA_MODULE` of the `saga` function in `npm start`. The default export lists the saga definitions. */
 import { expense } from './expense.ts';
 import { foodOrder } from './food-order.ts';
 

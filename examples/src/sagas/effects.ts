@@ -1,8 +1,9 @@
 /**
- * The participants' own book of what they did, kept apart from what the library records, so that effects can be counted.
+ * Logs the participants' effects independently of the library's records, so that they can be counted.
  *
- * A line is appended to the file before the commit, so no crash loses one; a document of the same name is part of the commit.
- * A line counts when its document is there: the handler of a transaction that ran twice has two lines and one document.
+ * Each effect appends a line to a file before the commit, so a crash cannot lose it. The commit includes a document
+ * with the same ID, and a line counts only if its document exists. A transaction that ran twice leaves two lines and
+ * one document.
  */
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
@@ -17,13 +18,13 @@ export type Effect = Readonly<{
 type Line = Effect & Readonly<{ run: string }>;
 
 export type Effects = Readonly<{
-  /** In the step's transaction, behind its last read. */
+  /** Call this in the step's transaction, after the last read. */
   note(transaction: Transaction, effect: Effect): void;
 }>;
 
 const COLLECTION = 'food-effects';
 
-/** Without a file nothing is kept. */
+/** Records nothing if `file` is undefined. */
 export function effectsIn(file: string | undefined, firestore: Firestore): Effects {
   return {
     note(transaction, effect) {
@@ -36,13 +37,13 @@ export function effectsIn(file: string | undefined, firestore: Firestore): Effec
 }
 
 export type Counted = Readonly<{
-  /** Those that were committed. */
+  /** The effects that were committed. */
   effects: readonly Effect[];
-  /** Lines whose transaction was not committed: a crash, another writer in the way, a refusal. */
+  /** The number of lines whose transaction did not commit, because of a crash, contention or a rejected step. */
   dropped: number;
 }>;
 
-/** Rejects when a commit has no line, which would mean that effects are not counted. */
+/** Rejects if a committed effect has no line in the file, because the count would then be incomplete. */
 export async function countEffects(file: string, firestore: Firestore): Promise<Counted> {
   const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
   const lines = text

@@ -1,7 +1,6 @@
 /**
- * An expense, as data and pure functions: the budget is reserved, a person approves, which decides, and the money is
- * transferred. The person may take days: the approval is asked for once a day, and after ten days the deadline cancels
- * the saga.
+ * The expense saga: it reserves the budget, waits for a person's approval (the pivot) and transfers the money. Approval
+ * may take days, so it is requested once a day. The deadline cancels the saga after ten days.
  */
 import { defineSaga } from 'pubsub-guarantees/sagas';
 
@@ -18,7 +17,7 @@ export const expense = defineSaga<Expense>('expense', { version: 1, deadline: '1
     do: ({ id, amount }) => ({ id, reserve: amount }),
     undo: ({ id }) => ({ id }),
   })
-  // More attempts than the deadline has days: the deadline decides.
+  // There are more daily attempts than days until the deadline, so the deadline ends the wait.
   .pivot('approval', {
     topic: 'expense-approvals',
     do: ({ id, amount, what }) => ({ id, amount, what }),

@@ -1,9 +1,10 @@
 /**
- * A food order, as data and pure functions: the payment is reserved, a courier is found, the kitchen confirms, which
- * decides; then the payment is collected and the customer is told. The function `saga` of `npm start` runs it, and
- * the programs beside this file are its participants.
+ * The food order saga. It reserves the payment, finds a courier and gets the kitchen's confirmation (the pivot). It
+ * then collects the payment and notifies the customer. The `saga` function of `npm start` runs it, and its participants
+ * are in this folder.
  *
- * The waits are short, so that a run shows what happens when nothing answers. An order of a real shop waits for minutes.
+ * The timeouts are short, so that a run shows what happens if a participant does not reply. A real shop would wait for
+ * minutes.
  */
 import { defineSaga } from 'pubsub-guarantees/sagas';
 
@@ -11,13 +12,13 @@ export type FoodOrder = Readonly<{
   id: string;
   /** In cents. */
   total: number;
-  /** Where it is to be brought. No courier goes to the `far side`. */
+  /** The delivery address. No courier delivers to `far side`. */
   to: string;
-  /** What is ordered. The kitchen has no `soup`, and is too busy to answer about `stew`. */
+  /** The kitchen rejects `soup`, and never replies to an order for `stew`. */
   dish: string;
 }>;
 
-/** After the kitchen was asked that often, it is asked to withdraw. */
+/** After this many attempts, the orchestrator withdraws the kitchen step. */
 const KITCHEN_ATTEMPTS = 2;
 
 export const foodOrder = defineSaga<FoodOrder>('food-order', { version: 1, deadline: '2m' })

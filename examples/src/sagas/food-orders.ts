@@ -1,10 +1,10 @@
 /* oxlint-disable no-console -- an example shows what it does */
 /**
- * Sagas: four orders, of which two are completed and two are compensated, over four participants in processes of their own
- * and the orchestrator of `npm start`. One of the orders is in doubt on the way: its kitchen does not answer.
+ * Saga example: of four orders, two complete and two are compensated. It uses four participant processes and the
+ * orchestrator of `npm start`. One order's pivot is in doubt for a while, because the kitchen does not reply.
  *
- * Run it beside `npm start`, with the variables that it prints; `FOOD_COURIERS=python3` takes `couriers.py` for one of the
- * participants, which needs LOCAL_STACK_CONTROL as well:
+ * `FOOD_COURIERS=python3` runs `couriers.py` as the courier participant, which also needs LOCAL_STACK_CONTROL. Run the
+ * example while `npm start` is running, with the environment variables that it prints:
  *
  *   PUBSUB_EMULATOR_HOST=… FIRESTORE_EMULATOR_HOST=… npm exec -- node --conditions=source examples/src/sagas/food-orders.ts
  */
@@ -43,7 +43,7 @@ const orders: readonly FoodOrder[] = [
   { id: `pasta-${run}`, total: 1_100, to: 'Mill Lane', dish: 'pasta' },
 ];
 
-// The start: in the transaction that makes the order true.
+// Start each saga in the transaction that creates its order.
 const rows = firestoreOutbox(firestore);
 const box = outbox(rows, { projectId });
 for (const order of orders) {

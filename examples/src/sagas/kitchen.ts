@@ -1,6 +1,6 @@
 /**
- * The kitchen, the pivot: what it confirms is cooked and paid for. It may be too busy to answer, or die when it has just
- * confirmed; then the orchestrator does not know what it decided, asks again, and at last asks it to withdraw.
+ * The kitchen participant, which performs the pivot: a confirmed order is cooked and paid for. The kitchen may fail to
+ * reply, or crash right after it confirms. The orchestrator then resends the command, and finally withdraws the step.
  */
 import type { Publisher } from 'pubsub-guarantees';
 import { done, refused } from 'pubsub-guarantees/sagas';
@@ -8,7 +8,7 @@ import { serve } from './participant-process.ts';
 
 type Body = Readonly<{ order: string; dish: string }>;
 
-/** `FOOD_KITCHEN_DIES`: with its first reply, which is committed and never leaves this process. */
+/** With `FOOD_KITCHEN_DIES`, kills the process after its first reply is committed and before it is published. */
 const dying = (publisher: Publisher): Publisher => ({
   publish: () => {
     process.kill(process.pid, 'SIGKILL');

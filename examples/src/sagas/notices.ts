@@ -1,4 +1,4 @@
-/** Notices: the customer is told. Asked again without limit until it is done, and done once. */
+/** The participant that notifies the customer. The step is retried until it succeeds, and takes effect once. */
 import { done } from 'pubsub-guarantees/sagas';
 import { serve } from './participant-process.ts';
 

@@ -1,8 +1,8 @@
 /**
- * What the participants' processes have in common: clients, the inbox around their steps, dead letters, an end on SIGTERM.
+ * The shared setup of the participant processes: clients, the inbox, dead-lettering and shutdown on SIGTERM.
  *
- * A step's writes, its record and its reply are one commit. A process that dies behind it leaves the reply in the outbox,
- * where the sweep of the function `saga` finds it, because both keep their rows under the same prefix.
+ * A step's writes, its record and its reply commit together. If the process dies after the commit, the reply stays in
+ * the outbox. The `saga` function's sweep publishes it, because both use the same collection prefix.
  */
 import { Firestore, type Transaction } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
@@ -20,17 +20,17 @@ import { type ParticipantName, sagaTopic, subscriptionOf } from './topology.ts';
 export type Steps = Readonly<Record<string, ParticipantStep<Transaction>>>;
 
 export type ServeOptions = Readonly<{
-  /** What replies go through, for an experiment with replies that are lost. Default: as they are. */
+  /** Wraps the publisher of the replies, to simulate lost replies. Default: the unchanged publisher. */
   replies?(publisher: Publisher): Publisher;
 }>;
 
-/** Until SIGTERM. Says `ready` to a process that has started it. */
+/** Serves until SIGTERM, and sends `ready` to the parent process. */
 export async function serve(
   name: ParticipantName,
   steps: (firestore: Firestore, effects: Effects) => Steps,
   { replies = (publisher) => publisher }: ServeOptions = {},
 ): Promise<void> {
-  // Otherwise Google's clients look for a metadata server, and warn that there is none.
+  // Otherwise Google's clients search for a metadata server and warn that there is none.
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   const projectId = process.env['GOOGLE_CLOUD_PROJECT'] ?? 'demo-project';
   const pubsub = new PubSub({ projectId });
@@ -41,7 +41,7 @@ export async function serve(
     replyTo: [sagaTopic(projectId)],
     steps: steps(firestore, effects),
   });
-  // Short, so that what a killed process was at work on does not keep you waiting.
+  // The lease is short, so that a killed process's messages are retried soon.
   const once = inbox(firestoreInbox(firestore), {
     publisher: replies(publisher),
     lease: '5s',
@@ -50,7 +50,7 @@ export async function serve(
   const handler = compose(once(step), [deadLettering(publisher, 'dead-letters')]);
   const receiver = receive(pubsub.subscription(subscriptionOf(name)), handler, {
     consumer: name,
-    // What fails on purpose here would fill the screen.
+    // The example's deliberate failures would flood the log.
     ...(process.env['FOOD_LOG'] === undefined && { log: silent }),
   });
   process.once('SIGTERM', () => {
@@ -62,7 +62,7 @@ export async function serve(
       process.exit();
     })();
   });
-  // Without the program that has started it, it ends: nothing would start it again or end it.
+  // Exit with the parent process, because nothing else would restart or stop this process.
   process.once('disconnect', () => process.exit());
   process.send?.('ready');
 }

@@ -1,4 +1,7 @@
-/** Payments: an amount is reserved and, once the kitchen has confirmed, collected. A reservation can be released. */
+/**
+ * The payment participant. It reserves an amount, collects it after the kitchen confirms, and can release a
+ * reservation.
+ */
 import { done, undone } from 'pubsub-guarantees/sagas';
 import { serve } from './participant-process.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The participants as processes: started, killed as a crash would, started again, ended. A participant that is killed
- * loses nothing: what it had committed stands, and what it had not is asked again.
+ * Starts, kills, restarts and stops the participant processes. A kill loses nothing, because committed work persists
+ * and uncommitted work is retried.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,26 +8,26 @@ import { fileURLToPath } from 'node:url';
 import { PARTICIPANTS, type ParticipantName } from './topology.ts';
 
 export type ProcessesOptions = Readonly<{
-  /** Of all of them. */
+  /** The environment of every participant. */
   env: Readonly<Record<string, string | undefined>>;
-  /** Of a participant's first process alone. */
+  /** Extra environment variables that apply only to a participant's first process. */
   first?: Readonly<Partial<Record<ParticipantName, Readonly<Record<string, string>>>>>;
-  /** In the place of a participant's own file. */
+  /** Commands to run instead of a participant's TypeScript file. */
   commands?: Readonly<Partial<Record<ParticipantName, readonly string[]>>>;
 }>;
 
 export type Processes = Readonly<{
-  /** SIGKILL, and a new process once the old one is gone. Resolves when the new one serves. */
+  /** Kills a participant with SIGKILL and restarts it. Resolves when the new process is ready. */
   crash(name: ParticipantName): Promise<void>;
-  /** How often each participant has ended by itself, and was started again. */
+  /** How often each participant exited by itself and was restarted. */
   died: Readonly<Record<ParticipantName, number>>;
-  /** SIGTERM to all of them; resolves when they are gone. */
+  /** Sends SIGTERM to all participants, and resolves when they have exited. */
   close(): Promise<void>;
 }>;
 
 const END_MS = 3_000;
 
-/** Resolves when all of them serve. What goes wrong in one of them is on standard error. */
+/** Resolves when all participants are ready. Their errors go to standard error. */
 export async function startParticipants({
   env,
   first = {},
@@ -45,7 +45,7 @@ export async function startParticipants({
     const [command = '', ...args] = commands[name] ?? [process.execPath, '--conditions=source', file];
     const child = spawn(command, args, {
       env: { ...env, ...more },
-      // Python has no such channel: it says that it serves in its first line.
+      // Python has no IPC channel, so it signals readiness with its first line of output.
       stdio: ['ignore', 'pipe', 'inherit', ...(commands[name] === undefined ? (['ipc'] as const) : [])],
     });
     running.set(name, child);

@@ -1,4 +1,6 @@
-/** The gallery of the docs: each mistake is caught in the case that the page shows, and each mended handler passes. */
+/**
+ * Tests the docs' gallery of mistakes. Each mistake must fail in the documented case, and each fixed handler must pass.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -44,7 +46,7 @@ const traces = new Map<string, string>();
 async function assertCaught(name: string, exploring: Promise<unknown>, replay: string): Promise<void> {
   const failure: unknown = await exploring.catch((error: unknown) => error);
   assert.ok(failure instanceof ExploreError, `${name} is not caught: ${String(failure)}`);
-  // The one trace that shows the machine's time.
+  // One trace contains the system time, so replace it with fixed values.
   traces.set(
     name,
     failure.message
@@ -63,7 +65,7 @@ function mistake<Name extends StageName>(
   replay: string,
   options: Partial<Pick<ExploreOptions<Name, typeof effects>, 'messages' | 'invariants'>> = {},
 ): void {
-  test(`${wrong.name} is caught in ${replay}, and ${mended.name} passes`, async () => {
+  test(`explore finds the bug in ${wrong.name} with the fault ${replay}, and ${mended.name} passes`, async () => {
     const given = { ...common, stage, effects, ...options };
     await assertCaught(wrong.name, explore({ ...given, handler: wrong }), replay);
     await explore({ ...given, handler: mended });
@@ -115,10 +117,10 @@ mistake('inbox', [handlers.deletesFirst, handlers.deletesAfterwards], 'inbox/com
 
 const sample = { ...common, stage: 'plain', effects: samples.effects } as const;
 
-test('a consumer that remembers a message before it handles it loses the message', () =>
+test('a consumer that records a message as seen before handling it loses the message', () =>
   assertCaught('windowed', explore({ ...sample, handler: samples.windowed }), 'service.send#1=error'));
 
-test('an outbox without a key for the request forwards each row once, and books twice', async () => {
+test('an outbox without a request key forwards each row once but books twice', async () => {
   const flights = effect({ fake: () => samples.flightTables([1]), reads: ['outboxRows'] });
   await explore({
     ...sample,
@@ -135,7 +137,7 @@ test('an outbox without a key for the request forwards each row once, and books 
   await assertCaught('booking', booking, 'ack#1=crash-before');
 });
 
-test('a function with a lease loses nothing, and mails twice', async () => {
+test('a function with a lease loses no message but sends a mail twice', async () => {
   await explore({ ...sample, handler: samples.leased, depth: 2 });
   const mailing = explore({
     ...sample,
@@ -145,7 +147,7 @@ test('a function with a lease loses nothing, and mails twice', async () => {
   await assertCaught('leased', mailing, 'leases.markSent#1=crash-before');
 });
 
-test('the gallery and the guide show these traces (UPDATE_DOCS=1 rewrites them)', () => {
+test('the traces in the gallery and the guide are up to date (UPDATE_DOCS=1 rewrites them)', () => {
   const traceOf = (name: string): string => traces.get(name) ?? '';
   const shown = assertBlocks('examples/src/testing/README.md', 'trace', traceOf);
   assert.deepEqual(shown, [...traces.keys()]);

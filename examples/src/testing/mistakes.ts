@@ -1,4 +1,6 @@
-/** Ten classic mistakes, each beside its mended handler. `gallery.test.ts` explores them, and the docs quote them. */
+/**
+ * Ten classic mistakes, each followed by its fixed handler. `gallery.test.ts` explores them, and the docs quote them.
+ */
 import { ack, type Handler, outgoing, sleep } from 'pubsub-guarantees';
 import type { InboxHandler } from 'pubsub-guarantees/dedup';
 import type { HandlerParts, MemoryTransaction, PlainHandler } from 'pubsub-guarantees/testing';

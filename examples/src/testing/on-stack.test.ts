@@ -1,6 +1,6 @@
 /**
- * The examples that write to Firestore, explored with the real clients. Each crash costs the start of a process, so
- * `npm test` draws a few cases, and `npm run test:kills` plays them all.
+ * Explores the Firestore examples with the real clients. Each crash needs a new process, so `npm test` samples a few
+ * cases and `npm run test:kills` runs them all.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -26,7 +26,7 @@ test('inbox: books a payment once, wherever the process is killed', async () => 
 });
 // #endregion
 
-test('outbox: an order and its event exist together, wherever the process is killed', async () => {
+test('outbox: stores an order together with its event, wherever the process is killed', async () => {
   await exploreOnStack(stack, {
     module: new URL('orders-service.ts', import.meta.url),
     messages: [{ data: 'a book', dedupId: 'order-1' }],

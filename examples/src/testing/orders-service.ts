@@ -1,4 +1,7 @@
-/** The outbox example as `exploreOnStack` loads it. A message stands for a request that its client repeats until it succeeds. */
+/**
+ * The outbox example, as a module for `exploreOnStack`. Each message represents a request that its client retries until
+ * it succeeds.
+ */
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { ack } from 'pubsub-guarantees';

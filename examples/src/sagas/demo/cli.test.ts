@@ -1,4 +1,6 @@
-/** The demo as a user runs it, shorter. Its full length is for `npm run demo:saga`, kills by the dozen for `test:kills`. */
+/**
+ * Runs a short version of the saga demo. `npm run demo:saga` runs the full demo, and `test:kills` runs dozens of kills.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
@@ -19,7 +21,7 @@ function demo(...args: string[]): Promise<Readonly<{ code: number; out: string; 
   });
 }
 
-test('a wrong option is one line and exit code 2, before anything is started', async () => {
+test('an invalid option prints an error and exits with code 2 before the demo starts', async () => {
   for (const [args, message] of [
     [['--orders', '0'], /^demo: --orders is "0"\. Expected: 1 to 2000\.\n$/],
     [['--kills', 'all'], /^demo: --kills is "all"\. Expected: 0 to 500\.\n$/],
@@ -31,7 +33,7 @@ test('a wrong option is one line and exit code 2, before anything is started', a
   }
 });
 
-test('sixteen sagas end whole while two processes are killed, and the last line says so', async () => {
+test('sixteen sagas complete or compensate although two processes are killed', async () => {
   const { code, out, err } = await demo('--orders', '16', '--kills', '2', '--limit', '270');
   assert.equal(code, 0, err + out);
   const { seconds, ...report } = JSON.parse(out.trimEnd().split('\n').at(-1) ?? '') as Record<string, number>;
@@ -43,7 +45,7 @@ test('sixteen sagas end whole while two processes are killed, and the last line 
   assert.match(out, /^SIGKILL: saga 1, payments 1, couriers 0, kitchen 0, notices 0; .*: 1$/m);
 });
 
-test('sagas that are open when the time is over are no success', async () => {
+test('the demo exits with code 1 if sagas are unfinished at the time limit', async () => {
   const { code, out } = await demo('--orders', '16', '--kills', '0', '--limit', '1', '--json');
   const { sagas = 0, completed = 0, compensated = 0 } = JSON.parse(out) as Record<string, number>;
   assert.ok(completed + compensated < sagas || sagas === 0, out);

@@ -52,14 +52,14 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
-  // Only now: a wrong option is answered without the second that the servers and Google's clients take to load.
+  // The servers and Google's clients take a second to load, so import them only after the options are validated.
   const { onOrphaned } = await import('pubsub-guarantees-emulator');
   const { runSagas } = await import('./run.ts');
   const clock = systemClock();
   const began = clock.monotonic();
   const progress = progressOn(process.stderr, clock.monotonic);
   const interrupted = new AbortController();
-  // The processes of the stack, and the participants, end with this one.
+  // The stack's processes and the participants exit with this process.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(name, () => process.exit(130));
   onOrphaned(() => process.exit(143));
   const over = setTimeout(() => interrupted.abort(), limit * 1_000);
@@ -113,7 +113,7 @@ function table({ ends, counted, killed, kitchenDied, backlog }: RunFacts, held: 
   ].join('\n');
 }
 
-// Otherwise Google's clients look for a metadata server, and warn that there is none.
+// Otherwise Google's clients search for a metadata server and warn that there is none.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 try {
   process.exit(await main());

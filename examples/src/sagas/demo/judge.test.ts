@@ -21,7 +21,7 @@ const ALL = ['payment', 'courier', 'kitchen', 'collect', 'notify'];
 const judged = (ends: readonly Ended[], ...effects: (readonly Effect[])[]) =>
   judge(ends, { effects: effects.flat() });
 
-test('all effects of a completed saga and none of a compensated one hold', () => {
+test('a run passes if completed sagas have all effects and compensated sagas have none left', () => {
   const report = judged(
     [end('a', 'completed'), end('b', 'compensated'), end('c', 'compensated')],
     did('a', ...ALL),
@@ -38,14 +38,14 @@ test('all effects of a completed saga and none of a compensated one hold', () =>
   assert.ok(holds(report));
 });
 
-test('a second effect is counted, of a step and of its compensation', () => {
+test('a repeated step or compensation counts in effectsTwice', () => {
   const completed = judged([end('a', 'completed')], did('a', ...ALL, 'collect'));
   assert.deepEqual([completed.effectsTwice, holds(completed)], [1, false]);
   const undone = ['payment', 'payment undo', 'payment undo'];
   assert.equal(judged([end('b', 'compensated')], did('b', ...undone)).effectsTwice, 1);
 });
 
-test('an effect that is missing, or that was not taken back, is half done', () => {
+test('a saga with a missing or uncompensated effect counts as half done', () => {
   const wrong: readonly (readonly [Ended['state'], readonly string[]])[] = [
     ['completed', ALL.slice(1)],
     ['completed', ALL.slice(0, 4)],
@@ -62,7 +62,7 @@ test('an effect that is missing, or that was not taken back, is half done', () =
   }
 });
 
-test('an open saga, a parked one and a run without sagas do not hold', () => {
+test('a run fails if a saga is unfinished or parked, or if there are no sagas', () => {
   assert.equal(holds(judged([end('a', 'running')])), false);
   assert.equal(holds(judged([end('a', 'compensating', { isParked: true })])), false);
   assert.equal(holds(judged([])), false);

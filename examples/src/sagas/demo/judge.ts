@@ -1,13 +1,13 @@
 /** Checks, using only the participants' records, that each saga has all of its effects or none, and no effect twice. */
 import type { Counted, Effect } from '../effects.ts';
 
-/** How a saga stood at the end of the run. */
+/** A saga's state at the end of the run. */
 export type Ended = Readonly<{
   id: string;
   kind: string;
   state: 'running' | 'compensating' | 'completed' | 'compensated';
   isParked: boolean;
-  /** Whether the pivot was asked more than once: nothing was known of it for a while. */
+  /** Whether the pivot command was sent more than once, because its result was unknown for a while. */
   wasInDoubt: boolean;
 }>;
 
@@ -18,7 +18,7 @@ export type Report = Readonly<{
   parked: number;
   /** Effects that were committed a second time. */
   effectsTwice: number;
-  /** Sagas that ended and whose effects are not those of their end. */
+  /** Finished sagas whose effects do not match their final state. */
   halfDone: number;
 }>;
 
@@ -41,14 +41,14 @@ export function judge(ends: readonly Ended[], { effects }: Pick<Counted, 'effect
   };
 }
 
-/** Nothing is open, nothing is done twice or by halves, and there was something to look at. */
+/** True if there was at least one saga, all sagas finished, and no effect is repeated or partial. */
 export const holds = ({ sagas, completed, compensated, parked, effectsTwice, halfDone }: Report): boolean =>
   sagas > 0 && completed + compensated === sagas && parked + effectsTwice + halfDone === 0;
 
 const twice = (effects: readonly Effect[]): number =>
   effects.length - new Set(effects.map(({ step, what }) => `${step} ${what}`)).size;
 
-/** A saga that is open is not judged: it is counted as open. */
+/** Returns true for an unfinished saga, which is counted separately. */
 function isWhole(state: Ended['state'], effects: readonly Effect[]): boolean {
   const has = (step: string, what: Effect['what']): boolean =>
     effects.some((effect) => effect.step === step && effect.what === what);

@@ -3,7 +3,7 @@ import type { FoodOrder } from '../food-order.ts';
 
 type Kind = Readonly<{ kind: string; share: number; to: string; dish: string }>;
 
-/** Of sixteen orders; the order in which they come is mixed by `placed`. */
+/** `share` is the number of such orders in every sixteen. `placed` mixes their order. */
 const KINDS: readonly Kind[] = [
   { kind: 'ordinary', share: 9, to: 'High Street', dish: 'rice' },
   { kind: 'no courier goes there', share: 3, to: 'far side', dish: 'rice' },
@@ -12,7 +12,7 @@ const KINDS: readonly Kind[] = [
 ];
 
 const SIXTEEN = KINDS.flatMap((kind) => Array.from({ length: kind.share }, () => kind));
-/** Without a divisor in common with sixteen: each round has all of them, neighbours differ. */
+/** The stride is coprime to sixteen, so each round uses all sixteen orders and mixes their kinds. */
 const STRIDE = 7;
 
 export type Placed = Readonly<{ kind: string; order: FoodOrder }>;

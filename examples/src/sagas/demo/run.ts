@@ -32,20 +32,20 @@ export type RunOptions = Readonly<{
 export type RunFacts = Readonly<{
   ends: readonly Ended[];
   counted: Counted;
-  /** SIGKILLs by process. */
+  /** The number of SIGKILLs that each process received. */
   killed: Readonly<Record<Victim, number>>;
-  /** Whether the kitchen died with its first reply, between its commit and the publish. */
+  /** How often the kitchen died on its first reply, between the commit and the publish. */
   kitchenDied: number;
-  /** Messages that were still in a subscription at the end, the dead letters among them. */
+  /** The number of messages left in subscriptions at the end, including dead letters. */
   backlog: number;
 }>;
 
-/** Open at once: enough that each process is at work when it is killed. */
+/** The maximum number of concurrent sagas. It is high enough that each process is busy when it is killed. */
 const WINDOW = 24;
-/** Orders beyond those that must have ended before the next kill. */
+/** How many orders may be placed beyond the number that must finish before the next kill. */
 const AHEAD = 16;
 const LOOK_MS = 200;
-/** Copies that are still on their way come after the end of their saga, and must have no effect. */
+/** How long to wait for copies that arrive after their saga has ended. They must have no effect. */
 const DRAIN_MS = 10_000;
 
 export async function runSagas({ orders, kills, signal, show }: RunOptions): Promise<RunFacts> {
@@ -110,7 +110,7 @@ type Follow = Readonly<{
   show: RunOptions['show'];
 }>;
 
-/** Places the orders as others end, and looks at each one that is open. */
+/** Places new orders as earlier sagas finish, and polls each unfinished saga. */
 function following(operator: Sagas, start: (order: Placed['order']) => Promise<unknown>) {
   return async ({ all, signal, onEnded, mayPlace, show }: Follow): Promise<readonly Ended[]> => {
     const open = new Map<string, Ended>();
@@ -149,8 +149,8 @@ function following(operator: Sagas, start: (order: Placed['order']) => Promise<u
 type Killing = Readonly<{ stack: Toolkit; participants: Processes; kills: number; orders: number }>;
 
 /**
- * One process after the other, evenly over the sagas that end; one kill at a time. Each hits a moment after the next orders
- * were placed, while they are worked on.
+ * Kills the processes in rotation, one at a time and spread evenly over the run. Each kill happens shortly after new
+ * orders are placed, while they are in progress.
  */
 function killer({ stack, participants, kills, orders }: Killing) {
   const killed: Record<Victim, number> = { saga: 0, payments: 0, couriers: 0, kitchen: 0, notices: 0 };
@@ -174,13 +174,15 @@ function killer({ stack, participants, kills, orders }: Killing) {
       const victim = VICTIMS[begun % VICTIMS.length];
       if (isBusy || begun >= kills || victim === undefined || ended * (kills + 1) < begun * orders) return;
       isBusy = true;
-      // Another moment each time.
+      // Vary the delay for each kill.
       current = kill(victim, LOOK_MS + ((begun * 137) % 500))
         .catch((error: unknown) => (failure = error))
         .then(() => void (isBusy = false));
       begun += 1;
     },
-    /** Whether one more order may follow those that were placed: there must be sagas left to be open at the last kill. */
+    /**
+     * Whether another order may be placed. Orders are held back so that some sagas are still running at the last kill.
+     */
     mayPlace: (already: number): boolean =>
       begun >= kills || already < ((begun + 1) * orders) / (kills + 1) + AHEAD,
     async done(): Promise<void> {
