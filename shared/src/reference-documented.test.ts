@@ -8,11 +8,11 @@ import { CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './core
 import { COLLECTIONS } from './firestore/indexes.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-/** What users deploy or import. */
+/** The source folders that users deploy or import. */
 const FOLDERS = ['shared/src', 'functions/src', 'appengine/src'];
 const NOT_SHIPPED = /(?:^|\/)(?:testing|contracts|fixtures)\/|\.test\.ts$|(?:^|\/)host\.ts$/;
 
-/** An example makes errors of its reader's own. */
+/** Strips doc comments, because their examples create errors with made-up codes. */
 const withoutComments = (text: string): string => text.replace(/^ *\* .*$/gm, '');
 
 let page = '';
@@ -29,7 +29,7 @@ before(async () => {
   assert.ok(sources.size > 150, 'the sources are not where they are looked for');
 });
 
-/** The text between a heading and the next one of its level. */
+/** Returns the text between a heading and the next heading of the same level. */
 function section(title: string): string {
   const level = /^#+/.exec(title)?.[0] ?? '';
   const [, after] = page.split(`\n${title}\n`);
@@ -37,7 +37,7 @@ function section(title: string): string {
   return after.split(new RegExp(`\n${level} `))[0] ?? '';
 }
 
-/** What the first cells of a section's rows name in backticks. */
+/** Returns the backticked names in the first column of a section's tables. */
 const named = (title: string): ReadonlySet<string> =>
   new Set(
     [...section(title).matchAll(/^\| ([^|]*`[^|]*)\|/gm)].flatMap(([, cell = '']) =>
@@ -54,14 +54,14 @@ const missing = (from: ReadonlySet<string>, wanted: Iterable<string>): readonly 
 /** These events are still logged, but the reference must not advertise them. */
 const DEPRECATED = ['dedup_foreign', 'order_halted', 'outbox_halted'];
 
-test('deprecated events are not described', () => {
+test('the reference does not list deprecated log events', () => {
   assert.deepEqual(
     DEPRECATED.filter((name) => page.includes(`\`${name}\``)),
     [],
   );
 });
 
-test('every event of the log is described, and every one that is described is logged', () => {
+test('the reference lists every log event in the code, and no others', () => {
   const events = new Set<string>();
   for (const text of sources.values()) {
     const places = [
@@ -78,14 +78,14 @@ test('every event of the log is described, and every one that is described is lo
   assert.deepEqual(missing(quoted, described), []);
 });
 
-test('every error code that the page explains exists', () => {
+test('every error code in the reference exists in the code', () => {
   const codes = new Set(Object.keys({ ...CONFIG_CODES, ...TRANSIENT_CODES }));
   const described = [...named('## Error codes')].filter((name) => !name.endsWith('Error'));
   assert.ok(described.length > 10);
   assert.deepEqual(missing(codes, described), []);
 });
 
-test('the table of collections has the TTL policy and the indexed fields of each collection', () => {
+test('the reference lists the correct TTL policy and indexed fields for each collection', () => {
   const quoted = (cell = ''): string[] => [...cell.matchAll(/`([^`]+)`/g)].map(([, name = '']) => name);
   const described = [
     ...section('## Collections and indexes').matchAll(/^\| (`.*) \| (yes|no) \|(.*)/gm),
@@ -98,7 +98,7 @@ test('the table of collections has the TTL policy and the indexed fields of each
   assert.deepEqual(new Set(described), new Set(actual));
 });
 
-test('every code that can make a dead letter is described, and every one that is described is given', () => {
+test('the reference lists every dead-letter code in the code, and no others', () => {
   const given = found(/new PermanentError\(\s*'([A-Z_]+)'/g);
   assert.ok(given.size > 25, `only ${given.size} codes are found in the sources`);
   const described = named('## Dead-letter reasons');

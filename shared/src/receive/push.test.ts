@@ -63,7 +63,7 @@ const unwrapped = {
   connection: 'keep-alive',
 };
 
-test('B03: one logical message from every kind of request gives one identical message', () => {
+test('B03: readPush returns the same message for every request format', () => {
   const requests: Record<string, [unknown, HttpRequest['headers']?]> = {
     'binary CloudEvent': [body, { ...ce, 'ce-time': TIME }],
     'structured CloudEvent': [
@@ -84,7 +84,7 @@ test('B03: one logical message from every kind of request gives one identical me
     assert.deepEqual(read(sent, headers), HELLO, name);
 });
 
-test('B03: the first-generation event differs in what it does not have: the subscription', () => {
+test('B03: a first-generation event yields the same message, but without a subscription', () => {
   const { subscription, ...rest } = HELLO;
   assert.equal(subscription, SUBSCRIPTION);
   const legacy = {
@@ -105,7 +105,7 @@ test('B03: the first-generation event differs in what it does not have: the subs
   refuses({ ...legacy, context: { timestamp: TIME } }, {}, 'INVALID_BODY', /context.eventId is missing/);
 });
 
-test('B03: the official emulator leaves out most fields; the message is the same, published now', () => {
+test('B03: a push from the official emulator, which omits publishTime, gets the arrival time', () => {
   const emulator = {
     subscription: SUBSCRIPTION,
     message: { data: 'aGVsbG8=', messageId: '42', attributes: {} },
@@ -117,11 +117,11 @@ test('B03: the official emulator leaves out most fields; the message is the same
     publishTime: new Date(NOW),
     assumedPublishTime: 'not set',
   });
-  // An event has a time of its own.
+  // The CloudEvent's time is used instead of the arrival time.
   assert.deepEqual(read(emulator, { ...ce, 'ce-time': TIME }), rest);
 });
 
-test('B02: a message of attributes alone is a message like any other', () => {
+test('B02: readPush accepts a message that has attributes but no data', () => {
   for (const data of [{}, { data: '' }, { data: null }]) {
     const received = read({
       subscription: SUBSCRIPTION,
@@ -133,7 +133,7 @@ test('B02: a message of attributes alone is a message like any other', () => {
   }
 });
 
-test('B25: data is bytes, whatever they mean', () => {
+test('B25: readPush returns the data bytes unchanged', () => {
   for (const data of [BIN, UNI, BIG, 'H4sIAA==']) {
     const received = read({ message: message({ data }) });
     assert.equal(received.data.toString('base64'), data);
@@ -142,7 +142,7 @@ test('B25: data is bytes, whatever they mean', () => {
   assert.notEqual(read({ message: message({ data: BIN }) }).data.length, 14);
 });
 
-test('B25: attributes are text in UTF-8, in headers too', () => {
+test('B25: attributes are decoded as UTF-8, in the body and in headers', () => {
   const name = 'Łódź 日本 🚀';
   assert.deepEqual(read({ message: message({ attributes: { name } }) }).attributes, { name });
   const asLatin1 = Buffer.from(name, 'utf8').toString('latin1');
@@ -150,14 +150,14 @@ test('B25: attributes are text in UTF-8, in headers too', () => {
   assert.deepEqual(read('hello', { ...unwrapped, name: 'caf\u00e9' }).attributes, { name: 'café' });
 });
 
-test('base64 is checked strictly', () => {
+test('readPush rejects data that is not standard padded base64', () => {
   for (const data of ['aGVsbG8', 'aGVsbG9=', 'aGVs bG8=', 'AP_-gMMo', '====', 'hello!', 'aGVsbG8=\n']) {
     refuses({ message: message({ data }) }, {}, 'INVALID_BODY', /^message.data is not base64/);
   }
   refuses({ message: message({ data: { a: 1 } }) }, {}, 'INVALID_BODY', /^message.data is of type object/);
 });
 
-test('B48: an attempt that the service does not count is absent', () => {
+test('B48: deliveryAttempt is omitted unless it is a positive integer', () => {
   for (const attempt of [0, -1, 1.5, '', 'x', null, undefined, NaN]) {
     assert.ok(
       !('deliveryAttempt' in read({ message: message(), deliveryAttempt: attempt })),
@@ -173,12 +173,12 @@ test('a publish time is rounded up to the millisecond', () => {
   assert.equal(received.publishTime.toISOString(), '2026-01-02T03:04:05.679Z');
 });
 
-test('an empty ordering key or subscription is none', () => {
+test('readPush omits an empty ordering key and an empty subscription', () => {
   const received = read({ message: message({ orderingKey: '' }), subscription: '' });
   assert.ok(!('orderingKey' in received) && !('subscription' in received));
 });
 
-test('an attribute called __proto__ is an attribute', () => {
+test('an attribute named __proto__ is kept as an ordinary attribute', () => {
   const received = read('{"message":{"messageId":"1","attributes":{"__proto__":"x","constructor":"y"}}}');
   assert.deepEqual(Object.entries(received.attributes), [
     ['__proto__', 'x'],
@@ -187,7 +187,7 @@ test('an attribute called __proto__ is an attribute', () => {
   assert.equal(Object.getPrototypeOf(received.attributes), Object.prototype);
 });
 
-test('B30: attributes of an unwrapped push are the headers that are not the transport’s', () => {
+test("B30: an unwrapped push's headers become attributes, except transport and platform headers", () => {
   const received = read('hello', {
     ...unwrapped,
     tenant: 'a',
@@ -208,7 +208,7 @@ test('B30: attributes of an unwrapped push are the headers that are not the tran
   assert.deepEqual(received.attributes, { tenant: 'a', 'ce-type': 'mine', list: 'a, b' });
 });
 
-test('B30: header names have no case; the names of the contract get theirs back', () => {
+test('B30: header attribute names are lowercased, but toolkit attributes get their camel case back', () => {
   const { attributes } = read('hello', {
     ...unwrapped,
     dedupid: 'd',
@@ -219,7 +219,7 @@ test('B30: header names have no case; the names of the contract get theirs back'
   assert.deepEqual(attributes, { dedupId: 'd', scheduleKey: 'k', deliverAt: 't', tenantid: 'a' });
 });
 
-test('B30: without metadata it cannot be said whose message it is', () => {
+test('B30: an unwrapped push without a message ID header is rejected', () => {
   refuses('hello', { 'content-type': 'text/plain', tenant: 'a' }, 'NOT_FROM_PUBSUB', /enable write_metadata/);
   refuses(
     'hello',
@@ -229,16 +229,16 @@ test('B30: without metadata it cannot be said whose message it is', () => {
   );
 });
 
-test('a wrapped push with metadata headers as well is still a wrapped push', () => {
+test('a wrapped push that also has metadata headers is read as a wrapped push', () => {
   const headers = { ...unwrapped, 'content-type': 'application/json' };
   assert.deepEqual(read(body, headers), HELLO);
-  // Data that only looks like one belongs to another message.
+  // A body with a different message ID is the data of an unwrapped push.
   const other = read({ message: message({ messageId: '1' }) }, headers);
   assert.equal(other.id, '42');
   assert.equal(other.data.toString(), '{"message":{"messageId":"1","data":"aGVsbG8="}}');
 });
 
-test('what came from Pub/Sub and is malformed is refused with the name of the field', () => {
+test('a malformed push is rejected with INVALID_BODY, and the error names the field', () => {
   const bad: [object, RegExp][] = [
     [{ message: message({ messageId: undefined }) }, /^message.messageId is missing/],
     [{ message: message({ messageId: '' }) }, /^message.messageId is missing/],
@@ -256,7 +256,7 @@ test('what came from Pub/Sub and is malformed is refused with the name of the fi
   for (const [sent, text] of bad) refuses(sent, {}, 'INVALID_BODY', text);
 });
 
-test('malformed CloudEvents are refused with the name of the field', () => {
+test('a malformed CloudEvent is rejected with INVALID_BODY, and the error names the field', () => {
   const type = { 'content-type': 'application/cloudevents+json' };
   refuses(
     body,
@@ -288,14 +288,14 @@ test('malformed CloudEvents are refused with the name of the field', () => {
   );
 });
 
-test('what is no delivery is refused as such', () => {
+test('a request that is not a Pub/Sub delivery is rejected with NOT_FROM_PUBSUB', () => {
   for (const junk of ['', '{"x":1}', '[]', 'null', '"text"', '{', 'hello', '{"data":{},"context":{}}']) {
     refuses(junk, {}, 'NOT_FROM_PUBSUB', /Expected: a Pub\/Sub push/);
   }
   refuses(Buffer.from([0xff, 0xfe]), {}, 'NOT_FROM_PUBSUB', /not a JSON object/);
 });
 
-test('a payload in the wrong place is never in an error, because errors are logged', () => {
+test('the error for a malformed push never contains the payload', () => {
   const secret = 'SECRET';
   const event = { 'content-type': 'application/cloudevents+json' };
   const type = 'google.cloud.pubsub.topic.v1.messagePublished';
@@ -318,7 +318,7 @@ test('a payload in the wrong place is never in an error, because errors are logg
   }
 });
 
-test('deep nesting is rejected in an envelope, and is only data in an unwrapped push', () => {
+test("deeply nested JSON is rejected in a wrapped push, but accepted as an unwrapped push's data", () => {
   const deep = '['.repeat(100_000) + ']'.repeat(100_000);
   const body = `{"message":{"messageId":"1","attributes":{"a":${deep}}}}`;
   refuses(body, {}, 'NOT_FROM_PUBSUB', /The body is nested more than 1000 levels deep/);

@@ -9,7 +9,7 @@ type Order = Readonly<{ id: string; total: number }>;
 const body = ({ id }: Order) => ({ id });
 const own = (topic: string) => ({ topic, do: body, undo: body });
 
-/** order (begun) → credit → charge (pivot) → ship. */
+/** The steps are order (done by the starting transaction), credit, charge (the pivot) and ship. */
 const placeOrder = defineSaga<Order>('place-order', { version: 1, deadline: '10m' })
   .compensable('order', { topic: 'orders', undo: body })
   .compensable('credit', {
@@ -22,7 +22,7 @@ const placeOrder = defineSaga<Order>('place-order', { version: 1, deadline: '10m
   .pivot('charge', { topic: 'payments', do: ({ id, limit }) => ({ id, limit }), replyTimeout: '30s' })
   .retriable('ship', { topic: 'shipping', do: body, replyTimeout: '5m' });
 
-/** One step, then three side by side, and no pivot. */
+/** A saga without a pivot: one step, then three parallel steps, then a retriable step. */
 const groups = defineSaga<Order>('groups', { version: 1 })
   .compensable('first', own('first'))
   .compensableGroup({ a: own('a'), b: own('b'), c: own('c') })
@@ -40,7 +40,7 @@ const shipping = () => {
   return play;
 };
 
-test('a saga goes forward, step by step, with the data that replies change', () => {
+test('a saga runs its steps in order and passes data from replies to later steps', () => {
   const play = driver(placeOrder);
   assert.deepEqual(sent(play.start()), ['do credit #1']);
   const moved = play.reply('credit', 'done', 'do', '{"limit":9}');
@@ -52,7 +52,7 @@ test('a saga goes forward, step by step, with the data that replies change', () 
   assert.deepEqual([state, wakeAtMs, armedAtMs], ['completed', undefined, undefined]);
 });
 
-test('a refusal undoes what was done, the last first, and what the starting transaction did', () => {
+test('a rejected pivot undoes the completed steps in reverse order', () => {
   const play = charging();
   const refused = play.reply('charge', 'refused');
   assert.deepEqual(sent(refused), ['undo credit #1 known']);
@@ -62,7 +62,7 @@ test('a refusal undoes what was done, the last first, and what the starting tran
   assert.deepEqual([play.instance().state, play.instance().reason], ['compensated', 'charge: refused']);
 });
 
-test('what the starting transaction did is undone in whichever group it stands', () => {
+test('a step done by the starting transaction is undone even if an earlier step is rejected', () => {
   const saga = defineSaga<Order>('s', { version: 1 })
     .compensable('a', own('a'))
     .compensable('begun', { topic: 'b', undo: body });
@@ -71,7 +71,7 @@ test('what the starting transaction did is undone in whichever group it stands',
   assert.deepEqual(sent(play.reply('a', 'refused')), ['undo begun #1 known']);
 });
 
-test('a step that when refuses is skipped, and never undone', () => {
+test('a step whose `when` returns false is skipped and never undone', () => {
   const saga = defineSaga<Order>('s', { version: 1 })
     .compensable('a', { ...own('a'), when: ({ total }) => total > 100 })
     .compensable('b', own('b'))
@@ -84,7 +84,7 @@ test('a step that when refuses is skipped, and never undone', () => {
   assert.equal(play.instance().state, 'compensated');
 });
 
-test('a saga whose steps are all skipped is completed at once', () => {
+test('a saga completes immediately if all of its steps are skipped', () => {
   const saga = defineSaga<Order>('s', { version: 1 }).retriable('a', {
     topic: 'a',
     do: body,
@@ -96,7 +96,7 @@ test('a saga whose steps are all skipped is completed at once', () => {
   assert.deepEqual(play.ticks(), []);
 });
 
-test('S3: a step in doubt is undone like one that is done, though it is not known to be', () => {
+test('S3: compensation also undoes a step that has not replied, without marking it as known to be done', () => {
   const play = driver(groups);
   play.start();
   play.reply('first', 'done');
@@ -104,7 +104,7 @@ test('S3: a step in doubt is undone like one that is done, though it is not know
   assert.deepEqual(sent(play.reply('a', 'refused')), ['undo b #1 known', 'undo c #1']);
 });
 
-test('S5b: a tick that finds nothing due asks for the next one, not before a second from now', () => {
+test('S5b: a tick that finds nothing due only schedules the next timer', () => {
   const play = driver(placeOrder);
   play.start();
   assert.deepEqual(play.ticks(), [10_000]);
@@ -118,7 +118,7 @@ test('S5b: a tick that finds nothing due asks for the next one, not before a sec
   assert.equal(play.now(), 31_000);
 });
 
-test('S5b: two ticks of an instance are never closer than a second', () => {
+test('S5b: the ticks of an instance are at least one second apart', () => {
   const saga = defineSaga<Order>('s', { version: 1 }).retriable('a', {
     topic: 'a',
     do: body,
@@ -131,7 +131,7 @@ test('S5b: two ticks of an instance are never closer than a second', () => {
   assert.deepEqual(play.ticks(), [5, 1_005, 2_005]);
 });
 
-test('S6: a tick of another arm times out nothing, and an early one neither', () => {
+test('S6: a tick is stale if it has another timer number or was already applied', () => {
   const play = driver(placeOrder);
   play.start();
   play.advance(60_000);
@@ -141,7 +141,7 @@ test('S6: a tick of another arm times out nothing, and an early one neither', ()
   assert.equal(play.on({ kind: 'tick', arm: 1 }).answer, 'stale', 'it was used up');
 });
 
-test('S6: a step is due from the commit that sent it, and not from what its transaction read', () => {
+test("S6: a step's reply timeout counts from the commit time, not from the transaction's read time", () => {
   const play = driver(placeOrder);
   play.on(
     { kind: 'start', ref: { consumer: 'c', saga: 'place-order', id: 'i' }, body: '{"id":"i"}' },
@@ -153,7 +153,7 @@ test('S6: a step is due from the commit that sent it, and not from what its tran
   assert.equal(play.now(), 25_000);
 });
 
-test('S8: a reply counts only for the step that waits for it, whichever attempt it answers', () => {
+test('S8: a reply is stale unless its step is waiting for that action', () => {
   const play = driver(placeOrder);
   play.start();
   play.tick();
@@ -172,7 +172,7 @@ test('S8: a reply counts only for the step that waits for it, whichever attempt 
   assert.equal(play.reply('credit', 'done', 'do', '{"limit":1}').answer, 'stale', 'it is being compensated');
 });
 
-test('S9: a pivot in doubt is asked until it answers, and nothing is undone before', () => {
+test('S9: after the deadline, an unanswered pivot gets withdraw commands until it replies', () => {
   const play = charging();
   play.advance(600_000);
   assert.deepEqual(sent(play.tick()), ['withdraw charge #1']);
@@ -181,7 +181,7 @@ test('S9: a pivot in doubt is asked until it answers, and nothing is undone befo
   assert.deepEqual(sent(play.reply('charge', 'withdrawn', 'withdraw')), ['undo credit #1 known']);
 });
 
-test('S9: the last attempt of a pivot asks it; done, it goes on', () => {
+test('S9: a pivot is withdrawn after its last attempt, and the saga continues if it replies done', () => {
   const play = charging();
   for (const attempt of [2, 3]) {
     let tick = play.tick();
@@ -193,7 +193,7 @@ test('S9: the last attempt of a pivot asks it; done, it goes on', () => {
   assert.equal(play.instance().reason, undefined);
 });
 
-test('S9: a late reply to the do of a pivot that is being withdrawn counts the same', () => {
+test("S9: a late reply to a pivot's do command decides the saga during the withdrawal", () => {
   for (const [outcome, next] of [
     ['done', 'do ship #1'],
     ['refused', 'undo credit #1 known'],
@@ -205,7 +205,7 @@ test('S9: a late reply to the do of a pivot that is being withdrawn counts the s
   }
 });
 
-test('S10: after the decision deadline and cancel have no effect, and the instance is listed as late', () => {
+test('S10: after the pivot succeeds, cancel returns tooLate and the deadline only marks the saga as late', () => {
   const play = shipping();
   assert.equal(play.on({ kind: 'cancel', id: 'c' }).answer, 'tooLate');
   play.advance(700_000);
@@ -217,7 +217,7 @@ test('S10: after the decision deadline and cancel have no effect, and the instan
   assert.equal(play.instance().state, 'completed');
 });
 
-test('S10: without a pivot the commit that sends the first retriable step is the decision', () => {
+test('S10: without a pivot, cancel returns tooLate once the first retriable step is sent', () => {
   const play = driver(groups);
   play.start();
   for (const step of ['first', 'a', 'b', 'c']) play.reply(step, 'done');
@@ -225,7 +225,7 @@ test('S10: without a pivot the commit that sends the first retriable step is the
   assert.equal(play.instance().state, 'running');
 });
 
-test('S11: groups are undone from the last to the first, each after every undone of the one behind it', () => {
+test('S11: a group is undone only after every step of the following group is undone', () => {
   const play = driver(groups);
   play.start();
   play.reply('first', 'done');
@@ -237,7 +237,7 @@ test('S11: groups are undone from the last to the first, each after every undone
   assert.equal(play.instance().state, 'compensated');
 });
 
-test('S12: undo is sent again for ever, with doubled waits up to ten minutes', () => {
+test('S12: an unanswered undo is resent with exponential backoff of up to ten minutes', () => {
   const play = charging();
   play.reply('charge', 'refused');
   const times: number[] = [];
@@ -249,7 +249,7 @@ test('S12: undo is sent again for ever, with doubled waits up to ten minutes', (
   assert.equal(isParked(play.instance()), false);
 });
 
-test('S13: a refusal of an undo or a retriable step parks the instance, and the step goes on being asked', () => {
+test('S13: a rejected undo or retriable step parks the saga, and its command is still resent', () => {
   const compensating = charging();
   compensating.reply('charge', 'refused');
   const refusal = {
@@ -274,7 +274,7 @@ test('S13: a refusal of an undo or a retriable step parks the instance, and the 
   assert.deepEqual([running.instance().state, isParked(running.instance())], ['completed', false]);
 });
 
-test('S16: cancel says cancelling, asked or tooLate, whichever is certain', () => {
+test('S16: cancel returns cancelling before the pivot, asked while it is pending, and tooLate after it', () => {
   const early = driver(placeOrder);
   early.start();
   const cancelled = early.on({ kind: 'cancel', id: 'c1' });
@@ -288,7 +288,7 @@ test('S16: cancel says cancelling, asked or tooLate, whichever is certain', () =
   assert.equal(shipping().on({ kind: 'cancel', id: 'c' }).answer, 'tooLate');
 });
 
-test('S16: the same call has the same answer, and is applied once', () => {
+test('S16: a cancel that is repeated with the same ID is applied once and returns the same result', () => {
   const play = charging();
   assert.equal(play.on({ kind: 'cancel', id: 'c' }).answer, 'asked');
   play.reply('charge', 'done', 'withdraw');
@@ -297,7 +297,7 @@ test('S16: the same call has the same answer, and is applied once', () => {
   assert.equal(play.on({ kind: 'cancel', id: 'd' }).answer, 'tooLate');
 });
 
-test('S17: a second start of an ID is stale, and with other data a conflict', () => {
+test('S17: a second start with the same ID is stale, or a conflict if its data differs', () => {
   const play = driver(placeOrder);
   assert.equal(play.start().answer, 'started');
   assert.deepEqual([play.start().answer, play.start().instance], ['stale', undefined]);
@@ -305,7 +305,7 @@ test('S17: a second start of an ID is stale, and with other data a conflict', ()
   assert.equal(play.on({ kind: 'start', ref, body: '{}' }).answer, 'conflict');
 });
 
-test('S18: a record that is missing parks the instance, which is asked further', () => {
+test('S18: a "missing" reply to an undo parks the saga, and the undo is resent', () => {
   const play = charging();
   play.reply('charge', 'refused');
   play.reply('credit', 'missing', 'undo');
@@ -313,7 +313,7 @@ test('S18: a record that is missing parks the instance, which is asked further',
   assert.deepEqual(sent(play.tick()), ['undo credit #2 known']);
 });
 
-test('S19: the tick of a saga that has ended is stale, and arms nothing', () => {
+test('S19: a tick for an ended saga is stale and schedules no timer', () => {
   const play = shipping();
   const { arm } = play.instance();
   play.reply('ship', 'done');
@@ -322,7 +322,7 @@ test('S19: the tick of a saga that has ended is stale, and arms nothing', () => 
   assert.equal(play.on({ kind: 'sweep' }).answer, 'stale');
 });
 
-test('S20: the sweep goes on two minutes after a tick that has not come, which is stale then', () => {
+test('S20: the sweep replaces a timer that is two minutes overdue, and the old tick becomes stale', () => {
   const play = driver(placeOrder);
   play.start();
   play.advance(129_999);
@@ -333,7 +333,7 @@ test('S20: the sweep goes on two minutes after a tick that has not come, which i
   assert.equal(play.on({ kind: 'tick', arm: 1 }).answer, 'stale');
 });
 
-test('a function that throws parks the instance, and the timer tries again with growing pauses', () => {
+test('a step function that throws parks the saga and is retried with backoff', () => {
   let isBroken = true;
   const saga = defineSaga<Order>('s', { version: 1 }).retriable('a', {
     topic: 'a',
@@ -354,7 +354,7 @@ test('a function that throws parks the instance, and the timer tries again with 
   assert.equal(isParked(play.instance()), false);
 });
 
-test('an event that throws is lost like a message: the step stays in doubt and is asked again', () => {
+test('if `replied` throws, the reply is dropped and the command is resent', () => {
   let isBroken = true;
   const saga = defineSaga<Order>('s', { version: 1 }).compensable('a', {
     ...own('a'),
@@ -374,7 +374,7 @@ test('an event that throws is lost like a message: the step stays in doubt and i
   assert.equal(play.instance().state, 'completed');
 });
 
-test('an instance that no document would take is parked, and not written', () => {
+test('a reply that would make the instance too large to store parks the saga', () => {
   const saga = defineSaga<Order>('s', { version: 1 })
     .compensable('a', {
       ...own('a'),
@@ -388,7 +388,7 @@ test('an instance that no document would take is parked, and not written', () =>
   assert.match(problemsOf(play.instance()).join(), /would take \d+ bytes/);
 });
 
-test('an operator settles a step of a parked instance, and only that', () => {
+test('settle accepts only a valid outcome for an open step of a parked saga', () => {
   const settle = { kind: 'settle', step: 'ship', outcome: 'done', reason: 'shipped by hand' } as const;
   const play = shipping();
   assert.equal(play.on({ ...settle, id: 'c1' }).answer, 'notParked');
@@ -400,7 +400,7 @@ test('an operator settles a step of a parked instance, and only that', () => {
   assert.equal(play.instance().history.at(-1)?.event, 'settle ship done: shipped by hand');
 });
 
-test('an operator settles an undo that no participant will answer', () => {
+test('settling a parked undo as undone continues the compensation', () => {
   const play = charging();
   play.reply('charge', 'refused');
   play.reply('credit', 'missing', 'undo');
@@ -409,7 +409,7 @@ test('an operator settles an undo that no participant will answer', () => {
   assert.deepEqual(sent(play.on({ ...settle, id: 'c2' })), ['undo order #1 known']);
 });
 
-test('an operator has every open command sent again at once', () => {
+test("an operator's retry resends every unanswered command immediately", () => {
   const play = driver(groups);
   play.start();
   play.reply('first', 'done');
@@ -418,7 +418,7 @@ test('an operator has every open command sent again at once', () => {
   assert.deepEqual([retried.answer, sent(retried)], ['retried', ['do a #2', 'do c #2']]);
 });
 
-test('the history has the last hundred events', () => {
+test("an instance's history keeps only the last 100 events", () => {
   const play = shipping();
   for (let round = 0; round < 120; round += 1) play.tick();
   const { history } = play.instance();
@@ -426,7 +426,7 @@ test('the history has the last hundred events', () => {
   assert.match(history.at(-1)?.event ?? '', /^tick \d+$/);
 });
 
-test('a saga whose reply fails each time stays parked, and does not time out', () => {
+test('a step whose `replied` function always throws stays parked and does not time out', () => {
   const replied = (): never => {
     throw new Error('a bug');
   };
@@ -439,14 +439,14 @@ test('a saga whose reply fails each time stays parked, and does not time out', (
   }
 });
 
-test('an async function parks the saga, and sends no empty body', () => {
+test('an async step function parks the saga and sends no command', () => {
   const step = { topic: 'a', do: () => Promise.reject(new Error('late')) };
   const play = driver(defineSaga<Order>('s', { version: 1 }).retriable('a', step));
   assert.deepEqual(sent(play.start()), []);
   assert.match(problemsOf(play.instance()).join(), /"do" function of step a returned a promise/);
 });
 
-test('a step runs where `when` is truthy, also under a name that every object has', () => {
+test('a step runs if `when` returns a truthy value, even if the step is named "constructor"', () => {
   const step = { topic: 'a', do: body, when: () => 5 as unknown as boolean };
   const play = driver(defineSaga<Order>('s', { version: 1 }).retriable('constructor', step));
   assert.deepEqual(sent(play.start()), ['do constructor #1']);

@@ -23,7 +23,7 @@ const placeOrder = defineSaga<Order>('place-order', { version: 3, deadline: '30m
   .pivot('charge', { topic: 'payments', do: ({ id, total, limit }) => ({ id, total, limit }) })
   .retriable('ship', { topic: 'shipping', do: ({ id }) => ({ ship: id }), when: ({ total }) => total > 0 });
 
-test('a definition is a plan of its steps, in their order and groups', () => {
+test("a definition's plan lists its steps in order, with their kinds, groups and timeouts", () => {
   assert.deepEqual(
     placeOrder.plan.map(({ name, kind, group }) => [name, kind, group]),
     [
@@ -44,14 +44,14 @@ test('a definition is a plan of its steps, in their order and groups', () => {
   );
 });
 
-test('each call makes another definition, so one beginning serves several', () => {
+test('adding a step returns a new definition and leaves the original unchanged', () => {
   const start = defineSaga<Order>('s', { version: 1 }).compensable('order', begun);
   const one = start.retriable('ship', { topic: 't', do: ({ id }) => id });
   assert.equal(start.plan.length, 1);
   assert.equal(one.plan.length, 2);
 });
 
-test('a start is the same message each time, and names what its publisher means', () => {
+test('start builds a deterministic message with the saga attributes and the data as JSON', () => {
   const order = { id: 'order-17', total: 5 };
   const message = placeOrder.start('order-17', order, { topic: 'saga' });
   assert.deepEqual(message, placeOrder.start('order-17', order, { topic: 'saga' }));
@@ -67,7 +67,7 @@ test('a start is the same message each time, and names what its publisher means'
   assert.equal(Buffer.from(message.data).toString(), '{"id":"order-17","total":5}');
 });
 
-test('an ID or data that cannot be stored is refused before anything is published', () => {
+test('start throws PermanentError for an ID or data that cannot be stored', () => {
   const start = (id: string, data: Order) => () => placeOrder.start(id, data, { topic: 'saga' });
   assert.throws(start('', { id: 'a', total: 1 }), { name: 'PermanentError', code: 'INVALID_ATTRIBUTE' });
   assert.throws(start('x'.repeat(513), { id: 'a', total: 1 }), PermanentError);
@@ -75,7 +75,7 @@ test('an ID or data that cannot be stored is refused before anything is publishe
   assert.throws(start('a', { id: 'a', total: 1n as unknown as number }), { code: 'INVALID_DATA' });
 });
 
-test('what breaks the order of steps does not compile, and is a ConfigError at run time', () => {
+test('steps in an invalid order do not compile, and throw ConfigError at run time', () => {
   const pivot = { topic: 't', do: ({ id }: Order) => id };
   const saga = () => defineSaga<Order>('s', { version: 1 });
   const says = { name: 'ConfigError', code: 'INVALID_OPTION' };
@@ -91,7 +91,7 @@ test('what breaks the order of steps does not compile, and is a ConfigError at r
   assert.throws(() => saga().pivot('p', pivot).compensableGroup({ a: begun, b: begun }), says);
 });
 
-test('a step without what its kind needs does not compile, and is a ConfigError at run time', () => {
+test('a step with options that do not match its kind does not compile, and throws ConfigError at run time', () => {
   const saga = () => defineSaga<Order>('s', { version: 1 });
   const run = ({ id }: Order) => id;
   // @ts-expect-error no compensation
@@ -106,7 +106,7 @@ test('a step without what its kind needs does not compile, and is a ConfigError 
   assert.throws(() => saga().retriable('r', { topic: 't' }), ConfigError);
 });
 
-test('do, replied and undo see the data of their step', () => {
+test("do, replied and undo are typed with the saga's data at their step", () => {
   const saga = () => defineSaga<Order>('s', { version: 1 });
   const undo = () => ({});
   // @ts-expect-error nothing has replied with a limit yet
@@ -132,7 +132,7 @@ test('do, replied and undo see the data of their step', () => {
   saga().compensable('c', { topic: 't', undo }).start('id', { total: 5 }, { topic: 'saga' });
 });
 
-test('what a definition says wrongly names itself and what is accepted', () => {
+test('the error for an invalid definition names the option and the expected value', () => {
   const saga = () => defineSaga<Order>('s', { version: 1 });
   const step = { topic: 't', do: ({ id }: Order) => id };
   const many = (count: number) =>

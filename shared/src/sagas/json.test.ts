@@ -17,7 +17,7 @@ function nextCommand(reply: string, replied: (data: unknown, reply: Reply) => un
   return play.reply('charge', 'done', 'do', jsonText({ data: Buffer.from(reply) })).commands[0]?.body;
 }
 
-test('a 64-bit ID in a reply keeps its digits in the next command and in a view', () => {
+test('a 64-bit integer in a reply keeps its exact digits in the next command and when printed', () => {
   const reply = '{"id":9007199254740993,"other":820982911946154500}';
   assert.equal(
     nextCommand(reply, (_data, value) => value),
@@ -30,7 +30,7 @@ test('a 64-bit ID in a reply keeps its digits in the next command and in a view'
   assert.equal(JSON.stringify(printableValueOf(reply)), reply);
 });
 
-test('a function that calculates with a large integer receives a number', () => {
+test('a step function that does arithmetic on a large integer receives a number instead of a bigint', () => {
   const reply = '{"nanos":1700000000123456789,"unused":1e999}';
   assert.equal(
     nextCommand(reply, (_data, { nanos }) => Math.floor(nanos / 1e9)),
@@ -38,7 +38,7 @@ test('a function that calculates with a large integer receives a number', () => 
   );
 });
 
-test('a settle call with lone surrogates yields well-formed strings and the same reply', () => {
+test('parseSettle replaces a lone surrogate in the reason and escapes it in the reply', () => {
   const call = { step: 'a', outcome: 'done', reason: 'cut \ud83d', reply: '"\ud83d"' };
   const { reason, reply } = parseSettle(JSON.stringify(call));
   assert.deepEqual([reason, reply], ['cut \ufffd', String.raw`"\ud83d"`]);

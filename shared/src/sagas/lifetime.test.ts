@@ -1,4 +1,4 @@
-/** Instances that outlive their definition, and IDs that outlive their instance. */
+/** Tests instances whose definition is no longer deployed, and IDs that are reused after their instance has ended. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { contextFor } from '../core/context.ts';
@@ -42,7 +42,7 @@ function setUp() {
   return { clock, store, publisher, context, deliver, result, start, complete };
 }
 
-test('a reused ID is a conflict for as long as step records exist, even with the same data', async () => {
+test('a start that reuses an old saga ID is a conflict while step records exist, even with the same data', async () => {
   const { clock, start, complete } = setUp();
   await start(1);
   await complete();
@@ -53,7 +53,7 @@ test('a reused ID is a conflict for as long as step records exist, even with the
   assert.equal(await start(2), 'deadLetter SAGA_ID_CONFLICT');
 });
 
-test('an oversized start from another publisher is a dead letter and stores nothing', async () => {
+test('a start message with oversized data is dead-lettered and stores no instance', async () => {
   const { store, result } = setUp();
   const body = JSON.stringify('x'.repeat(500_000));
   assert.equal(
@@ -63,7 +63,7 @@ test('an oversized start from another publisher is a dead letter and stores noth
   assert.deepEqual(store.instances(), []);
 });
 
-test('after a rollback, the sweep parks the instance and its ticks become rare', async () => {
+test("if an instance's version is no longer deployed, the sweep parks it and backs off its ticks", async () => {
   const { clock, store, context, result, start, complete } = setUp();
   await start(1);
   const ticks = memoryPublisher();
@@ -86,7 +86,7 @@ test('after a rollback, the sweep parks the instance and its ticks become rare',
   assert.equal(store.instances()[0]?.state, 'completed');
 });
 
-test('a timer waits for its version with growing pauses, but not once its saga has ended', async () => {
+test('a tick for an unknown version is retried with backoff, and is stale once the saga has ended', async () => {
   const { clock, publisher, deliver, result, start, complete } = setUp();
   await start(1);
   const { attributes, ...timer } = publisher.published[1]!;

@@ -15,7 +15,7 @@ import { orchestrator } from './orchestrator.ts';
 const TOPIC = 'projects/shop/topics/saga';
 const trip = defineSaga('trip', { version: 1 }).pivot('flight', { topic: 'flights', do: () => ({}) });
 
-test('without a delay stage a timer is refused until its time, and sets no other timer', async () => {
+test('without the delay middleware, an early timer is retried with SAGA_TIMER_EARLY until it is due', async () => {
   const clock = virtualClock();
   const [store, publisher] = [memoryInbox({ clock }), memoryPublisher()];
   const handler = inbox(store, { publisher, clock })(

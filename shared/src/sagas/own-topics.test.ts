@@ -25,7 +25,10 @@ const payment = defineSaga('payment', { version: 1, deadline: '1h' }).retriable(
 const steps = { charge: { do: async () => done() } };
 const said = (outcome: Outcome): string => (outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error));
 
-/** An orchestrator in the project `orders` and a participant in `billing`, each with a database and a publisher of its own. */
+/**
+ * Sets up an orchestrator in the project `orders` and a participant in `billing`, each with its own database and
+ * publisher.
+ */
 function twoProjects(replyTo: readonly string[]) {
   const serve = (
     project: string,
@@ -60,14 +63,14 @@ function twoProjects(replyTo: readonly string[]) {
   return { orders, billing };
 }
 
-test('an orchestrator and a participant of two projects: the command names its reply’s topic in the project of the orchestrator', async () => {
+test('a command carries the full reply topic name, so a participant in another project can reply', async () => {
   const { orders, billing } = twoProjects(['projects/orders/topics/saga']);
   assert.equal(said(await orders.deliver(payment.start('i', {}, { topic: 'saga' }))), 'handled');
   const sent = orders.publisher.published;
   const command = sent.find(({ topic }) => topic === CHARGE);
   assert.ok(command !== undefined);
   assert.equal(command.attributes['replyTo'], 'projects/orders/topics/saga');
-  // What it sends to itself goes there as well.
+  // The orchestrator's timers use the full topic name too.
   assert.deepEqual(new Set(sent.map(({ topic }) => topic)), new Set([CHARGE, 'projects/orders/topics/saga']));
   assert.equal(said(await billing.deliver(command)), 'handled');
   const [reply] = billing.publisher.published;
@@ -77,7 +80,7 @@ test('an orchestrator and a participant of two projects: the command names its r
   assert.equal(instance?.state, 'completed');
 });
 
-test('an ID on the list of a participant is a topic of its own project: a topic of that ID in another one gets no reply', async () => {
+test("a short topic ID in a participant's replyTo allows only the topic in the participant's project", async () => {
   const { orders, billing } = twoProjects(['saga']);
   await orders.deliver(payment.start('i', {}, { topic: 'saga' }));
   const command = orders.publisher.published.find(({ topic }) => topic === CHARGE);
@@ -93,7 +96,7 @@ test('an ID on the list of a participant is a topic of its own project: a topic 
   }
 });
 
-test('a topic whose project is not known is refused at the start, and so is what is no topic', () => {
+test('orchestrator and participant reject a malformed topic name, or a short ID without a project', () => {
   const { store, records } = memoryGround();
   const unknown = { project: () => undefined };
   const orchestrate = (topic: string, more: object = {}, own = {}) =>

@@ -28,7 +28,7 @@ function command(change: Partial<Sending> = {}, replyTo = 'saga'): OutgoingMessa
 
 type Said = Readonly<Record<string, string | undefined>>;
 
-/** A participant of one step, its commands and what it says to them. */
+/** Creates a participant with one step. `ask` delivers a command and returns the reply. */
 function serving(step: ParticipantStep<never>) {
   const ground = memoryGround();
   const play = stage(ground, []);
@@ -54,7 +54,7 @@ function serving(step: ParticipantStep<never>) {
 
 const UNDO = { action: 'undo', body: '{}' } as const;
 
-test('what a step answers goes where its command says, with all that names it', async () => {
+test("a participant's reply carries the step's result and the command's saga attributes", async () => {
   const { play } = serving({ do: async () => done({ limit: 9 }) });
   await play.copy(command({ attempt: 3 }));
   const [reply] = play.posted;
@@ -73,7 +73,7 @@ test('what a step answers goes where its command says, with all that names it', 
   assert.equal(Buffer.from(reply?.data ?? '').toString(), '{"limit":9}');
 });
 
-test('a refusal drops the writes of the handler, and is said again', async () => {
+test("a rejection discards the step's writes, and a resent command gets the same rejection", async () => {
   let runs = 0;
   const { ground, ask } = serving({
     async do(_body, { transaction, afterCommit }) {
@@ -88,7 +88,7 @@ test('a refusal drops the writes of the handler, and is said again', async () =>
   assert.deepEqual([runs, await ground.read('account')], [1, 0]);
 });
 
-test('what a step wants after its commit is called once, however often its command comes', async () => {
+test("a step's afterCommit callback runs once even if the command is resent", async () => {
   const called: string[] = [];
   const { ask } = serving({
     async do(_body, { afterCommit, saga }) {
@@ -100,14 +100,14 @@ test('what a step wants after its commit is called once, however often its comma
   assert.deepEqual(called, ['credit']);
 });
 
-test('a refusal of a retriable step is not remembered, and its handler is asked again', async () => {
+test('the rejection of a retriable step is not recorded, so a resent command runs the step again', async () => {
   let runs = 0;
   const { ask } = serving({ do: async () => ((runs += 1) === 1 ? refused('LATER') : done()) });
   assert.deepEqual(await ask(command({ kind: 'retriable' })), { outcome: 'refused', code: 'LATER' });
   assert.deepEqual(await ask(command({ kind: 'retriable', attempt: 2 })), { outcome: 'done' });
 });
 
-test('what was done by the starting transaction is undone once, without a record before', async () => {
+test('a step done by the starting transaction is undone exactly once, although it has no record', async () => {
   let runs = 0;
   const { ask } = serving({
     async undo() {
@@ -121,7 +121,7 @@ test('what was done by the starting transaction is undone once, without a record
   assert.equal(runs, 1);
 });
 
-test('a body is what the saga made, and the step is named for services that are idempotent by key', async () => {
+test("a step receives the command's body and an idempotency key", async () => {
   const seen: unknown[] = [];
   const { ask } = serving({
     async do(body, { saga }) {
@@ -134,21 +134,21 @@ test('a body is what the saga made, and the step is named for services that are 
   assert.deepEqual(seen, [{ amount: 5 }, { saga: 'order', id: 'i', step: 'credit', attempt: 1, key }]);
 });
 
-test('a command that wants its reply elsewhere is a dead letter, before anything runs', async () => {
+test('a command with a reply topic that is not allowed is dead-lettered without running the step', async () => {
   let runs = 0;
   const { ask } = serving({ do: async () => done((runs += 1)) });
   assert.equal(await ask(command({}, 'projects/other/topics/saga')), 'deadLetter SAGA_REPLY_TOPIC_REFUSED');
   assert.equal(runs, 0);
 });
 
-test('a step that it does not have, or an action of it, is a retry: another deployment may have it', async () => {
+test('a command for an unknown step or a missing undo function is retried with SAGA_STEP_UNKNOWN', async () => {
   const { ask } = serving({ do: async () => done() });
   assert.equal(await ask(command({ step: 'other' })), 'retry SAGA_STEP_UNKNOWN');
   await ask(command());
   assert.equal(await ask(command(UNDO)), 'retry SAGA_STEP_UNKNOWN');
 });
 
-test('a handler that throws, or answers nothing, has done nothing', async () => {
+test('a participant sends no reply if the step throws or returns an invalid result', async () => {
   const cases: readonly (readonly [() => Promise<never>, string])[] = [
     [async () => Promise.reject(new Error('down')), 'retry Error'],
     [async () => Promise.reject(new PermanentError('BAD', 'never')), 'deadLetter BAD'],
@@ -161,7 +161,7 @@ test('a handler that throws, or answers nothing, has done nothing', async () => 
   }
 });
 
-test('a message that is no command is a dead letter that names the attribute', async () => {
+test('a command with an invalid attribute or invalid JSON is dead-lettered', async () => {
   const { ask } = serving({ do: async () => done() });
   const message = command();
   for (const [name, value] of [
@@ -179,7 +179,7 @@ test('a message that is no command is a dead letter that names the attribute', a
   assert.equal(await ask({ ...message, data: Buffer.from('{') }), 'deadLetter INVALID_DATA');
 });
 
-/** A service that is idempotent by key, and what is asked of it. */
+/** Creates an `outsideParticipant` with one step. `ask` delivers a command and returns the reply's outcome. */
 function outside(step: OutsideStep) {
   const { records } = memoryGround();
   const handler = compose(outsideParticipant(records, { replyTo: ['saga'], steps: { charge: step } }), []);
@@ -194,7 +194,7 @@ function outside(step: OutsideStep) {
   return { records, ask };
 }
 
-test('S14: that a call is being made is committed before it, and it is repeated by its key', async () => {
+test('S14: a withdrawal repeats an interrupted service call with the same idempotency key', async () => {
   const keys: string[] = [];
   let dies = true;
   const { ask } = outside({
@@ -212,7 +212,7 @@ test('S14: that a call is being made is committed before it, and it is repeated 
   assert.deepEqual(keys, ['order/i/charge', 'order/i/charge']);
 });
 
-test('S14: an undo of a call in doubt asks until the answer is definite, and takes back what stands', async () => {
+test('S14: an undo repeats an interrupted service call until it has a result, and then refunds it', async () => {
   const seen: string[] = [];
   let dies = true;
   const { ask } = outside({
@@ -238,7 +238,7 @@ test('S14: an undo of a call in doubt asks until the answer is definite, and tak
   assert.deepEqual(seen, [call, call, call, 'refund order/i/charge/undo']);
 });
 
-test('S14: a refund whose process died is made again by its own key', async () => {
+test('S14: an interrupted refund is repeated when the undo is redelivered', async () => {
   let refunds = 0;
   const { ask } = outside({
     call: async () => done(),
@@ -256,7 +256,7 @@ test('S14: a refund whose process died is made again by its own key', async () =
   assert.equal(refunds, 2);
 });
 
-test('S14: a call that is withdrawn before it came is never made', async () => {
+test('S14: the service is never called if the withdrawal arrives before the do command', async () => {
   let calls = 0;
   const { ask } = outside({ call: async () => done((calls += 1)) });
   assert.equal(await ask({ action: 'withdraw', body: '' }), 'withdrawn');
@@ -264,7 +264,7 @@ test('S14: a call that is withdrawn before it came is never made', async () => {
   assert.equal(calls, 0);
 });
 
-test('S14: what the service refused, or made void, is withdrawn', async () => {
+test('S14: withdrawing a call that the service rejected or voided replies "withdrawn"', async () => {
   for (const [said, first, then] of [
     [refused('DECLINED'), 'refused', 'withdrawn'],
     [voided(), 'cancelled', 'withdrawn'],
@@ -276,7 +276,7 @@ test('S14: what the service refused, or made void, is withdrawn', async () => {
   }
 });
 
-test('S14: two deliveries of a command at once make one record', async () => {
+test('S14: two concurrent deliveries of a command both reply "done"', async () => {
   const waiting: (() => void)[] = [];
   const { ask } = outside({
     call: () => new Promise((resolve) => void waiting.push(() => resolve(done({ receipt: 1 })))),
@@ -287,7 +287,7 @@ test('S14: two deliveries of a command at once make one record', async () => {
   assert.deepEqual(await Promise.all(asked), ['done', 'done']);
 });
 
-test('S18: of a step that is known to be done a missing record is no tombstone', async () => {
+test('S18: an undo without a step record replies "missing" if the step is known to be done', async () => {
   const { ask } = outside({ call: async () => done(), refund: async () => undone() });
   const undo = { ...UNDO, kind: 'compensable' } as const;
   assert.equal(await ask({ ...undo, isKnown: true }), 'missing');

@@ -13,7 +13,7 @@ const order = defineSaga<Order>('order', { version: 1, deadline: '1h' })
 function orders() {
   const ground = memoryGround();
   const play = stage(ground, [order]);
-  /** A call, with the orchestrator at work on what it asks for. */
+  /** Delivers an operator's call to the orchestrator, and returns the call's result. */
   const during = async <Answer>(asked: Promise<Answer>): Promise<Answer> => {
     await new Promise((resolve) => setImmediate(resolve));
     for (const name of ['cancel', 'retry', 'settle'])
@@ -23,7 +23,7 @@ function orders() {
   return { ground, play, during, sagas: play.sagas };
 }
 
-test('an instance is shown with its steps, its data and what has happened to it', async () => {
+test("inspect returns an instance's state, data, steps and history", async () => {
   const { play, sagas } = orders();
   play.start(order, 'i');
   await play.deliver('start');
@@ -48,7 +48,7 @@ test('an instance is shown with its steps, its data and what has happened to it'
   assert.equal(await sagas.inspect('order', 'other'), undefined);
 });
 
-test('a call that is repeated under its ID is applied once, and has the same answer', async () => {
+test('a retry that is repeated with the same call ID is applied once and returns the same result', async () => {
   const { play, sagas, during } = orders();
   play.start(order, 'i');
   await play.deliver('start');
@@ -61,7 +61,7 @@ test('a call that is repeated under its ID is applied once, and has the same ans
   assert.deepEqual(play.waiting(), ['do credit #1', 'do credit #2']);
 });
 
-test('a call without an answer in its time says under which ID to ask again', async () => {
+test('a call that times out rejects with SAGA_NO_ANSWER and can be repeated with its call ID', async () => {
   const { play, sagas, ground } = orders();
   play.start(order, 'i');
   await play.deliver('start');
@@ -74,7 +74,7 @@ test('a call without an answer in its time says under which ID to ask again', as
   });
 });
 
-test('of an instance that has ended each call tells what is certain', async () => {
+test('cancel, retry and settle on an ended instance return a result without publishing', async () => {
   const { play, sagas, ground } = orders();
   play.start(order, 'i');
   await play.flow();
@@ -86,7 +86,7 @@ test('of an instance that has ended each call tells what is certain', async () =
   assert.deepEqual(play.waiting(), [], 'nothing was published for that');
 });
 
-test('a step is settled where its instance is parked, with the reply that the saga reads', async () => {
+test("settle works only on a parked instance, and stores the operator's reply on the step", async () => {
   const { play, sagas, during } = orders();
   play.refusing.add('ship');
   play.start(order, 'i');
@@ -99,7 +99,7 @@ test('a step is settled where its instance is parked, with the reply that the sa
   assert.deepEqual([view?.state, view?.steps[1]?.reply], ['completed', { by: 'hand' }]);
 });
 
-test('instances are listed by what an operator asks for, page by page', async () => {
+test('list filters instances by state, parking and age, and returns them in pages', async () => {
   const { play, sagas, ground } = orders();
   play.refusing.add('ship');
   for (const id of ['a', 'b', 'c']) play.start(order, id);
@@ -119,7 +119,7 @@ test('instances are listed by what an operator asks for, page by page', async ()
   assert.equal((await idsOf({ parked: true, pageSize: 2, pageToken: nextPageToken })).length, 1);
 });
 
-test('what is asked wrongly names itself and what is accepted', async () => {
+test('the error for an invalid argument names the option and its value', async () => {
   const { sagas } = orders();
   const says = (message: RegExp) => ({ name: 'ConfigError', code: 'INVALID_OPTION', message });
   await assert.rejects(sagas.list({ pageSize: 0 }), says(/^pageSize is 0/));

@@ -15,7 +15,9 @@ const order = defineSaga('order', { version: 1 })
   .compensableGroup({ a: passing, b: passing, c: passing })
   .pivot('charge', { topic: 'steps', do: same });
 
-/** Checks the size as Firestore counts it: strings by their bytes, without escaping. */
+/**
+ * Asserts that the instance fits in a Firestore document. Firestore counts strings by their bytes, without escaping.
+ */
 function assertFits(instance: Instance): void {
   let bytes = 0;
   JSON.stringify(instance, (key, value: unknown) => {
@@ -29,7 +31,7 @@ for (const [name, data] of [
   ['letters', text(499_998)],
   ['quotation marks', '"'.repeat(249_999)],
 ] as const) {
-  test(`the largest data (${name}) is passed to every step and completes`, () => {
+  test(`a saga with data of the maximum size (${name}) passes it to every step and completes`, () => {
     order.start('i', data, { topic: 'saga' });
     const play = driver(order, data);
     const bodies = Array.from({ length: 3 }, () => JSON.stringify(data));
@@ -47,7 +49,7 @@ for (const [name, data] of [
   });
 }
 
-test('a reply that does not fit parks its step, and the saga can still be cancelled', () => {
+test('a reply that exceeds the size limit fails, and the saga can still be cancelled', () => {
   const play = driver(order, text(460_000));
   play.start();
   assert.equal(play.reply('a', 'done', 'do', JSON.stringify(text(430_000))).answer, 'moved');
@@ -58,7 +60,7 @@ test('a reply that does not fit parks its step, and the saga can still be cancel
   assert.equal(play.instance().state, 'compensated');
 });
 
-test('a large reply of the pivot does not keep the saga from completing', () => {
+test("a saga completes even if the pivot's reply is too large to store", () => {
   const play = driver(order, text(460_000));
   play.start();
   for (const step of ['a', 'b', 'c']) play.reply(step, 'done');
@@ -67,7 +69,7 @@ test('a large reply of the pivot does not keep the saga from completing', () => 
   assertFits(play.instance());
 });
 
-test('long reasons of operators never crowd out the next call', () => {
+test('very long settle reasons in the history do not block a later cancel', () => {
   const play = driver(order, text(460_000));
   play.start();
   for (const id of ['1', '2', '3']) {
@@ -113,7 +115,7 @@ for (const [name, command, problem] of [
   });
 }
 
-test('input that could never be stored or read is rejected where it enters', () => {
+test('start, done and parseSettle reject input that is too large or not valid JSON', () => {
   const settle = (more: object) => () =>
     parseSettle(JSON.stringify({ step: 'a', outcome: 'done', reason: 'r', ...more }));
   assert.throws(() => order.start('i', text(500_000), { topic: 'saga' }), { code: 'LIMIT_EXCEEDED' });

@@ -11,7 +11,7 @@ import { sweepSagas } from './sweep.ts';
 
 const MINUTE_MS = 60_000;
 
-/** As many instances as asked for, which were due three minutes ago. */
+/** Creates `count` instances whose timers are three minutes overdue. */
 async function late(count: number) {
   const clock = virtualClock();
   const inbox = memoryInbox({ clock });
@@ -26,7 +26,7 @@ async function late(count: number) {
   return { clock, publisher, sweep, context: contextFor(clock, { consumer: 'order-sagas' }) };
 }
 
-test('every instance whose timer is late gets a tick of its own, of whatever arm', async () => {
+test('the sweep publishes one sweep tick for each instance whose timer is overdue', async () => {
   const { publisher, sweep, context } = await late(250);
   assert.deepEqual(await sweep(context), { due: 250, done: 250, failed: 0, isWhole: true });
   const ids = publisher.published.map(({ attributes }) => attributes['sagaId']);
@@ -37,7 +37,7 @@ test('every instance whose timer is late gets a tick of its own, of whatever arm
   }
 });
 
-test('a store with one shard gets eight ticks at once', async () => {
+test('the sweep publishes eight ticks concurrently even if the store has one shard', async () => {
   const { clock, context } = await late(0);
   const items = Array.from({ length: 80 }, (_, id) => ({
     ref: { consumer: 'c', saga: 's', id: `${id}` },
@@ -50,7 +50,7 @@ test('a store with one shard gets eight ticks at once', async () => {
   assert.deepEqual([done, clock.now() - began], [80, 400]);
 });
 
-test('S7: each sweep sends another message, for the last one may be lost', async () => {
+test('S7: each sweep gives its tick a new dedupId, because the previous tick may be lost', async () => {
   const { publisher, sweep, context } = await late(1);
   await sweep(context);
   await sweep(context);
@@ -58,14 +58,14 @@ test('S7: each sweep sends another message, for the last one may be lost', async
   assert.notEqual(one, other);
 });
 
-test('what could not be published stays due, and holds up no other', async () => {
+test('a failed publish does not stop the sweep, and the next sweep retries the instance', async () => {
   const { publisher, sweep, context } = await late(3);
   publisher.failOn(2, 'refused');
   assert.deepEqual(await sweep(context), { due: 3, done: 2, failed: 1, isWhole: true });
   assert.equal((await sweep(context)).done, 3);
 });
 
-test('a sweep whose time is over says that it has not seen all', async () => {
+test('a sweep returns isWhole: false if its deadline has passed or its signal is aborted', async () => {
   const { clock, sweep, context } = await late(3);
   const over = { ...context, deadline: clock.monotonic() };
   assert.deepEqual(await sweep(over), { due: 0, done: 0, failed: 0, isWhole: false });
@@ -73,7 +73,7 @@ test('a sweep whose time is over says that it has not seen all', async () => {
   assert.equal((await sweep(stopped)).isWhole, false);
 });
 
-test('instances of another consumer are not looked at', async () => {
+test('the sweep ignores the instances of other consumers', async () => {
   const { clock, sweep } = await late(2);
   assert.equal((await sweep(contextFor(clock, { consumer: 'other' }))).due, 0);
 });

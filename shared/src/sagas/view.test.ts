@@ -33,11 +33,11 @@ function assertShown(instance: Instance): void {
   );
 }
 
-test('a compensated saga shows which steps were undone, rejected and not started', () => {
+test('the view of a compensated saga shows which steps were undone, rejected and not started', () => {
   assertShown(declined());
 });
 
-test('the same holds for an instance in which an older release marked every step as undone', () => {
+test('the view shows rejected and unstarted steps even if an older release stored them as undone', () => {
   const undone = (attempt: number) => ({ status: 'undone', attempt }) as const;
   assertShown({ ...declined(), steps: { credit: undone(1), charge: undone(1), ship: undone(0) } });
 });

@@ -1,4 +1,6 @@
-/** Entries that cannot be put back, and those that cannot be read, do not keep the sweep from the rest. */
+/**
+ * Tests that unreadable entries, and entries whose task cannot be created, do not keep the sweep from other entries.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
@@ -66,7 +68,7 @@ function world(stuck: number, good: number) {
   return { clock, ledger, queue, names, calls, planted, round };
 }
 
-test('forty schedules that no queue answers for do not starve two hundred that it takes', async () => {
+test('40 schedules whose task creation times out do not starve 200 other schedules in the sweep', async () => {
   const { planted, round, names, calls } = world(40, 200);
   await planted();
   for (let sweep = 0; sweep < 4; sweep += 1) await round();
@@ -79,7 +81,7 @@ test('forty schedules that no queue answers for do not starve two hundred that i
   );
 });
 
-test('schedules that cannot be read are looked at once in a while, and not by each sweep', async () => {
+test('the sweep postpones unreadable schedules instead of reading them on every run', async () => {
   const { clock, ledger, planted, round } = world(0, 3);
   await planted();
   const unreadable = new Map<string, number>();
@@ -110,14 +112,14 @@ test('schedules that cannot be read are looked at once in a while, and not by ea
   assert.equal(looks, 250);
 });
 
-test('a sweep that leaves entries of its last page says that it has not seen all', async () => {
+test('a sweep that runs out of time on its last page returns isWhole: false', async () => {
   const { planted, round } = world(30, 0);
   await planted();
   const { due, isWhole } = await round();
   assert.deepEqual([due, isWhole], [24, false]);
 });
 
-test('the end of a sweep costs no entry an attempt', async () => {
+test("a task creation that the sweep's deadline would cut off does not count as a failure", async () => {
   const { clock, queue, names, planted, round } = world(0, 80);
   const create = queue.create.bind(queue);
   queue.create = async (task, limits) => {
