@@ -16,7 +16,7 @@ const trip = defineSaga('trip', { version: 1 })
 
 const TICKET_DONE = { step: 'ticket', outcome: 'done' };
 
-/** `refusals`: by the ID of each instance, the step at which it is parked. */
+/** `refusals` maps each instance ID to the step that its participant rejects. */
 async function afterRefusals(
   definition: SagaDefinition & Pick<typeof trip, 'start'>,
   refusals: Record<string, string>,
@@ -38,7 +38,7 @@ async function afterRefusals(
   return { ...world, sagas };
 }
 
-test('parked instances are listed, retried and settled; past its pivot a cancel is too late', async () => {
+test('parked sagas can be listed, retried and settled, but not canceled after their pivot', async () => {
   const { sagas, ask, run } = await afterRefusals(trip, { 'a/1': 'ticket', b: 'ticket' });
   const parked = async () =>
     (await ask<{ instances: { name: string }[] }>('sagas list')).instances.map(({ name }) => name).toSorted();
@@ -66,7 +66,7 @@ test('parked instances are listed, retried and settled; past its pivot a cancel 
   );
 });
 
-test('settle leaves out instances whose step does not wait for that outcome', async () => {
+test('sagas settle excludes instances whose step is not waiting for that outcome', async () => {
   const longer = trip.retriable('mail', { topic: 'mail', do: () => ({}) });
   const { ask, run } = await afterRefusals(longer, { a: 'mail', b: 'ticket', c: 'mail' });
   const all = { saga: 'trip', ...TICKET_DONE };
@@ -75,7 +75,7 @@ test('settle leaves out instances whose step does not wait for that outcome', as
   assert.equal(progressOf(await run('sagas settle', all)), '1 done');
 });
 
-test('settle takes an open step without a problem only where its instance is named', async () => {
+test('sagas settle accepts an open step without a problem only if the instance is named', async () => {
   const both = defineSaga('trip', { version: 1 })
     .pivot('flight', { topic: 'flight', do: () => ({}) })
     .retriableGroup({ ticket: { topic: 'ticket', do: () => ({}) }, mail: { topic: 'mail', do: () => ({}) } });
@@ -89,7 +89,7 @@ test('settle takes an open step without a problem only where its instance is nam
   assert.equal(progressOf(await ask('sagas settle', { instances: 'trip/a', ...TICKET_DONE })), '1 pending');
 });
 
-test('the list shows a step that has not started', async () => {
+test('sagas list shows a step that has not started', async () => {
   const { ask } = await afterRefusals(trip.retriable('letter', { topic: 'letter', do: () => ({}) }), {
     a: 'ticket',
   });
@@ -97,7 +97,7 @@ test('the list shows a step that has not started', async () => {
   assert.deepEqual(instances[0]?.steps, ['flight: done', 'ticket: doing', 'letter: not started']);
 });
 
-test('an editor settles with a reply, which neither the plan nor the audit shows', async () => {
+test("sagas settle stores an editor's reply but hides it from the plan and the audit log", async () => {
   const keeping = defineSaga('trip', { version: 1 })
     .pivot('flight', { topic: 'flight', do: () => ({}) })
     .retriable('ticket', { topic: 'ticket', do: () => ({}), replied: (_, reply) => reply });
@@ -111,19 +111,19 @@ test('an editor settles with a reply, which neither the plan nor the audit shows
   assert.ok(!shown.includes('secret') && !shown.includes(input.reply));
 });
 
-test('a plan reaches each of several instances through the inbox of the orchestrator', async () => {
+test("sagas retry reaches every selected instance through the orchestrator's inbox", async () => {
   const { run } = await afterRefusals(trip, { a: 'ticket', b: 'ticket' });
   assert.equal(progressOf(await run('sagas retry', { saga: 'trip' })), '2 done');
 });
 
-test('a silent orchestrator is called once, and stops the plan after its wait', async () => {
+test('a plan calls an unresponsive orchestrator once and stops after its wait time', async () => {
   const { run, subscribers, published } = await afterRefusals(trip, { a: 'ticket', b: 'ticket' });
   subscribers.delete(topicOf('shop'));
   const plan = await run('sagas retry', { saga: 'trip' });
   assert.deepEqual([plan.state, progressOf(plan), published.length], ['stopped', '1 pending, 1 failed', 1]);
 });
 
-test('an answer that comes late within the wait counts', async () => {
+test('a plan accepts a slow orchestrator response that arrives within its wait time', async () => {
   const { run, subscribers, clock } = await afterRefusals(trip, { a: 'ticket' });
   const [consumer, handler] = subscribers.get(topicOf('shop'))!;
   subscribers.set(topicOf('shop'), [
@@ -139,7 +139,7 @@ const order = defineSaga('order', { version: 1 })
   .retriable('ship', { topic: 'ship', do: () => ({}), replied: () => 'secret' })
   .retriable('mail', { topic: 'mail', do: () => ({}) });
 
-test('each instance is listed under one state, and has a timeline', async () => {
+test('each saga instance is listed under one state and has a timeline', async () => {
   const { desk, ask, sagas } = await afterRefusals(order, { a: 'none', b: 'pay', 'c/1': 'ship' });
   sagas.start(order, 'd');
   await sagas.deliver('start');
@@ -179,7 +179,7 @@ test('each instance is listed under one state, and has a timeline', async () => 
   await assert.rejects(timeline('order'), /SAGA\/ID/);
 });
 
-test('a timeline counts repeated events and reports dropped events', async () => {
+test('a saga timeline groups repeated events and notes that older events were dropped', async () => {
   const { desk, sagas, run } = await afterRefusals(trip, { a: 'ticket' });
   sagas.refusing.add('ticket');
   for (let retries = 0; retries < 50; retries += 1) {
@@ -206,7 +206,7 @@ test("a viewer does not see a saga's data", async () => {
     assert.doesNotMatch(await shownTo(actor), /secret|"reply"/);
 });
 
-test('a subscriber with `later` is offered only if it has run a saga', async () => {
+test('sagas list offers a subscriber with `later` only if it has run a saga', async () => {
   const { desk, ask } = await afterRefusals(trip, { a: 'ticket' });
   const shop = { ...desk.description.functions[0]!, kind: 'subscriber', delays: { topic: 'return' } };
   const mailer = { ...shop, consumer: 'mailer' };

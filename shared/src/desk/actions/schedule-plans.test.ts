@@ -10,7 +10,7 @@ import { progressOf, readItems, readPlan } from '../plans/plan.ts';
 
 const DAY_MS = 86_400_000;
 
-/** With a republisher behind the queue. */
+/** Creates a test Desk whose task queue dispatches to a republisher. */
 function scheduling() {
   const world = deskWorld();
   const { clock, queue, ledger, payloads, deadLetters } = world;
@@ -45,7 +45,7 @@ function scheduling() {
   };
 }
 
-test('3,000 schedules are moved by a day while 100 fire: each is delivered once, at the time that the plan says', async () => {
+test('moving 3,000 schedules while 100 become due delivers each once, at the time the plan reports', async () => {
   const world = scheduling();
   const startMs = world.clock.now() + 600_000;
   const dueOf = (key: number): number => startMs + (key <= 100 ? key * 5 : 3_600_000);
@@ -70,7 +70,7 @@ test('3,000 schedules are moved by a day while 100 fire: each is delivered once,
   assert.equal(progressOf(plan), '2900 done, 100 changed');
 });
 
-test('a move whose reply is lost moves once, and a large message outlives its old expiry', async (t) => {
+test('a move of a large message is applied once after a lost response, and extends its payload', async (t) => {
   const world = scheduling();
   const dueMs = world.clock.now() + DAY_MS;
   const data = 'x'.repeat(200_000);
@@ -87,7 +87,7 @@ test('a move whose reply is lost moves once, and a large message outlives its ol
   assert.deepEqual(world.delivered, [{ data, atMs, after: new Date(atMs).toISOString() }]);
 });
 
-test('delivers now, cancels, and leaves alone what its publisher replaced after the dry run', async () => {
+test('schedules deliver and cancel skip a schedule that was replaced after the dry run', async () => {
   const world = scheduling();
   const dueMs = world.clock.now() + DAY_MS;
   for (const key of ['now', 'never', 'replaced']) await world.schedule(key, dueMs);
@@ -107,7 +107,7 @@ test('delivers now, cancels, and leaves alone what its publisher replaced after 
   );
 });
 
-test('a cancel that was published before a move, and arrives after it, still cancels', async () => {
+test('a cancel that was published before a move but arrives after it still cancels the schedule', async () => {
   const world = scheduling();
   await world.schedule('k', world.clock.now() + DAY_MS);
   const originPublishTime = new Date(world.clock.now()).toISOString();
@@ -118,7 +118,7 @@ test('a cancel that was published before a move, and arrives after it, still can
   assert.deepEqual(world.delivered, []);
 });
 
-test('a second move by a length warns, and shifts what the first has moved only on demand', async () => {
+test('a second relative move warns and skips already moved schedules unless "again" is set', async () => {
   const world = scheduling();
   const dueMs = world.clock.now() + DAY_MS;
   for (const key of ['k1', 'k2', 'k3']) await world.schedule(key, dueMs);
@@ -135,7 +135,7 @@ test('a second move by a length warns, and shifts what the first has moved only 
   );
 });
 
-test('refuses a move without a selection or without one new time', async () => {
+test('schedules move requires a selection and exactly one new time within ten years', async () => {
   const { ask } = deskWorld();
   await assert.rejects(ask('schedules move', { by: '1d' }), /The selection is missing or ambiguous/);
   await assert.rejects(ask('schedules move', { prefix: 'a', by: '1d', earlierBy: '1d' }), /exactly one of/);
@@ -143,7 +143,7 @@ test('refuses a move without a selection or without one new time', async () => {
 });
 
 for (const hasFired of [false, true]) {
-  test(`a cancel${hasFired ? ' that is too late' : ''} leaves a newer schedule in the backlog alone`, async () => {
+  test(`a cancel plan${hasFired ? ' that is too late' : ''} does not affect a newer schedule that is still in the backlog`, async () => {
     const world = scheduling();
     await world.schedule('k', world.clock.now() + (hasFired ? 1_000 : DAY_MS), 'old');
     const draft = await world.ask('schedules cancel', { keys: ['k'] });
@@ -160,7 +160,7 @@ for (const hasFired of [false, true]) {
   });
 }
 
-test('a replay delivers a missed schedule only if it was due before its publisher cancelled or replaced it', async () => {
+test('a replay delivers a missed schedule only if it was due before it was canceled or replaced', async () => {
   const world = scheduling();
   const { clock, desk, published } = world;
   const from = new Date(clock.now()).toISOString();
@@ -180,7 +180,7 @@ test('a replay delivers a missed schedule only if it was due before its publishe
   assert.deepEqual(world.delivered.map(({ data }) => data).toSorted(), ['due', 'replacement']);
 });
 
-test('a relaunch delivers a dead schedule only if it was due before its publisher cancelled or replaced it', async () => {
+test('a relaunch delivers a dead-lettered schedule only if it was due before its cancel or replacement', async () => {
   const world = scheduling();
   const ago = (days: number): string => new Date(world.clock.now() - days * DAY_MS).toISOString();
   for (const [scheduleKey, days] of Object.entries({ cancelled: 1, replaced: 1, due: 3 }))

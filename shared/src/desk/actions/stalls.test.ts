@@ -59,7 +59,7 @@ async function streamWith(handlerOf: (world: ReturnType<typeof setUp>) => Handle
   return { ...world, store, handler, sweepOnce: () => clock.until(streams.sweep(handler)(context())) };
 }
 
-test('a stream whose handler always times out uses no attempt, and is reported with its last error', async () => {
+test('a stream whose handler always times out is reported with its last error and uses no attempt', async () => {
   const world = await streamWith(({ clock }) => async (_message, { signal }) => {
     await sleep(clock, 60 * MINUTE_MS, signal);
     throw new TransientError('SLOW', 'The carrier did not respond.');
@@ -77,7 +77,7 @@ test('a stream whose handler always times out uses no attempt, and is reported w
   assert.match(await world.show('streams show', { key: 'order-17' }), lastError);
 });
 
-test('a stream whose handler asks for a long pause is reported, until it continues', async () => {
+test('a stream whose handler requests a long retry delay is reported until it continues', async () => {
   let outcome = retry(new Error('The quota is used up.'), '1h');
   const world = await streamWith(() => async () => outcome);
   assert.equal(world.stalls().length, 1);
@@ -88,7 +88,7 @@ test('a stream whose handler asks for a long pause is reported, until it continu
   assert.doesNotMatch(await world.overview(), /not moving/);
 });
 
-test('a stream that sweeps cannot continue is reported, and the log gets only the hash of its key', async () => {
+test('a stream that the sweep cannot read is logged as stalled, with only the hash of its key', async () => {
   const { clock, store, handler, context, lines, stalls } = await streamWith(
     () => async () => retry(new Error('no')),
   );
@@ -104,7 +104,7 @@ test('a stream that sweeps cannot continue is reported, and the log gets only th
   assert.doesNotMatch(JSON.stringify(lines), /order-17/);
 });
 
-test('an unordered outbox row is reported while no relay runs, and while it keeps failing', async () => {
+test('an unordered outbox row is reported as stalled if no relay runs or its publish keeps failing', async () => {
   const { clock, desk, outbox: store, log, lines, context, overview, show } = setUp();
   const functions = desk.description.functions.map((each) => ({ ...each, hasOutbox: true }));
   const parts = { description: { ...desk.description, functions } };
@@ -128,7 +128,7 @@ test('an unordered outbox row is reported while no relay runs, and while it keep
   assert.match(await show('outbox status', {}, listing), /Rows being retried/);
 });
 
-test('a schedule whose task cannot be created is reported', async () => {
+test('a schedule whose task cannot be created is reported as stalled', async () => {
   const { clock, ledger, queue, context, stalls, overview } = setUp();
   const ref = { consumer: 'shop', source: context().source, key: 'reminder' };
   const entry = anEntry({ ref, state: 'unscheduled', atMs: clock.now(), dueTimeMs: clock.now() });
@@ -140,7 +140,7 @@ test('a schedule whose task cannot be created is reported', async () => {
   assert.match(await overview(), /shop: 1 scheduled message is overdue/);
 });
 
-test('a saga whose orchestrator receives no timer is reported', async () => {
+test('a saga whose orchestrator receives no timer message is reported as stalled', async () => {
   const { clock, desk, context, stalls, overview } = setUp();
   const inbox = memoryInbox({ clock });
   const store = memorySagas(inbox, { clock });
@@ -188,7 +188,7 @@ test('a job is reported after five failures that use no attempt, and not after f
     const queue = jobs(store);
     await clock.until(queue.submit([{ role: 'printer', kind: 'print', payload: 17 }]));
     let runs = 0;
-    // The last failure asks for a long delay, so the count stands still while the worker checks it.
+    // The last failure requests a long delay, so the failure count does not change while the worker checks it.
     const print = async () => retry(storeUnavailable('no'), (runs += 1) < failures ? '1s' : '1h');
     const running = worker(
       store,

@@ -9,7 +9,7 @@ import type { Publisher } from '../../publish/publisher.ts';
 import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 
-test('of many blocked streams one is tried while the cause remains, and all once it is removed', async () => {
+test('streams resume stops after one failing canary, and resumes all streams once the cause is fixed', async () => {
   const world = deskWorld();
   world.state.refuse = ({ data }) => (String(data) === '0' ? 'OTHER' : 'BUG');
   for (let key = 0; key <= 250; key += 1)
@@ -21,7 +21,7 @@ test('of many blocked streams one is tried while the cause remains, and all once
   assert.equal(new Set(world.effects).size, 250);
 });
 
-test('skips the gap that the dry run showed, and no other', async () => {
+test('streams skip skips only the gap that the dry run showed', async () => {
   const world = deskWorld();
   const publish = async (sequenceKey: string, sequence: string) => {
     await world.publish('shop', sequenceKey + sequence, { sequenceKey, sequence });
@@ -35,7 +35,7 @@ test('skips the gap that the dry run showed, and no other', async () => {
   assert.deepEqual(world.effects, ['b1', 'b2', 'a2']);
 });
 
-test('a number between skipped ranges that were joined is not called undelivered', async () => {
+test('Look up reports "unknown" for a number between two merged skipped ranges', async () => {
   const world = deskWorld();
   for (let number = 2; number <= 202; number += 2) {
     await world.publish('shop', 'a', { sequenceKey: 'k', sequence: `${number}` });
@@ -47,7 +47,7 @@ test('a number between skipped ranges that were joined is not called undelivered
     });
 });
 
-test('a stream of a former subscription is listed apart from those that a plan reaches', async () => {
+test('streams list shows streams of a former subscription separately', async () => {
   const world = deskWorld();
   await world.publish('former', 'a', { sequenceKey: 'k', sequence: '2' });
   const [, shop] = world.subscribers.get(topicOf('shop'))!;
@@ -56,7 +56,10 @@ test('a stream of a former subscription is listed apart from those that a plan r
   assert.deepEqual([streams?.length, ofOtherSources?.length], [0, 1]);
 });
 
-/** Of `count` rows only the last has arrived. Pub/Sub refuses number `skipped` for good, and an operator has skipped it. */
+/**
+ * Writes `count` outbox rows, of which only the last reaches the consumer. Pub/Sub permanently rejects number
+ * `skipped`, and an operator has skipped it.
+ */
 async function afterLoss(count: number, skipped?: number) {
   const world = deskWorld();
   const { clock, desk, outbox: store } = world;
@@ -88,33 +91,33 @@ async function afterLoss(count: number, skipped?: number) {
   return { ...world, failingOnce };
 }
 
-test('repairs a gap that is longer than one call of the outbox publishes', async () => {
+test('streams repair fills a gap that is longer than one outbox call can publish', async () => {
   const { run, effects, published } = await afterLoss(1_003);
   assert.equal(progressOf(await run('streams repair', { keys: 'k' })), '1 done');
   assert.deepEqual([effects.length, published.length], [1_003, 1_003]);
 });
 
-test('a repair goes on with the remainder after a publish has failed', async () => {
+test('streams repair continues with the remaining numbers after a failed publish', async () => {
   const { run, effects, failingOnce } = await afterLoss(6);
   failingOnce.add(3);
   assert.equal(progressOf(await run('streams repair', { keys: 'k' })), '1 done');
   assert.equal(effects.join(''), '123456');
 });
 
-test('a repair fails with the first number that the outbox does not publish', async () => {
+test('streams repair fails at the first number that the outbox does not publish', async () => {
   const { run } = await afterLoss(4, 2);
   assert.partialDeepStrictEqual((await run('streams repair', { keys: 'k' })).items, [
     { status: 'failed', note: 'the outbox did not publish number 2' },
   ]);
 });
 
-test('the dry run of a repair names a row that an operator has skipped', async () => {
+test('the dry run of streams repair lists an outbox row that an operator has skipped', async () => {
   const { ask } = await afterLoss(30, 28);
   const [item] = (await ask('streams repair', { keys: 'k' })).items;
   assert.match(`${item?.class} ${item?.note}`, /^skipped-in-outbox .*skipped: 28$/);
 });
 
-test('a number that was skipped in the outbox can be filled in, and no other that it has', async () => {
+test('streams fill accepts a number that was skipped in the outbox but rejects one the outbox has', async () => {
   const { run, effects } = await afterLoss(4, 2);
   const fill = (number: number) => run('streams fill', { key: 'k', number, data: btoa('x') });
   await assert.rejects(fill(1), /the outbox has the original message 1/);
@@ -123,7 +126,7 @@ test('a number that was skipped in the outbox can be filled in, and no other tha
   assert.equal(effects.join(''), '1x34');
 });
 
-/** Number 1 is lost, Pub/Sub refuses number 2 with `error`, and number 3 was taken without a row. */
+/** Number 1 is lost, Pub/Sub rejects number 2 with `error`, and number 3 is published without an outbox row. */
 async function beforeUnsentRow(error: Error) {
   const world = deskWorld();
   const { clock, desk, outbox: store } = world;
@@ -147,14 +150,14 @@ async function beforeUnsentRow(error: Error) {
   return { ...world, mend: () => Object.assign(desk, { publisher }) };
 }
 
-test('a repair fails at a row that blocks the outbox, which no repeat would publish', async () => {
+test('streams repair fails without retrying if a row blocks the outbox', async () => {
   const { run, effects } = await beforeUnsentRow(new PermanentError('SCHEMA', 'refused'));
   const { state, note, items } = await run('streams repair', { keys: 'k' });
   assert.deepEqual([state, effects], ['stopped', ['1']], note);
   assert.match(`${items[0]?.status} ${items[0]?.note}`, /^failed the outbox is blocked at number 2: SCHEMA/);
 });
 
-test('a repair waits for a row that the outbox tries again', async () => {
+test('streams repair waits for a row that the outbox is still retrying', async () => {
   const { run, finish, mend, effects } = await beforeUnsentRow(new TransientError('PUBLISH_TIMEOUT', 'down'));
   const { id, state, note } = await run('streams repair', { keys: 'k' });
   assert.match(`${state} ${note}`, /^running retrying after an error: OUTBOX_PENDING/);

@@ -19,36 +19,36 @@ const parse = (...entries: object[]): Description =>
   );
 const one = (entry: object): DescribedFunction => parse(entry).functions[0] ?? assert.fail();
 
-test('gives topics and subscriptions their full names', () => {
+test('parseDescription expands topic and subscription IDs to full names', () => {
   const { source, returnTopic } = one({ returnTopic: 'orders-return' });
   assert.equal(source, 'projects/shop/subscriptions/orders-sub');
   assert.equal(returnTopic, 'projects/shop/topics/orders-return');
 });
 
-test('says which stages a function has, and where its delayed messages go', () => {
+test("parseDescription derives a function's features and the topic of its delayed messages", () => {
   assert.deepEqual([one({}).claims, one({}).streams], [{ store: 'firestore' }, undefined]);
   assert.equal(one({ kind: 'delay' }).delays?.topic, 'projects/shop/topics/orders-out');
   assert.equal(one({ kind: 'pipeline' }).delays?.topic, 'projects/shop/topics/orders');
 });
 
-test('takes null for a field that is absent', () => {
+test('parseDescription treats a null field as absent', () => {
   assert.equal(one({ sweep: null }).sweep, undefined);
 });
 
-test('reads comments and a byte order mark, and rejects a duplicate key with its line', () => {
+test('parseDescription accepts comments and a byte order mark but rejects a duplicate key', () => {
   const text = '\uFEFF// production\r\n{"version":1,"project":"shop","functions":[],\r\n';
   assert.equal(parseDescription(`${text}}`).project, 'shop');
   assert.throws(() => parseDescription(`${text}"project":"test"}`), /line 3: duplicate key "project"/);
 });
 
-test('refuses a wrong file and names the field', () => {
+test('parseDescription rejects an invalid file and names the invalid field', () => {
   assert.throws(() => parseDescription('{'), /description is not valid JSON/);
   assert.throws(() => parse({ returnTopic: 1 }), /functions\[0\]\.returnTopic is 1/);
   assert.throws(() => parse({ environment: {} }), /functions\[0\]: SOURCE_SUBSCRIPTION is not set/);
   assert.throws(() => parse({}, {}), /a different name for each function/);
 });
 
-test('ignores unknown keys at every level, because a newer deployment may have written them', () => {
+test('parseDescription ignores unknown keys at every level, for forward compatibility', () => {
   const added = { added: { since: 'a later version' } };
   assert.equal(one({ ...added, sweep: { every: '1m', ...added } }).sweep?.every, '1m');
   const names = { topic: 'orders', subscription: 'billing', deadLetterTopic: 'dead', returnTopic: 'back' };
@@ -59,7 +59,7 @@ test('ignores unknown keys at every level, because a newer deployment may have w
   assert.equal(parseDescription(JSON.stringify(file)).functions[0]?.environment['EXPIRE_AFTER'], '5m');
 });
 
-test('an orchestrator of a program has one store, and a topic with its full name', () => {
+test('an orchestrator entry must name exactly one store, and its topic is expanded to a full name', () => {
   const own = (place: object) => {
     const orchestrators = [{ consumer: 'trips', topic: 'saga', ...place }];
     return parseDescription(JSON.stringify({ version: 1, project: 'shop', functions: [], orchestrators }));
@@ -69,7 +69,7 @@ test('an orchestrator of a program has one store, and a topic with its full name
   assert.throws(() => own({ schema: 'a', collection: 'b' }), /is in 2 stores/);
 });
 
-test('refuses a secret without repeating it', () => {
+test('parseDescription rejects a secret variable without printing its value', () => {
   assert.throws(
     () => parse({ environment: { ...environment, REDIS_URL: 'redis://:hidden@host' } }),
     ({ message }: Error) => message.includes('REDIS_URL') && !message.includes('hidden'),

@@ -19,7 +19,7 @@ type Groups = { groups: { group: string; count: number; error: string }[]; nextP
 const latestContent = async ({ ask, list }: DeskWorld) =>
   (await ask<{ content: Content }>('dead-letters show', { id: (await list())[0]!.id })).content;
 
-test('4,000 dead letters of three causes are three groups, at one write each and no read', async (t) => {
+test('4,000 dead letters with three causes form three groups and cost one write each and no read', async (t) => {
   const { desk, ask, contextOf } = deskWorld();
   const written: Write[] = [];
   const get = t.mock.fn(desk.records.get);
@@ -48,7 +48,7 @@ test('4,000 dead letters of three causes are three groups, at one write each and
   );
 });
 
-test('a dead letter is one write and one record to delete, at the price that the docs state', async (t) => {
+test('storing a dead letter costs one write and one delete, at the price in docs/costs.md', async (t) => {
   const world = deskWorld();
   const { mock } = t.mock.method(world.desk.records, 'commit');
   const writes = () =>
@@ -65,7 +65,7 @@ test('a dead letter is one write and one record to delete, at the price that the
   assert.ok(docs.includes(`$${((write + remove) * 1e6).toFixed(2)} per million in us-west1`));
 });
 
-test('pages through the groups of all consumers, or of one, and shows each once', async () => {
+test('paging through dead-letters groups returns each group once, with or without a consumer filter', async () => {
   const world = deskWorld();
   for (let index = 0; index < 180; index += 1)
     await world.publish('dead', 'a', {
@@ -87,7 +87,7 @@ test('pages through the groups of all consumers, or of one, and shows each once'
   }
 });
 
-test('a full page of groups waits for at most ten round trips to the store', async () => {
+test('a full page of groups needs at most ten sequential round trips to the store', async () => {
   const world = deskWorld();
   const { desk, clock, ask } = world;
   for (let index = 0; index < 25; index += 1)
@@ -100,7 +100,7 @@ test('a full page of groups waits for at most ten round trips to the store', asy
   assert.ok(clock.now() - beganMs <= 10, `${clock.now() - beganMs} round trips`);
 });
 
-test('a page of groups costs at most 300 reads, however many and large they are', async (t) => {
+test('a page of groups costs at most 300 reads, regardless of the number and size of the groups', async (t) => {
   const { desk, ask, contextOf } = deskWorld();
   for (let index = 0; index < 600; index += 1)
     await keepDeadLetters(desk)(
@@ -116,7 +116,7 @@ test('a page of groups costs at most 300 reads, however many and large they are'
   assert.ok(mostReads <= 300, `${mostReads} reads`);
 });
 
-test('a redelivery is no attempt, and messages that share a dedupId are not merged', async () => {
+test('a redelivery does not count as an attempt, and different messages with one dedupId stay separate', async () => {
   const { desk, list, contextOf } = deskWorld();
   for (const [id, event] of [
     ['1', 'paid'],
@@ -130,7 +130,7 @@ test('a redelivery is no attempt, and messages that share a dedupId are not merg
   );
 });
 
-test('places a dead letter of Pub/Sub by its subscription, and names it', async () => {
+test("a dead letter from Pub/Sub's own policy gets its subscription's consumer and a dedupId", async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { CloudPubSubDeadLetterSourceSubscription: 'plain' });
   const { consumer, reason } = (await world.list())[0]!;
@@ -138,14 +138,14 @@ test('places a dead letter of Pub/Sub by its subscription, and names it', async 
   assert.deepEqual(Object.keys((await latestContent(world)).attributes), ['dedupId', 'originPublishTime']);
 });
 
-test('does not believe a dead letter that names a function of another dead-letter topic', async () => {
+test('deadLetterConsumer is ignored if that function uses a different dead-letter topic', async () => {
   const world = deskWorld();
   Object.assign(world.desk.description.functions[1]!, { deadLetterTopic: 'projects/p/topics/other' });
   await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
   assert.equal((await world.list())[0]!.consumer, 'shop');
 });
 
-test('opens gzip and message-v1, shows broken UTF-8 in hexadecimal, and keeps what only claims a format', async () => {
+test('the preview decodes gzip and message-v1, and falls back to hex or raw data if they are invalid', async () => {
   const world = deskWorld();
   const whole = { deadLetterEncoding: 'message-v1' };
   for (const [data, attributes, form, preview] of [
@@ -165,7 +165,7 @@ test('opens gzip and message-v1, shows broken UTF-8 in hexadecimal, and keeps wh
   }
 });
 
-test('keeps a large message while it is open or restored, and nothing of it 90 days after a discard', async () => {
+test('a large dead letter is kept while open, and all its parts expire 90 days after a discard', async () => {
   const world = deskWorld();
   const data = randomBytes(1_500_000);
   await world.publish('dead', data);
@@ -184,7 +184,7 @@ test('keeps a large message while it is open or restored, and nothing of it 90 d
   assert.deepEqual(left, [undefined, undefined, undefined]);
 });
 
-test('a viewer and a desk that hides data get no content from any answer', async () => {
+test('no action shows message content to a viewer or to an actor with hidesData', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   for (const attributes of [{}, { sequenceKey: 'k', sequence: '1' }, { scheduleKey: 'k', delay: '9000' }])

@@ -1,4 +1,4 @@
-/** Relaunches to a consumer that has selectors or expiry. */
+/** Tests relaunches to a consumer that uses selectors, expiry or debounce. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type DeskWorld, deskWorld, topicOf } from '../../fixtures/desk-world.ts';
@@ -15,7 +15,7 @@ const GIVEN_UP = { CloudPubSubDeadLetterSourceSubscription: 'shop' };
 const relaunch = async ({ run }: DeskWorld, input = {}) =>
   (await run('dead-letters relaunch', { ...ALL, ...input })).items.map((item) => item.class);
 
-test('a relaunch of an expired message runs, and keeps its first publish time', async () => {
+test('a relaunched expired message runs and keeps its originPublishTime', async () => {
   const world = deskWorld({ expire: expire({ after: '10m' }) });
   await world.publish('shop', 'late', OLD);
   assert.deepEqual([(await world.list())[0]?.reason, world.effects], ['EXPIRED', []]);
@@ -24,7 +24,7 @@ test('a relaunch of an expired message runs, and keeps its first publish time', 
   assert.equal(world.returned()[0]?.attributes['originPublishTime'], OLD.originPublishTime);
 });
 
-test('a dead letter with another reason does not expire when it is relaunched a day later', async () => {
+test('a message that failed for a reason other than expiry does not expire when relaunched a day later', async () => {
   const policy = { after: '10m', onExpired: 'ack' } as const;
   const world = deskWorld({ expire: expire(policy) }, policyVariables({ expire: policy }));
   world.state.refuse = () => 'BROKEN';
@@ -35,7 +35,7 @@ test('a dead letter with another reason does not expire when it is relaunched a 
   assert.deepEqual(world.effects, ['mended']);
 });
 
-test('an expired message of a stream is late, and runs without its number', async () => {
+test('an expired message of a stream is predicted as late, and runs if relaunched unordered', async () => {
   const world = deskWorld({ expire: expire({ after: '10m' }) });
   await world.publish('shop', 'first', { ...OLD, sequenceKey: 'k', sequence: '1' });
   assert.equal((await world.ask('dead-letters relaunch', ALL)).items[0]?.class, 'late');
@@ -56,7 +56,7 @@ test('a dead letter with a selected composite ID runs once after its relaunch', 
 });
 
 for (const isDescribed of [true, false]) {
-  test(`a message that failed at its ${isDescribed ? 'described' : 'undescribed'} delay selector is not relaunched early`, async () => {
+  test(`a message that failed at its ${isDescribed ? 'described' : 'undescribed'} delay selector keeps its delay when relaunched`, async () => {
     const selectors = { deliverAt: 'attribute:at' };
     const world = deskWorld(
       { select: select(selectors) },
@@ -71,7 +71,7 @@ for (const isDescribed of [true, false]) {
   });
 }
 
-test('a replay applies the selectors, so it skips what has run and delivers nothing early', async () => {
+test('a replay applies the selectors, so it skips handled messages and delivers nothing early', async () => {
   const selectors = { dedupId: 'body:/id', delay: 'body:/wait' };
   const world = deskWorld({ select: select(selectors) }, policyVariables({ select: selectors }));
   const bodies = ['{"id":1,"wait":0}', '{"id":2,"wait":"3d"}', 'not JSON'];
@@ -91,7 +91,7 @@ test('a replay applies the selectors, so it skips what has run and delivers noth
   assert.deepEqual([world.effects, world.queue.created.length], [[bodies[0]], 1]);
 });
 
-test('a late message runs without the number that a selector would give it', async () => {
+test('an unordered relaunch runs a late message whose sequence number comes from a selector', async () => {
   const selectors = { sequence: 'body:/n', sequenceKey: 'body:/id' };
   const stages = { select: select(selectors), expire: expire({ after: '10m' }) };
   const world = deskWorld(stages, policyVariables({ select: selectors }));
@@ -101,7 +101,7 @@ test('a late message runs without the number that a selector would give it', asy
   assert.deepEqual(world.effects, [body]);
 });
 
-test('the dry run knows which messages debounce rejects', async () => {
+test('the dry run predicts that debounce rejects a message without a key', async () => {
   const world = deskWorld({}, policyVariables({ debounce: BURSTS }));
   world.state.refuse = () => 'BROKEN';
   await world.publish('shop', 'no key');
@@ -110,7 +110,7 @@ test('the dry run knows which messages debounce rejects', async () => {
   assert.deepEqual(items.map((item) => item.class).toSorted(), ['fails-again', 'runs']);
 });
 
-test('the dry run knows that a late copy of a replaced message will not run', async () => {
+test('the dry run predicts "replaced" for a late copy of a message that debounce has superseded', async () => {
   const world = deskWorld({}, policyVariables({ debounce: BURSTS }));
   const { clock, ledger, queue } = world;
   const stage = debounce(queue, { ...BURSTS, topic: topicOf('shop-return'), ledger, clock });
@@ -120,7 +120,7 @@ test('the dry run knows that a late copy of a replaced message will not run', as
   assert.equal((await world.ask('dead-letters relaunch', ALL)).items[0]?.class, 'replaced');
 });
 
-test("every retry of Pub/Sub's own dead letter has the same first ID for debounce", async () => {
+test("with debounce, every retry of a dead letter from Pub/Sub's policy has the same originMessageId", async () => {
   const world = deskWorld({}, policyVariables({ debounce: BURSTS }));
   world.state.refuse = () => 'BROKEN';
   await world.publish('dead', 'final', { ...GIVEN_UP, key: 'k', dedupId: 'final' });
@@ -132,7 +132,7 @@ test("every retry of Pub/Sub's own dead letter has the same first ID for debounc
   );
 });
 
-test('a message that failed before it was due keeps its due time for debounce', async () => {
+test('a message that failed before it was due is relaunched with its due time as debounceTime', async () => {
   const world = deskWorld({}, policyVariables({ expire: { after: '10m' } }));
   const deliverAt = '2030-01-01T00:01:00.000Z';
   await world.publish('dead', 'reminder', { ...GIVEN_UP, deliverAt });

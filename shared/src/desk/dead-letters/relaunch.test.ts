@@ -1,4 +1,4 @@
-/** Each class of the dry run, beside what the library's own stages then do with the message. */
+/** Compares each prediction of the dry run with the result of sending the message through the real middleware. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MESSAGE_CODES } from '../../core/codes.ts';
@@ -70,7 +70,7 @@ const CASES: readonly (readonly [string, string, Fate, ...Publish[]])[] = [
 ];
 
 for (const [what, expected, fate, ...publishes] of CASES) {
-  test(`${what}: the class is ${expected}, and what follows a publish is "${fate}"`, async () => {
+  test(`for ${what}, the dry run predicts "${expected}" and the result of a real retry is "${fate}"`, async () => {
     const world = deskWorld();
     for (const [topic, data, attributes] of publishes) await world.publish(topic, data, attributes);
     await world.clock.advance(5_000);
@@ -90,7 +90,7 @@ for (const [what, expected, fate, ...publishes] of CASES) {
   });
 }
 
-test('every reason has a class where the stores know nothing, and only "runs" is published', async () => {
+test('without stored records, the dead-letter reason decides the prediction and only "runs" is sent', async () => {
   const world = deskWorld();
   for (const reason of Object.keys(MESSAGE_CODES))
     await world.publish('dead', reason, { deadLetterReason: reason });
@@ -110,7 +110,7 @@ test('every reason has a class where the stores know nothing, and only "runs" is
   assert.equal(progressOf(await world.run('dead-letters relaunch', { ...ALL, force: true })), '9 done');
 });
 
-test('an old dead letter never replaces a newer schedule: not by force, not after the dry run, not from Pub/Sub', async () => {
+test('relaunching an old dead letter never replaces a newer schedule, even with force', async () => {
   const world = deskWorld();
   await world.publish('dead', 'ours', OLD);
   const draft = await world.ask('dead-letters relaunch', ALL);
@@ -128,7 +128,7 @@ test('an old dead letter never replaces a newer schedule: not by force, not afte
   );
 });
 
-test('poison that was skipped is late, and runs without its number where the operator says so', async () => {
+test('a skipped poison message is predicted as late, and runs if relaunched unordered', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   await world.publish('shop', 'poison', numbered(1));
@@ -144,7 +144,7 @@ for (const [delay, sent] of [
   ['restart', ['3600', undefined]],
   ['drop', [undefined, undefined]],
 ] as const) {
-  test(`sends a delay as "${delay}" says, and does not wait for the due time`, async () => {
+  test(`a relaunch with delay "${delay}" sets the matching attributes and does not wait for the due time`, async () => {
     const world = deskWorld();
     await world.publish('dead', 'a', { delay: '3600' });
     const plan = await world.run('dead-letters relaunch', { ...ALL, delay });
@@ -154,7 +154,7 @@ for (const [delay, sent] of [
   });
 }
 
-test('an edit must fit the wire contract, keeps the original, and is what a relaunch sends', async () => {
+test('dead-letters edit validates the edit and records the old value, and a relaunch sends the result', async () => {
   const world = deskWorld();
   await world.publish('shop', 'a', { delay: 'soon' });
   assert.equal(
@@ -172,7 +172,7 @@ test('an edit must fit the wire contract, keeps the original, and is what a rela
   assert.deepEqual(world.effects, ['a']);
 });
 
-test('an edited message that dies again stops the canary, and is open once', async () => {
+test('an edited message that fails again stops the plan and leaves only one open dead letter', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   await world.publish('shop', 'a');
@@ -186,7 +186,7 @@ test('an edited message that dies again stops the canary, and is open once', asy
   );
 });
 
-test('does not say "runs" where a claim or a cancel may have expired', async () => {
+test('the dry run predicts "beyond-records" if a claim or a cancellation may have expired', async () => {
   const world = deskWorld();
   for (const attributes of [{}, OLD]) await world.publish('dead', 'a', attributes);
   await world.clock.advance(33 * 86_400_000);
@@ -194,7 +194,7 @@ test('does not say "runs" where a claim or a cancel may have expired', async () 
   assert.partialDeepStrictEqual(classes, [{ name: 'beyond-records', count: 2, isIncluded: false }]);
 });
 
-test('a relaunch of which nothing is known keeps its dead letter until it is discarded', async () => {
+test('a dead letter whose relaunch is unconfirmed does not expire and can still be discarded', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
   assert.equal(progressOf(await world.run('dead-letters relaunch', ALL)), '1 sent (unconfirmed)');
@@ -205,7 +205,7 @@ test('a relaunch of which nothing is known keeps its dead letter until it is dis
   );
 });
 
-test('a consumer that is not described needs a topic, which must be of the project', async () => {
+test('a relaunch to a consumer that is not in the description needs an editor and a project topic', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { deadLetterConsumer: 'republisher' });
   assert.equal(await classOf(world), 'no-topic');
@@ -223,7 +223,7 @@ test('a consumer that is not described needs a topic, which must be of the proje
   assert.equal(world.published.at(-1)!.topic, topicOf('out'));
 });
 
-test('a number that may have run goes without its sequence only with force', async () => {
+test('an unordered relaunch of a message that may already have run requires force', async () => {
   const world = deskWorld();
   Object.assign(world.desk.description.functions[0]!, { claims: undefined });
   await world.publish('dead', 'a', numbered(1));
@@ -232,7 +232,7 @@ test('a number that may have run goes without its sequence only with force', asy
   assert.equal(await classOf(world, { unordered: true, force: true }), 'unordered');
 });
 
-test('the audit does not show a viewer the attribute of an edit that was refused', async () => {
+test('the audit log hides the attribute of a rejected edit from a viewer', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a');
   await assert.rejects(world.ask('dead-letters edit', { ...ALL, set: 'email:secret' }));
@@ -241,7 +241,7 @@ test('the audit does not show a viewer the attribute of an edit that was refused
   assert.doesNotMatch(audit, /secret/);
 });
 
-test('a cancel of the same millisecond as its schedule stays open, and force sends it', async () => {
+test('a cancel from the same millisecond as its schedule is relaunched only with force', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', OLD);
   await world.publish('dead', '', {
@@ -255,7 +255,7 @@ test('a cancel of the same millisecond as its schedule stays open, and force sen
   assert.partialDeepStrictEqual(await world.ask('schedules show', { key: 'k' }), { state: 'cancelled' });
 });
 
-test('force lets a message win a tie only where the dry run has shown the tie', async () => {
+test('force sends a tied message only if the dry run already showed the tie', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', OLD);
   const draft = await world.ask('dead-letters relaunch', { ...ALL, force: true });
@@ -264,14 +264,14 @@ test('force lets a message win a tie only where the dry run has shown the tie', 
   assert.deepEqual(world.returned(), []);
 });
 
-test('the reason of a dead letter does not hide its tie from a dry run with force', async () => {
+test('a dry run with force shows a tie regardless of the dead-letter reason', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { ...OLD, deadLetterReason: 'TASK_TOO_LARGE' });
   await world.publish('shop', 'b', { ...OLD, ...NEW });
   assert.equal(await classOf(world, { force: true }), 'tied');
 });
 
-test('new dedupIds go only to conflicts, and copies of one message get the same', async () => {
+test('newDedupIds changes only conflicting messages, and gives copies of a message the same new ID', async () => {
   const world = deskWorld();
   await world.publish('shop', 'done', { dedupId: 'd' });
   await world.publish('dead', 'done', { dedupId: 'd' });
@@ -285,7 +285,7 @@ test('new dedupIds go only to conflicts, and copies of one message get the same'
   assert.deepEqual(world.effects.toSorted(), ['copy', 'done', 'other']);
 });
 
-test('an empty draft offers new dedupIds wherever a conflict stands among its items', async () => {
+test('an empty draft suggests new dedupIds if any of its items has a conflict', async () => {
   const world = deskWorld();
   await world.publish('shop', 'first', { delay: 'soon' });
   for (const data of ['a', 'b']) await world.publish('shop', data, { dedupId: 'd' });

@@ -6,6 +6,6 @@ import { judgeError } from './doctor.ts';
 const statusAfter = (code: string): string =>
   judgeError(translate('a read', Object.assign(new Error('refused'), { code }))).status;
 
-test('a check is skipped where Postgres refuses a table, and fails where it refuses the login', () => {
+test('a check is skipped if Postgres denies access to a table, but fails if it rejects the login', () => {
   assert.deepEqual(['42501', '28P01', '28000'].map(statusAfter), ['skipped', 'fail', 'fail']);
 });
