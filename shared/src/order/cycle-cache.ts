@@ -1,0 +1,192 @@
+/**
+ * The knowledge that a stream's worker keeps between cycles: the cached document, the contention level, and the commits
+ * with unknown outcomes. It makes no store requests.
+ *
+ * The cache belongs to one version of the stream's document, and a commit that is conditional on that version needs no
+ * read first. The cache has four states:
+ *
+ * - `empty`: the initial state. Also follows `clear`, or held messages that contradict the document.
+ * - `current`: follows a read or an applied commit. Plans use only this state.
+ * - `stale`: the document may have changed, because a commit was sent, the cache is old, or other processes share the
+ *   stream. If the next read shows the same version, the cached held messages are kept.
+ * - `rejected`: a commit was rejected. If the next read shows the same version, one of the messages to hold already
+ *   exists, so they are looked up.
+ *
+ * Contention has three levels:
+ *
+ * - `none`: no other process is known to commit.
+ * - `suspected`: one commit was rejected, perhaps only because the cache was stale. Each cycle without a batch to settle
+ *   reads first.
+ * - `confirmed`: a second commit was rejected. Cycles now run in transactions, which the store queues.
+ *
+ * A read that shows this process's own last commit resets the level to `none`. A commit whose reply was lost is
+ * recognized by its ID or its lease ID.
+ */
+import { type Clock, type Moment, momentOf } from '../core/clock.ts';
+import { heldView, type HeldView } from './held-view.ts';
+import { type Complete, contentBytes } from './plan.ts';
+import { applyPatch, type StreamState } from './stream-state.ts';
+import type { StreamDocument } from './stream-store.ts';
+
+/** A plan whose commit is applied. */
+export type Committed = Readonly<{
+  plan: Complete;
+  /** The document's version after the commit. It is the fencing token of any lease that the commit wrote. */
+  token: string;
+  /** When the commit was sent. Its lease counts from this moment. */
+  sentAt: Moment;
+}>;
+
+export type Snapshot = Readonly<{
+  state: StreamState;
+  /** Undefined if the document is absent, or after a transaction, which does not return the version. */
+  version: string | undefined;
+  view: HeldView;
+  /** The store's clock minus this process's monotonic one. */
+  offsetMs: number;
+  /** The time on both process clocks, because either may stop while the instance is frozen. */
+  readAt: Readonly<{ monotonic: number; wall: number }>;
+}>;
+
+type Entry =
+  | Readonly<{ kind: 'empty' }>
+  | Readonly<{ kind: 'current' | 'stale'; snapshot: Snapshot }>
+  /** `create` has the numbers that the rejected commit tried to hold. */
+  | Readonly<{ kind: 'rejected'; snapshot: Snapshot; create: readonly number[] }>;
+
+type Contention = Readonly<{ level: 'none' } | { level: 'suspected' | 'confirmed'; ownCommit: string }>;
+
+type SentCommit = Readonly<{ plan: Complete; sentAt: Moment; isCheckpoint: boolean }>;
+
+/** The limit far exceeds the number of commits that can still be applied. */
+const MAX_UNCONFIRMED_COMMITS = 200;
+/** An older cache is read again, because the clock offset may have changed. */
+const MAX_AGE_MS = 60_000;
+
+export class CycleCache {
+  readonly #clock: Clock;
+  #entry: Entry = { kind: 'empty' };
+  #contention: Contention = { level: 'none' };
+  /** Commits that may have been applied, or may still be, by ID. */
+  readonly #unconfirmed = new Map<string, SentCommit>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get entry(): Entry {
+    return this.#entry;
+  }
+
+  get contention(): Contention['level'] {
+    return this.#contention.level;
+  }
+
+  /** Throws unless the state is `current`. */
+  current(): Snapshot {
+    if (this.#entry.kind !== 'current') throw new Error('Cannot plan before the stream document is read.');
+    return this.#entry.snapshot;
+  }
+
+  needsRead(): boolean {
+    if (this.#entry.kind !== 'current') return true;
+    const { monotonic, wall } = this.#entry.snapshot.readAt;
+    return this.#clock.monotonic() - monotonic > MAX_AGE_MS || this.#clock.now() - wall > MAX_AGE_MS;
+  }
+
+  clear(): void {
+    this.#entry = { kind: 'empty' };
+  }
+
+  markStale(): void {
+    if (this.#entry.kind === 'current') this.#entry = { kind: 'stale', snapshot: this.#entry.snapshot };
+  }
+
+  /** Does not raise the contention level. */
+  markRejected(snapshot: Snapshot, create: readonly number[]): void {
+    this.#entry = { kind: 'rejected', snapshot, create };
+  }
+
+  /** `before` is the entry at the start of the read. Its held messages are kept if the document has not changed. */
+  recordRead(before: Entry, { version, nowMs }: StreamDocument, state: StreamState): Snapshot {
+    if (this.#contention.level !== 'none' && this.#contention.ownCommit === state.commit)
+      this.#contention = { level: 'none' };
+    const previous = before.kind === 'empty' ? undefined : before.snapshot;
+    const isSame =
+      version !== undefined &&
+      (previous?.version === version ||
+        (previous?.version === undefined && previous?.state.commit === state.commit));
+    const readAt = { monotonic: this.#clock.monotonic(), wall: this.#clock.now() };
+    const view = isSame && previous !== undefined ? previous.view : heldView(state);
+    const snapshot = { state, version, view, offsetMs: nowMs - readAt.monotonic, readAt };
+    this.#entry = { kind: 'current', snapshot };
+    return snapshot;
+  }
+
+  recordSent(id: string, plan: Complete, isCheckpoint: boolean): void {
+    const [oldest] = this.#unconfirmed.keys();
+    if (this.#unconfirmed.size >= MAX_UNCONFIRMED_COMMITS && oldest !== undefined)
+      this.#unconfirmed.delete(oldest);
+    this.#unconfirmed.set(id, { plan, sentAt: momentOf(this.#clock), isCheckpoint });
+  }
+
+  recordRejected(snapshot: Snapshot, { create }: Complete): void {
+    this.markRejected(snapshot, numbersOf(create));
+    this.#contention =
+      this.#contention.level === 'none'
+        ? { level: 'suspected', ownCommit: '' }
+        : { ...this.#contention, level: 'confirmed' };
+  }
+
+  /** `version` is undefined after a transaction. */
+  recordApplied(
+    snapshot: Snapshot,
+    { fields, create, remove }: Complete,
+    id: string,
+    version?: string,
+  ): void {
+    const nowMs = this.#clock.monotonic() + snapshot.offsetMs;
+    const state = applyPatch({ ...snapshot.state, commit: id }, fields, nowMs);
+    snapshot.view.changed(create, numbersOf(remove), state.last);
+    this.#entry = {
+      kind: version === undefined ? 'stale' : 'current',
+      snapshot: { ...snapshot, state, version },
+    };
+    this.#recordOwnCommit(id);
+  }
+
+  /** Returns the commit that the document shows as applied, although its reply was lost. */
+  recoverCommit({ state, version }: Snapshot): Committed | undefined {
+    for (const [id, { plan, sentAt }] of this.#unconfirmed) {
+      const isShown =
+        id === state.commit || (plan.batch !== undefined && plan.batch.owner === state.lease?.owner);
+      if (!isShown || version === undefined) continue;
+      this.#unconfirmed.clear();
+      this.#recordOwnCommit(state.commit);
+      return { plan, token: version, sentAt };
+    }
+    return undefined;
+  }
+
+  /** If a forgotten commit was applied, it counts as another process's commit. */
+  forgetCommits(): void {
+    this.#unconfirmed.clear();
+  }
+
+  forgetCheckpoints(): void {
+    for (const [id, { isCheckpoint }] of this.#unconfirmed) if (isCheckpoint) this.#unconfirmed.delete(id);
+  }
+
+  /** The size of the cached held messages and of the messages in unconfirmed commits. */
+  bytes(): number {
+    const held = this.#entry.kind === 'empty' ? 0 : this.#entry.snapshot.view.bytes();
+    return held + contentBytes([...this.#unconfirmed.values()].map(({ plan }) => plan));
+  }
+
+  #recordOwnCommit(ownCommit: string): void {
+    if (this.#contention.level !== 'none') this.#contention = { ...this.#contention, ownCommit };
+  }
+}
+
+export const numbersOf = (messages: readonly Readonly<{ number: number }>[]): number[] =>
+  messages.map(({ number }) => number);
