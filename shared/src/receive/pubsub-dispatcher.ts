@@ -1,0 +1,159 @@
+/**
+ * Runs the pull receiver's handler with limited concurrency, and acks or nacks each message.
+ *
+ * A failed message waits here during its backoff (pauses.ts, retry-waits.ts) and is then nacked. It counts toward the
+ * client's flow control meanwhile. Closing the receiver nacks it immediately.
+ */
+import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
+import { RECEIVER, type ReceiverState } from '../core/batching.ts';
+import { codeOf, textOf } from '../core/errors.ts';
+import type { Handler } from '../core/handler.ts';
+import { askedPauseMs, type Outcome } from '../core/outcome.ts';
+import { deliver, logOutcome } from './deliver.ts';
+import type { Failed } from './pauses.ts';
+import { answer, nameOf, toMessage } from './pubsub-message.ts';
+import type { ReceiveSettings } from './pubsub-options.ts';
+import { retryWaits } from './retry-waits.ts';
+import { settle } from './settle.ts';
+import { slotQueue } from './slot-queue.ts';
+
+type Dispatcher = Readonly<{
+  /** Queues a message for a handler's slot, or nacks it if the receiver is closing. */
+  dispatch(received: ClientMessage): void;
+  /** Nacks the messages whose handlers have not started. */
+  nackQueued(): void;
+  /** Resolves when the deliveries that have started so far are acked or nacked. */
+  settled(): Promise<unknown>;
+  /** The number of occupied slots. */
+  running(): number;
+  abortHandlers(): void;
+}>;
+
+type Lifecycle = Readonly<{
+  /** True from the first call of `close`, which is before `stop` is aborted. */
+  isClosing(): boolean;
+  /** Ends every backoff. */
+  stop: AbortSignal;
+  close(): void;
+}>;
+
+/** How often a handler may return no outcome for one message before that counts as a bug. */
+const MAX_NO_OUTCOMES = 3;
+
+export function pubsubDispatcher(
+  subscription: Subscription,
+  handler: Handler,
+  settings: ReceiveSettings,
+  { isClosing, stop, close }: Lifecycle,
+): Dispatcher {
+  const { consumer, source, clock, log, handlerTimeout } = settings;
+  const { concurrency, backoff, maxWaiting, maxExtensionMs } = settings;
+  const queue = slotQueue<ClientMessage>(
+    clock,
+    maxExtensionMs,
+    (received) => void answer(received, false, log),
+  );
+  /** Deliveries that have started and are not yet acked or nacked. */
+  const inFlight = new Set<Promise<void>>();
+  let running = 0;
+  const handlerStop = new AbortController();
+  const waits = retryWaits({
+    clock,
+    log,
+    maxWaiting,
+    subscription: () => nameOf(subscription),
+    stop,
+  });
+  const state: ReceiverState = { concurrency, closing: stop };
+  const withState: Handler = (message, context) =>
+    handler(message, Object.assign(context, { [RECEIVER]: state }));
+
+  /** Never rejects. */
+  const runHandler = async (received: ClientMessage): Promise<Outcome> => {
+    try {
+      const message = toMessage(received, nameOf(subscription), clock.now());
+      return await deliver(withState, message, {
+        consumer,
+        clock,
+        log,
+        handlerTimeout,
+        stop: handlerStop.signal,
+        isLastTry: backoff.noOutcomes(received.id) >= MAX_NO_OUTCOMES - 1,
+        report: (outcome, traced) => logOutcome(message, outcome, traced),
+        ...(source !== undefined && { source }),
+      });
+    } catch (error) {
+      log.error('A delivery failed.', { messageId: received.id, code: codeOf(error), error: textOf(error) });
+      return { kind: 'retry', error };
+    }
+  };
+  /** Runs the handler and waits out the backoff after a failure. Returns whether to ack. */
+  const attempt = async (received: ClientMessage, freeSlot: () => void): Promise<boolean> => {
+    const leaseEndsMs = clock.monotonic() + maxExtensionMs;
+    const outcome = await runHandler(received);
+    if (settle(outcome) === 'ack') {
+      backoff.forget(received.id);
+      return true;
+    }
+    if (isClosing()) return false;
+    const failed = asFailed(outcome);
+    const pauseMs = backoff.failed(received.id, failed, leaseEndsMs - clock.monotonic());
+    if (backoff.noOutcomes(received.id) >= MAX_NO_OUTCOMES) stopReceiver(received.id);
+    else await waits.wait(received, { pauseMs, askedMs: askedPauseMs(failed) }, freeSlot);
+    return false;
+  };
+  const handle = async (received: ClientMessage): Promise<void> => {
+    let hasSlot = true;
+    const freeSlot = (): void => {
+      if (!hasSlot) return;
+      hasSlot = false;
+      running -= 1;
+      fillSlots();
+    };
+    running += 1;
+    const shouldAck = await (waits.resume(received, freeSlot)?.then(() => false) ??
+      attempt(received, freeSlot));
+    await answer(received, shouldAck, log);
+    freeSlot();
+  };
+  const fillSlots = (): void => {
+    while (running < concurrency) {
+      const next = queue.shift();
+      if (next === undefined) return;
+      const done = handle(next).finally(() => inFlight.delete(done));
+      inFlight.add(done);
+    }
+  };
+  const dispatch = (received: ClientMessage): void => {
+    if (isClosing()) return void answer(received, false, log);
+    queue.push(received);
+    fillSlots();
+  };
+  /** Stops the receiver, because the handler has a bug that would affect other messages too. */
+  const stopReceiver = (messageId: string): void => {
+    if (isClosing()) return;
+    log.error(
+      'The receiver stops because the handler returns nothing. Return an outcome, for example ack().',
+      {
+        event: 'receiver_stopped',
+        code: 'NO_OUTCOME',
+        subscription: nameOf(subscription),
+        messageId,
+        attempts: MAX_NO_OUTCOMES,
+      },
+    );
+    close();
+  };
+
+  return {
+    dispatch,
+    nackQueued: () => queue.evictAll(),
+    settled: () => Promise.all(inFlight),
+    running: () => running,
+    abortHandlers: () => handlerStop.abort(),
+  };
+}
+
+/** `deliver` has already converted an ack with unpublished messages to a retry. */
+const asFailed = (outcome: Outcome): Failed =>
+  outcome.kind === 'ack' ? { kind: 'retry', error: undefined } : outcome;

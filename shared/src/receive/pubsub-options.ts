@@ -1,0 +1,141 @@
+/** The pull receiver's options, with their checks and defaults. */
+import { type Clock, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import type { Handler } from '../core/handler.ts';
+import { type Log, consoleLog } from '../core/log.ts';
+import {
+  checkAtMost,
+  checkOptions,
+  clock as aClock,
+  duration,
+  durationFrom,
+  flag,
+  log as aLog,
+  name,
+  required,
+  RETRY_SHAPE,
+  type RetryPauses,
+  type Shape,
+  objectOf,
+  whole,
+} from '../core/options.ts';
+import { checkTimeout } from './check-timeout.ts';
+import { growingPauses, type Pauses } from './pauses.ts';
+
+export type ReceiveOptions = Readonly<{
+  /** The name of your subscriber. Each consumer has its own stored records. */
+  consumer: string;
+  /** The name that scopes stored records, together with `consumer`. Default: the subscription's full name. */
+  source?: string;
+  /** Default: the system clock. */
+  clock?: Clock;
+  /** Receives a line at startup and one for each failed delivery. Default: JSON lines on standard error. */
+  log?: Log;
+  /**
+   * How long a handler may run (default `60s`, at most `maxExtension`). It must be more than the `minimumHandlerTime`
+   * of `dedup` or `inbox`.
+   */
+  handlerTimeout?: Duration;
+  /** How many handlers run at once (default 100, at least 1). */
+  concurrency?: number;
+  /**
+   * The backoff before a failed message is nacked (default `100ms` to `60s`). It doubles after each consecutive
+   * failure, and a handler can ask for a longer delay. The subscription's own retry policy adds to it.
+   */
+  retry?: RetryPauses;
+  /**
+   * How many failed messages can wait in backoff without reducing `concurrency` (default half of `concurrency`, at
+   * least 0). Each further failed message occupies a handler's slot while it waits. If the handler requested a delay
+   * of more than ten seconds, the message is nacked early instead.
+   */
+  maxWaiting?: number;
+  /**
+   * How long a message's ack deadline is extended after its handler starts (default `60m`, at least `handlerTimeout`).
+   * A message can wait equally long for a free handler, and is then nacked.
+   */
+  maxExtension?: Duration;
+  /** How long `close` waits for running handlers before it aborts their signals (default `30s`, at least `0s`). */
+  closeTimeout?: Duration;
+  /**
+   * Closes the receiver on SIGTERM and SIGINT (default true). The process then exits, unless you have your own
+   * SIGTERM listener. If you listen for SIGINT, the receiver ignores that signal.
+   * Keep `closeTimeout` below your platform's grace period, which is 10 s on Cloud Run.
+   */
+  drainOnSigterm?: boolean;
+  /**
+   * How long to wait before reconnecting after a fatal error, such as a missing subscription or a denied permission
+   * (default `5s`, at least `0s`).
+   */
+  reopenAfter?: Duration;
+}>;
+
+export type ReceiveSettings = Readonly<{
+  consumer: string;
+  source: string | undefined;
+  clock: Clock;
+  log: Log;
+  handlerTimeout: Duration;
+  concurrency: number;
+  backoff: Pauses;
+  maxWaiting: number;
+  maxExtensionMs: number;
+  closeTimeoutMs: number;
+  drainOnSigterm: boolean;
+  reopenMs: number;
+}>;
+
+/** One check for each option. */
+const RECEIVE_SHAPE: Shape<Required<ReceiveOptions>> = {
+  consumer: required(name),
+  source: name,
+  clock: aClock,
+  log: aLog,
+  handlerTimeout: durationFrom('1ms'),
+  concurrency: whole(1),
+  retry: objectOf(RETRY_SHAPE),
+  maxWaiting: whole(0),
+  maxExtension: duration,
+  closeTimeout: duration,
+  drainOnSigterm: flag,
+  reopenAfter: duration,
+};
+
+/** Applies the defaults. Throws ConfigError if an option is invalid. */
+export function resolveSettings(handler: Handler, options: ReceiveOptions): ReceiveSettings {
+  checkOptions<ReceiveOptions>(options, RECEIVE_SHAPE);
+  const {
+    clock = systemClock(),
+    log = consoleLog(),
+    handlerTimeout = '60s',
+    concurrency = 100,
+    consumer,
+    source,
+  } = options;
+  const { maxExtension = '60m', closeTimeout = '30s', reopenAfter = '5s', retry = {} } = options;
+  const { drainOnSigterm = true } = options;
+  const closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
+  const reopenMs = toMilliseconds(reopenAfter, 'reopenAfter');
+  const maxExtensionMs = toMilliseconds(maxExtension, 'maxExtension');
+  const timeoutMs = checkTimeout(handler, handlerTimeout);
+  checkAtMost(
+    { path: 'handlerTimeout', given: options.handlerTimeout, standard: handlerTimeout },
+    { path: 'maxExtension', given: options.maxExtension, standard: maxExtension },
+    'messages would be redelivered while their handler is running',
+  );
+  const maxWaiting = options.maxWaiting ?? Math.ceil(concurrency / 2);
+  const backoff = growingPauses(retry, maxExtensionMs - timeoutMs);
+  return {
+    consumer,
+    source,
+    clock,
+    log,
+    handlerTimeout,
+    concurrency,
+    backoff,
+    maxWaiting,
+    maxExtensionMs,
+    closeTimeoutMs,
+    drainOnSigterm,
+    reopenMs,
+  };
+}
